@@ -220,7 +220,7 @@ class GrpcApi:
             return await self._aggregated.request_object(
                 "get", remote, message.target, user, record=record, options=options
             )
-        request = await self._request("get", message.target, user, options=options, audit=record)
+        request = await self._request("get", message.target, user, options=options, audit_record=record)
         return await self._object(request)
 
     async def _get_raw(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
@@ -246,7 +246,7 @@ class GrpcApi:
         )
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.list(remote, message.target, user, options, record)
-        request = await self._request("list", message.target, user, options=options, audit=record)
+        request = await self._request("list", message.target, user, options=options, audit_record=record)
         result = await self._pipeline.handle(request)
         assert isinstance(result, ListResult)
         if record is not None and record.logs_response_body:
@@ -276,7 +276,9 @@ class GrpcApi:
             return await self._aggregated.request_object(
                 "create", remote, message.target, user, record=record, body=message.json, write=options
             )
-        request = await self._request("create", message.target, user, body=message.json, write=options, audit=record)
+        request = await self._request(
+            "create", message.target, user, body=message.json, write_options=options, audit_record=record
+        )
         return await self._object(request)
 
     async def _update(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
@@ -286,7 +288,9 @@ class GrpcApi:
             return await self._aggregated.request_object(
                 "update", remote, message.target, user, record=record, body=message.json, write=options
             )
-        request = await self._request("update", message.target, user, body=message.json, write=options, audit=record)
+        request = await self._request(
+            "update", message.target, user, body=message.json, write_options=options, audit_record=record
+        )
         return await self._object(request)
 
     async def _patch(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
@@ -300,7 +304,13 @@ class GrpcApi:
                 "patch", remote, message.target, user, record=record, body=message.body, patch=kind, write=write
             )
         request = await self._request(
-            "patch", message.target, user, body=message.body, patch_type=kind, write=write, audit=record
+            "patch",
+            message.target,
+            user,
+            body=message.body,
+            patch_type=kind,
+            write_options=write,
+            audit_record=record,
         )
         return await self._object(request)
 
@@ -318,7 +328,7 @@ class GrpcApi:
                 verb, remote, message.target, user, record=record, body=message.options_json, options=options
             )
         request = await self._request(
-            verb, message.target, user, body=message.options_json, options=options, audit=record
+            verb, message.target, user, body=message.options_json, options=options, audit_record=record
         )
         return await self._object(request)
 
@@ -351,7 +361,9 @@ class GrpcApi:
                 async for message_out in self._aggregated.watch(remote, message.target, user, options, record):
                     yield message_out
                 return
-            request = await self._request("watch", message.target, self._caller(call), options=options, audit=record)
+            request = await self._request(
+                "watch", message.target, self._caller(call), options=options, audit_record=record
+            )
             result = await self._pipeline.handle(request)
         except ApiError as error:
             raise to_rpc_error(error) from None
