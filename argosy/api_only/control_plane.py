@@ -53,6 +53,8 @@ class ControlPlane:
         self._flags["apiserver"] = ("--listen-fds", str(listen_fd), *self._flags["apiserver"])
         self._stopping = asyncio.Event()
         self.ready = asyncio.Event()
+        self.api_server: ApiServer | None = None
+        """The API server, once `run` has created it."""
 
     def stop(self) -> None:
         self._stopping.set()
@@ -61,7 +63,7 @@ class ControlPlane:
         """Serve until stopped. If etcd or the API server fails, stop everything and raise that error."""
         async with contextlib.AsyncExitStack() as closing:
             vital = await self._start_etcd(closing)
-            server = ApiServer(
+            server = self.api_server = ApiServer(
                 clients.parse_component_flags(ApiConfig, "apiserver", self._flags["apiserver"]),
                 self._host,
                 self._network,
