@@ -85,7 +85,7 @@ def collapse_until(lines: Iterable[RecordingLine], since_s: float) -> Iterator[R
             case "log" if "pod" in line:
                 container_key = line["pod"], line["container"]
                 earlier_logs.setdefault(container_key, deque(maxlen=MAX_EARLIER_LOG_LINES)).append(line)
-            case "log" | "step":
+            case "log" | "step" | "exit":
                 first.append(line)  # These come from a test, which may have started before its cluster.
     yield from current_state.values()
     for (pod, _), end in earlier_logs.items():

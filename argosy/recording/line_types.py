@@ -65,6 +65,16 @@ class _Refusal(_Request, kw_only=True):
     message: str = ""
 
 
+class _Warning(_Request, kw_only=True):
+    message: str
+
+
+class _Exit(_Line, kw_only=True):
+    source: str
+    code: int
+    restarted: bool = False
+
+
 class _Log(_Line, kw_only=True):
     text: str
     stream: str = ""
@@ -116,6 +126,8 @@ _TYPES: Final[dict[str, type[_Line]]] = {
     "object": _Object,
     "change": _Change,
     "refusal": _Refusal,
+    "warning": _Warning,
+    "exit": _Exit,
     "log": _Log,
     "process": _Process,
     "fault": _Fault,

@@ -89,6 +89,7 @@ class Spawned:
             raise CommandFailed(f"{command[0]}: {error.strerror}") from None
         self._sizes = deque([(RealClock.now(), 0)], maxlen=MAX_OUTPUT_SAMPLES)
         """Samples of (time, output size), from which each line's time is estimated."""
+        self._exited_s: float | None = None
         self._has_ended = threading.Event()
         self._timing = threading.Thread(target=self._sample_output_size, daemon=True)
         self._timing.start()
@@ -99,6 +100,22 @@ class Spawned:
             is_last = self._has_ended.wait(OUTPUT_SAMPLE_INTERVAL_S)
             if (size := os.fstat(self._output.fileno()).st_size) > self._sizes[-1][1]:
                 self._sizes.append((RealClock.now(), size))
+            if self._exited_s is None and self._has_exited():
+                self._exited_s = RealClock.now()
+
+    def _has_exited(self) -> bool:
+        """Return whether the program has exited. It is not reaped, so that its process group's ID stays reserved."""
+        try:
+            return os.waitid(os.P_PID, self.process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
+        except ChildProcessError:
+            return True
+
+    def own_exit(self) -> tuple[float, int] | None:
+        """Return the Unix time and the code with which the program exited, unless it runs or `stop` ended it."""
+        code = self.process.poll()
+        if code is None or (self.is_stopped and not self._had_ended):
+            return None
+        return self._exited_s or RealClock.now(), code
 
     def timed_lines(self) -> list[tuple[float, str]]:
         """Return the lines in the last MiB of output, each with its approximate time in Unix seconds."""
@@ -152,6 +169,7 @@ class Spawned:
 
     def summary(self) -> str:
         """Describe the program's state and its last lines of output, for a failure report."""
+        from argosy.recording.exits import describe_exit_code
         from argosy.why.explanation import sanitize_line
 
         code = self.process.poll()
@@ -160,7 +178,7 @@ class Spawned:
         elif self.is_stopped and not self._had_ended:
             state = "ran until it was stopped"
         else:
-            state = f"exited with code {code}" if code >= 0 else f"was killed by signal {-code}"
+            state = describe_exit_code(code)
         lines = self._tail(SUMMARY_TAIL_BYTES).splitlines()[-SUMMARY_TAIL_LINES:]
         head = f"`{self.command}` {state}; {'last lines of output:' if lines else 'it printed nothing.'}"
         return "\n    ".join((head, *map(sanitize_line, lines)))

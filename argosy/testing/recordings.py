@@ -98,6 +98,10 @@ class TestRecording:
         for source, text in (("stdout", report.capstdout), ("stderr", report.capstderr)):
             for line in text.splitlines()[-MAX_OUTPUT_LINES:]:
                 yield {"type": "log", "t": call.stop, "source": source, "text": line}
-        for spawned in cluster.spawned:
+        for at, spawned in enumerate(cluster.spawned, start=1):
             for t, line in spawned.timed_lines()[-MAX_OUTPUT_LINES:]:
                 yield {"type": "log", "t": min(t, call.stop), "source": spawned.command, "text": line}
+            if ended := spawned.own_exit():
+                restarted = any(later.command == spawned.command for later in cluster.spawned[at:])
+                line_of_exit = {"type": "exit", "source": spawned.command, "code": ended[1], "restarted": restarted}
+                yield {**line_of_exit, "t": min(ended[0], call.stop)}

@@ -18,6 +18,7 @@ from argosy.kinds.kind import Kind
 from argosy.objects import meta, selectors
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.recording.exits import describe_exit_code
 from argosy.recording.file import RecordingLine
 from argosy.recording.history import History, container_names
 from argosy.why.diagnosis import explain_missing
@@ -91,7 +92,8 @@ def print_summary(query: RecordingQuery) -> None:
     title = f"{first['title']}, " if first.get("title") else ""
     length = query.format_offset(history.end_s) + ("" if counts["end"] else ", and truncated there")
     print(sanitize_line(f"{title}cluster {first.get('cluster')}: from {rfc3339(history.start_s)} for {length}"))
-    print(f"{counts['change']} object changes, {counts['refusal']} rejected requests, {counts['log']} log lines")
+    requests = f"{counts['refusal']} rejected requests" + f", {counts['warning']} warnings" * bool(counts["warning"])
+    print(f"{counts['change']} object changes, {requests}, {counts['log']} log lines")
     rows = [(query.format_offset(line["t"]), told) for line in history.lines if (told := _milestone(line))]
     if rows:
         _table([("TIME", "WHAT"), *rows])
@@ -103,6 +105,8 @@ def _milestone(line: RecordingLine) -> str:
             return f"fault {state}: {line['text']}"
         case "process", "ended":
             return f"{line['name']} ended: {line.get('exit')}"
+        case "exit", _:
+            return f"{line['source']} {describe_exit_code(line['code'])}"
         case "step", "begun":
             return f"step: {line['name']}"
         case "step", "failed":
@@ -206,12 +210,13 @@ def _is_about(event: JsonObject, choice: ObjectSelection) -> bool:
 
 
 def print_changes(query: RecordingQuery) -> None:
-    """Print the changes and the rejected requests in the time range."""
+    """Print the changes, rejected requests and warnings in the time range."""
     wants, rows = query.key_filter(), []
     for line in query.history.lines_between(query.from_s, query.at_s):
-        if line["type"] in ("change", "refusal") and wants(line["key"]):
+        if line["type"] in ("change", "refusal", "warning") and wants(line["key"]):
             part = f" {line['subresource']}" if line.get("subresource") else ""
-            what = f"{_OPS[line['op']]}{part}" if "op" in line else f"rejected {line['verb']}{part}"
+            outcome = "warning for" if line["type"] == "warning" else "rejected"
+            what = f"{_OPS[line['op']]}{part}" if "op" in line else f"{outcome} {line['verb']}{part}"
             row = line.get("rev"), line["key"].rstrip("/"), what, _author(line), line.get("message")
             rows.append((query.format_offset(line["t"]), *row))
     if rows:

@@ -5,17 +5,20 @@ failure.
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Iterator, Sequence
+from dataclasses import replace
 from itertools import islice
 from typing import Final
 
-from argosy.ui.story import suspects
+from argosy.ui.story import programs, requests, suspects
+from argosy.ui.story.leftovers import Leftovers
 from argosy.ui.story.suspects import HistoryWindow, LikelyCause
-from argosy.ui.story.tracks import TrackedObject
 from argosy.ui.story.unhealthy import UnhealthyObject
 from argosy.why import FindingReason
 
 MAX_CAUSES_PER_RULE: Final = 2
 MAX_CAUSES: Final = 5
+MIN_DROPPED_WRITES: Final = 2
+"""A client that writes a dropped field again probably depends on reading it back."""
 _SYMPTOMS: Final = {
     FindingReason.NO_CONTROLLER,
     FindingReason.CONDITION,
@@ -26,37 +29,45 @@ _SYMPTOMS: Final = {
 _CAUSES: Final = set(FindingReason) - _SYMPTOMS - {FindingReason.IN_PROGRESS}
 
 
-def rank_failure_causes(
-    window: HistoryWindow, waits: Sequence[UnhealthyObject], unhealthy_before: Collection[TrackedObject]
-) -> list[LikelyCause]:
-    """Return the likely causes of a test's failure, most likely first.
-    Objects that were unhealthy before the test began come last, because they may belong to another test. Problems
-    that can make objects unhealthy come before the unhealthy objects themselves.
-    """
-    fresh = [wait for wait in waits if wait.track not in unhealthy_before]
-    older = [wait for wait in waits if wait.track in unhealthy_before]
-    found = _top_causes(
-        suspects.find_rejected_writes(window, suspects.MIN_REPEATS),
+def rank_failure_causes(unhealthy: Sequence[UnhealthyObject], leftovers: Leftovers) -> list[LikelyCause]:
+    """Return the likely causes of a test's failure, most likely first, followed by the problems of earlier tests."""
+    own = [each for each in unhealthy if each.track not in leftovers]
+    found = _rank(leftovers.select(leftover=False), own)
+    found = found or _top_causes(_causes_from_unhealthy(own, {FindingReason.IN_PROGRESS}))
+    older = _rank(leftovers.select(leftover=True), [each for each in unhealthy if each.track in leftovers])
+    remark = "This probably belongs to an earlier test."
+    found += [replace(each, text=f"{remark}\n{each.text}".strip(), leftover=True) for each in older]
+    return found[:MAX_CAUSES]
+
+
+def _rank(window: HistoryWindow, unhealthy: Sequence[UnhealthyObject]) -> list[LikelyCause]:
+    """Return the top causes. Problems that can make objects unhealthy come before the unhealthy objects."""
+    return _top_causes(
+        programs.find_exits(window, failed=True),
+        requests.find_rejected_requests(window, suspects.MIN_REPEATS),
+        requests.find_dropped_fields(window, MIN_DROPPED_WRITES),
         suspects.find_fighting_writers(window),
         suspects.find_object_churn(window),
         suspects.find_recent_faults(window),
-        _causes_from_unhealthy(fresh, _CAUSES),
+        _causes_from_unhealthy(unhealthy, _CAUSES),
         suspects.find_hot_loops(window),
-        suspects.find_rejected_writes(window),
-        suspects.find_logged_errors(window),
+        requests.find_rejected_requests(window),
+        requests.find_dropped_fields(window),
+        programs.find_container_restarts(window),
+        programs.find_logged_errors(window),
+        programs.find_exits(window, failed=False),
         suspects.find_reverted_edits(window),
         suspects.find_ignored_spec_changes(window),
-        _causes_from_unhealthy(fresh, _SYMPTOMS),
-        _causes_from_unhealthy(older, _CAUSES, "It was already unhealthy before the test began."),
+        _causes_from_unhealthy(unhealthy, _SYMPTOMS),
+        requests.find_other_warnings(window),
     )
-    return found or _top_causes(_causes_from_unhealthy(waits, {FindingReason.IN_PROGRESS}))
 
 
 def find_anomalies(window: HistoryWindow) -> list[LikelyCause]:
-    """Return the problems worth showing even if no test failed: rejected writes, fighting writers and loops."""
-    refusals = suspects.find_rejected_writes(window, suspects.MIN_REPEATS)
+    """Return the problems worth showing even if no test failed: rejected or pruned writes, fights and loops."""
     return _top_causes(
-        refusals,
+        requests.find_rejected_requests(window, suspects.MIN_REPEATS),
+        requests.find_dropped_fields(window),
         suspects.find_fighting_writers(window),
         suspects.find_object_churn(window),
         suspects.find_hot_loops(window),
@@ -73,10 +84,10 @@ def _top_causes(*rules: Iterable[LikelyCause]) -> list[LikelyCause]:
 
 
 def _causes_from_unhealthy(
-    waits: Sequence[UnhealthyObject], reasons: Collection[FindingReason], *remarks: str
+    waits: Sequence[UnhealthyObject], reasons: Collection[FindingReason]
 ) -> Iterator[LikelyCause]:
     for wait in waits:
         if wait.finding.reason in reasons:
-            text = "\n".join([*remarks, *wait.finding.evidence])
+            text = "\n".join(wait.finding.evidence)
             tab = "logs" if wait.finding.reason is FindingReason.CRASH else "yaml"
             yield LikelyCause(wait.title, text, wait.culprit.id, tab=tab)

@@ -9,7 +9,6 @@ import bisect
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Sequence
-from http import HTTPStatus
 from operator import attrgetter, itemgetter
 from typing import Any, Final
 
@@ -17,13 +16,17 @@ import msgspec
 
 from argosy.kinds import columns
 from argosy.objects.types import JsonObject
+from argosy.recording.exits import describe_exit_code
 from argosy.recording.file import RecordingLine
 from argosy.recording.history import History
+from argosy.recording.system_users import is_system_user
 from argosy.ui.story import causes, edits, packs, unhealthy
 from argosy.ui.story.display_status import DisplayStatus, compute_display_status
+from argosy.ui.story.leftovers import Leftovers
+from argosy.ui.story.requests import build_request_entry
 from argosy.ui.story.spans import SpanTracker
 from argosy.ui.story.suspects import HistoryWindow
-from argosy.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject, is_system_user, writer_name
+from argosy.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject
 
 MIN_TIME_STEP_S: Final = 1e-6
 LIVE_WINDOW_S: Final = 60.0
@@ -37,6 +40,7 @@ _LISTS: Final = (
     "events",
     "logs",
     "refusals",
+    "warnings",
     "restarts",
     "usage",
     "waits",
@@ -59,7 +63,7 @@ class TimelineBuilder:
         self._display_statuses: dict[TrackedObject, DisplayStatus] = {}
         self._pods_on: Counter[int] = Counter()
         self._changes: list[ObjectChange] = []
-        self._retained: dict[str, list[JsonObject]] = {"logs": [], "refusals": []}
+        self._retained: dict[str, list[JsonObject]] = {"logs": [], "refusals": [], "warnings": [], "exits": []}
         self._samples: list[tuple[float, list[unhealthy.UnhealthyObject]]] = []
         self._last_waits: JsonObject = {}
 
@@ -117,6 +121,13 @@ class TimelineBuilder:
                 self._take_log(t, line)
             case "refusal":
                 self._take_refusal(t, line)
+            case "warning":
+                self._part["warnings"].append(build_request_entry(t, line, self._tracks))
+            case "exit":
+                self._part["exits"].append({**line, "t": t})
+                self._part["restarts"].append(
+                    {"t": t, "text": f"{line['source']} {describe_exit_code(line['code'])}"}
+                )
             case "step":
                 self._spans.record_step(t, line)
             case "fault":
@@ -150,27 +161,13 @@ class TimelineBuilder:
         pod = self._tracks.by_key.get(f"pods/{line.get('pod')}")
         source = line.get("container") or line.get("source", "")
         text = _COLOUR.sub("", line["text"])
-        self._part["logs"].append({"t": t, "object": pod and pod.id, "source": source, "text": text})
+        earlier = {"earlier": True} if line.get("written", line["t"]) < self._metadata["began"] else {}
+        self._part["logs"].append({"t": t, "object": pod and pod.id, "source": source, "text": text, **earlier})
 
     def _take_refusal(self, t: float, line: RecordingLine) -> None:
-        key, user, code = line.get("key", ""), line.get("user", ""), line.get("code")
-        is_usual = code in (HTTPStatus.NOT_FOUND, HTTPStatus.CONFLICT)
-        if is_usual and is_system_user(user):
-            return
-        track = self._tracks.by_key.get(key)
-        resource = "/".join(filter(None, (key.partition("/")[0], line.get("subresource"))))
-        entry = {
-            "t": t,
-            "object": track and track.id,
-            "key": key,
-            "what": f"{line.get('verb', 'write')} {resource}",
-            "writer": writer_name(line),
-            "user": user,
-            "code": code,
-            "usual": is_usual,
-            "message": line.get("message", ""),
-        }
-        self._part["refusals"].append(entry)
+        entry = build_request_entry(t, line, self._tracks)
+        if not (entry["usual"] and is_system_user(entry["user"])):
+            self._part["refusals"].append(entry)
 
     def _sample_unhealthy(self, t: float) -> None:
         found = unhealthy.find_unhealthy_objects(
@@ -233,9 +230,12 @@ class TimelineBuilder:
             found = causes.find_anomalies(self._history_window(since, self._t))
         else:
             before = {wait.track for wait in self._waits_at(failure["since"])}
-            found = causes.rank_failure_causes(
-                self._history_window(0.0, failure["t"]), self._waits_at(failure["t"]), before
-            )
+            steps = [
+                step for step in self._spans.by_group["steps"] if step["depth"] and step["t"] >= failure["since"]
+            ]
+            window = self._history_window(0.0, failure["t"])
+            leftovers = Leftovers(window, failure["since"], [step["text"] for step in steps], before)
+            found = causes.rank_failure_causes(self._waits_at(failure["t"]), leftovers)
         return [suspect.as_json() for suspect in found]
 
     def _waits_at(self, t: float) -> list[unhealthy.UnhealthyObject]:
@@ -248,9 +248,9 @@ class TimelineBuilder:
 
         changes = [change for change in between(self._changes, attrgetter("t")) if not change.track.is_noisy]
         faults = [fault for fault in self._spans.by_group["faults"] if fault["t"] <= t]
-        return HistoryWindow(
-            t, self._tracks, changes, between(self._retained["refusals"]), between(self._retained["logs"]), faults
-        )
+        entries = {name: between(kept) for name, kept in self._retained.items()}
+        # An exit is noticed with a delay, so it may be dated just after the failure that it caused.
+        return HistoryWindow(t, self._tracks, changes, faults=faults, **entries | {"exits": self._retained["exits"]})
 
 
 def _is_event(line: RecordingLine) -> bool:

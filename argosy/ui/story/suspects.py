@@ -1,11 +1,10 @@
-"""Finds problems that only a history shows: fighting writers, loops, rejected writes and ignored changes.
+"""Finds problems that only a history shows: fighting writers, loops, ignored changes and faults.
 `argosy.why` examines one moment. Each rule here reads what happened before that moment, and yields likely causes, the
 most likely first.
 """
 
 from __future__ import annotations
 
-import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from dataclasses import dataclass
@@ -14,8 +13,9 @@ from typing import Any, Final, NamedTuple, TypeVar
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.recording.system_users import is_system_user
 from argosy.ui.story.edits import FieldEdit, format_value, summarize_edits
-from argosy.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject, is_system_user
+from argosy.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject
 
 T = TypeVar("T")
 RevertedEdit = tuple[tuple[ObjectChange, FieldEdit], tuple[ObjectChange, FieldEdit]]
@@ -29,7 +29,6 @@ REACTION_TIMEOUT_S: Final = 1.0
 """How long a controller may take to react to a change."""
 RECENT_FAULT_S: Final = 30.0
 MAX_EVIDENCE: Final = 4
-_ERROR: Final = re.compile(r"(error|exception)\b|\b(panic|fatal|forbidden|failed)\b|^E\d{4} ", re.IGNORECASE)
 
 
 class Evidence(NamedTuple):
@@ -46,6 +45,8 @@ class LikelyCause:
     evidence: Sequence[Evidence] = ()
     tab: str = "history"
     """The tab of the web UI that shows the most about this cause."""
+    leftover: bool = False
+    """Whether it belongs to an earlier test, and so is never presented as the likely cause."""
 
     def as_json(self) -> JsonObject:
         return {**vars(self), "evidence": [clue._asdict() for clue in self.evidence[-MAX_EVIDENCE:]]}
@@ -63,21 +64,8 @@ class HistoryWindow:
     refusals: Sequence[JsonObject]
     logs: Sequence[JsonObject]
     faults: Sequence[JsonObject]
-
-
-def find_rejected_writes(window: HistoryWindow, min_count: int = 1) -> Iterator[LikelyCause]:
-    """Yield rejected writes that never succeeded. Conflicts and NotFound are routine, so they need more repeats."""
-    written = {(change.writer, change.track.key): change.t for change in window.changes}
-    lasting = (each for each in window.refusals if each["t"] > written.get((each["writer"], each["key"]), -1.0))
-    for same in _grouped(lasting, lambda each: (each["writer"], each["what"], each["code"])):
-        last = same[-1]
-        if len(same) >= (2 * MIN_REPEATS if last["usual"] else min_count) and not is_system_user(last["user"]):
-            title = f"The API server rejects requests by {last['writer']} to {last['what']}"
-            text = (
-                f"The request was rejected {_times(len(same))} with status {last['code']} and never succeeded "
-                "afterwards."
-            )
-            yield LikelyCause(title, text, last["object"], [Evidence(last["t"], last["message"], last["object"])])
+    warnings: Sequence[JsonObject]
+    exits: Sequence[JsonObject]
 
 
 def find_fighting_writers(window: HistoryWindow) -> Iterator[LikelyCause]:
@@ -85,9 +73,8 @@ def find_fighting_writers(window: HistoryWindow) -> Iterator[LikelyCause]:
         if len(undone) >= MIN_REPEATS:
             (first, _), (second, edit) = undone[-1]
             title = f"{first.writer} and {second.writer} are fighting over {edit.field}"
-            text = (
-                f"They reverted each other's changes {_times(len(undone))} in {second.t - undone[0][0][0].t:.1f} s."
-            )
+            lasted_s = second.t - undone[0][0][0].t
+            text = f"They reverted each other's changes {format_times(len(undone))} in {lasted_s:.1f} s."
             writes = {change.t: _clue(change, edit) for pair in undone[-MIN_REPEATS:] for change, edit in pair}
             yield LikelyCause(title, text, second.track.id, list(writes.values()))
 
@@ -105,7 +92,7 @@ def _reverted_edits(window: HistoryWindow) -> list[list[RevertedEdit]]:
     """Return the reverted edits of each object's most contested field."""
     writes = ((change, edit) for change in window.changes for edit in change.edits if _is_intentional(change, edit))
     found: dict[TrackedObject, list[RevertedEdit]] = {}
-    for same in _grouped(writes, lambda write: (write[0].track, write[1].path)):
+    for same in group_by_size(writes, lambda write: (write[0].track, write[1].path)):
         undone = [
             (one, other)
             for one, other in pairwise(same)
@@ -125,7 +112,9 @@ def _is_intentional(change: ObjectChange, edit: FieldEdit) -> bool:
 def find_object_churn(window: HistoryWindow) -> Iterator[LikelyCause]:
     """Yield objects that are repeatedly deleted and recreated, or created without end, by name or generateName."""
     lives = (change for change in window.changes if change.op in ("created", "deleted"))
-    for same in _grouped(lives, lambda change: (change.track.kind, change.track.namespace, _name_pattern(change))):
+    for same in group_by_size(
+        lives, lambda change: (change.track.kind, change.track.namespace, _name_pattern(change))
+    ):
         again = [(gone, made) for gone, made in pairwise(same) if (gone.op, made.op) == ("deleted", "created")]
         if len(again) >= MIN_REPEATS:
             gone, made = again[-1]
@@ -155,7 +144,7 @@ def _name_pattern(change: ObjectChange) -> str:
 
 def find_hot_loops(window: HistoryWindow) -> Iterator[LikelyCause]:
     updates = (change for change in window.changes if change.op == "changed" and not is_system_user(change.user))
-    for same in _grouped(updates, lambda change: (change.track, change.writer)):
+    for same in group_by_size(updates, lambda change: (change.track, change.writer)):
         last, lasted_s = same[-1], same[-1].t - same[0].t
         if len(same) >= HOT_LOOP_MIN_WRITES and len(same) >= HOT_LOOP_MIN_WRITES_PER_S * lasted_s:
             fields = Counter(edit.field for change in same for edit in change.edits)
@@ -235,18 +224,7 @@ def find_recent_faults(window: HistoryWindow) -> Iterator[LikelyCause]:
             yield LikelyCause(f"Injected fault: {fault['text']}", text, node.id if node else None, [clue])
 
 
-def find_logged_errors(window: HistoryWindow) -> Iterator[LikelyCause]:
-    """Yield each source's most frequent error. The last wins a tie, because a traceback ends with its cause."""
-    errors = (line for line in window.logs if _ERROR.search(line["text"]) and not line["text"].startswith(" "))
-    for lines in _grouped(errors, lambda line: (line["object"], line["source"])):
-        counts = Counter(re.sub(r"\d+", "", line["text"]) for line in lines)
-        last = max(reversed(lines), key=lambda line: counts[re.sub(r"\d+", "", line["text"])])
-        source = last["source"] if last["object"] is None else window.tracks.all[last["object"]].name
-        title = f"{source} logged an error {_times(max(counts.values()))}"
-        yield LikelyCause(title, "", last["object"], [Evidence(last["t"], last["text"][:400])], "logs")
-
-
-def _grouped(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
+def group_by_size(items: Iterable[T], key: Callable[[T], Hashable]) -> list[list[T]]:
     """Group the items by key, with the largest group first."""
     groups: dict[Hashable, list[T]] = defaultdict(list)
     for item in items:
@@ -260,5 +238,5 @@ def _clue(change: ObjectChange, edit: FieldEdit) -> Evidence:
     )
 
 
-def _times(count: int) -> str:
+def format_times(count: int) -> str:
     return {1: "once", 2: "twice"}.get(count, f"{count} times")

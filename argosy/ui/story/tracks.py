@@ -14,13 +14,6 @@ from argosy.ui.story import edits
 from argosy.ui.story.edits import FieldEdit
 
 ChangeType = Literal["found", "created", "changed", "deleted"]
-_BUILT_IN: Final = (
-    "system:kube-",
-    "system:node:",
-    "system:serviceaccount:kube-system:",
-    "system:apiserver",
-    "system:argosy",
-)
 _OPS: Final[dict[str, ChangeType]] = {"create": "created", "update": "changed", "delete": "deleted"}
 
 
@@ -64,17 +57,13 @@ class ObjectChange:
     """The object after the change or, for a deletion, its last state."""
     edits: list[FieldEdit] = field(default_factory=list)
     """The changed fields. Empty unless `op` is `changed`."""
+    subresource: str = ""
 
 
 def writer_name(line: RecordingLine) -> str:
     """Return the field manager, which distinguishes the programs of one user, or else the user."""
     manager: str = line.get("manager", "")
     return manager if manager not in ("", "unknown") else re.sub("^system:(?=kube-)", "", line.get("user", ""))
-
-
-def is_system_user(user: str) -> bool:
-    """Return whether the user is one of the cluster's own components."""
-    return user.startswith(_BUILT_IN)
 
 
 class ObjectTracker:
@@ -97,9 +86,7 @@ class ObjectTracker:
         self._by_uid[meta.uid(obj)] = track
 
     def apply_change(self, t: float, line: RecordingLine) -> ObjectChange | None:
-        """Apply an `object` or `apply_change` line with its whole object. Return None if it deletes an unknown
-        object.
-        """
+        """Apply an `object` or `change` line with its whole object. Return None if it deletes an unknown object."""
         track = self.by_key.get(line["key"])
         if track is None:
             return None
@@ -113,7 +100,8 @@ class ObjectTracker:
         elif op == "changed":
             op = "found"
         found = list(edits.diff_fields(old, new)) if op == "changed" else []
-        return ObjectChange(t, track, op, line.get("rev", 0), writer_name(line), line.get("user", ""), body, found)
+        author = writer_name(line), line.get("user", "")
+        return ObjectChange(t, track, op, line.get("rev", 0), *author, body, found, line.get("subresource", ""))
 
     def find_by_name(self, kind: str, namespace: str, name: str) -> TrackedObject | None:
         return self._by_name.get((kind, namespace, name)) or self._by_name.get((kind, "", name))

@@ -1,4 +1,4 @@
-"""Write an API server's part of a recording: all etcd changes, the authors of its writes, and rejected requests.
+"""Write an API server's part of a recording: all etcd changes, their authors, rejected requests and warnings.
 
 The recorder hooks into the feeder, the store and the pipeline only while recording is on. Objects are written as the
 bytes that etcd sent. Expensive work, such as computing patches and searching for tokens, is left to the reader
@@ -16,20 +16,25 @@ from typing import Final
 
 import orjson
 
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
-from argosy.control_plane.apiserver.pipeline.verbs.field_managers import field_manager_name
-from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIELD_MANAGER_LENGTH, field_manager_name
+from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED_PREFIX
 from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.recording import redaction
 from argosy.recording.file import encode_line
 from argosy.recording.part import PartWriter
+from argosy.recording.system_users import is_system_user
 
 SECRETS_KEY_PREFIX: Final = f"{REGISTRY_PREFIX}secrets/"
 CATCH_UP_TIMEOUT_S: Final = 1.0
 MAX_MESSAGE_CHARS: Final = 2000
+MAX_WARNINGS_PER_REQUEST: Final = 10
+_SECRET_RESOURCES: Final = (("", "secrets"), ("authentication.k8s.io", "tokenreviews"))
 _READS: Final = ("get", "list", "watch")
 _DELETION: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d}\n'
 _CHANGE: Final = b'{"type":"change","t":%de-6,"key":%b,"rev":%d,"object":%b}\n'
@@ -83,6 +88,7 @@ class ChangeRecorder:
         self._feeder.listener = self if is_on else None
         self._store.on_write = self._record_author if is_on else None
         self._pipeline.recording_hook = self._observe_request if is_on else None
+        self._pipeline.unserved_hook = self._record_unserved if is_on else None
 
     def _state(self) -> Iterator[bytes]:
         yield encode_line({"type": "state", "t": self.part.clock.now(), "rev": self._feeder.revision})
@@ -146,13 +152,17 @@ class ChangeRecorder:
     ) -> PipelineResult:
         token = _request.set(request)
         try:
-            return await pending_result
+            result = await pending_result
         except ApiError as error:
-            if error.code == 403 or (request.verb not in _READS and error.code != 404):
+            is_routine = request.verb in _READS or (error.code == 404 and is_system_user(request.user.name))
+            if error.code == 403 or not is_routine:
                 self._record_rejection(request, error)
             raise
         finally:
             _request.reset(token)
+        if request.warnings and request.verb not in _READS and not is_system_user(request.user.name):
+            self._record_warnings(request, meta.name(result.obj) if isinstance(result, ObjectResult) else "")
+        return result
 
     def _record_author(self, revision: int) -> None:
         """Record the author of a revision. The change itself may be recorded earlier, later or by another server."""
@@ -166,24 +176,57 @@ class ChangeRecorder:
                 self.part.add(self._drain_pending_lines)
 
     def _record_rejection(self, request: ApiRequest, error: ApiError) -> None:
-        served = request.resource
-        resource = f"{served.plural}.{served.group}" if served.group else served.plural
-        # Errors can quote a Secret or a token from the body. Conflicts and authorization errors never do.
-        may_quote = resource in ("secrets", "tokenreviews.authentication.k8s.io") and bool(request.body)
-        is_plain = error.code == 409 or f'User "{request.user.name}" cannot {request.verb} resource' in error.message
+        # Conflicts, missing objects and authorization errors never quote the body.
+        is_plain = (
+            error.code in (404, 409) or f'User "{request.user.name}" cannot {request.verb} resource' in error.message
+        )
+        message = redaction.REDACTED if _has_secret_body(request) and not is_plain else error.message
+        attributes = _attributes(request, request.name)
+        self._add_line(
+            "refusal", attributes, field_manager_name(request), message, code=error.code, reason=error.reason
+        )
+
+    def _record_unserved(self, attributes: AuthzAttributes, user_agent: str, error: ApiError) -> None:
+        """Record a request for a resource that does not exist, which usually means that its CRD is missing."""
+        if not is_system_user(attributes.user.name):
+            manager = user_agent.partition("/")[0][:MAX_FIELD_MANAGER_LENGTH]
+            self._add_line("refusal", attributes, manager, error.message, code=error.code, reason=error.reason)
+
+    def _record_warnings(self, request: ApiRequest, name: str) -> None:
+        attributes = _attributes(request, request.name or name)
+        for text in request.warnings[:MAX_WARNINGS_PER_REQUEST]:
+            may_quote = _has_secret_body(request) and not text.startswith(("unknown field ", "duplicate field "))
+            self._add_line(
+                "warning", attributes, field_manager_name(request), redaction.REDACTED if may_quote else text
+            )
+
+    def _add_line(self, type_: str, request: AuthzAttributes, manager: str, message: str, **more: object) -> None:
+        resource = f"{request.resource}.{request.group}" if request.group else request.resource
         line = {
-            "type": "refusal",
+            "type": type_,
             "t": self.part.clock.now(),
             "user": request.user.name,
-            "manager": field_manager_name(request),
+            "manager": manager,
             "verb": request.verb,
-            "key": f"{resource}/{served.cache_key(request.namespace, request.name)}",
+            "key": "/".join([resource, *filter(None, [request.namespace]), request.name]),
             "subresource": request.subresource,
-            "code": error.code,
-            "reason": error.reason,
-            "message": redaction.REDACTED if may_quote and not is_plain else error.message[:MAX_MESSAGE_CHARS],
+            **more,
+            "message": message[:MAX_MESSAGE_CHARS],
         }
         self.part.add(encode_line(line))
+
+
+def _attributes(request: ApiRequest, name: str) -> AuthzAttributes:
+    served = request.resource
+    namespace = request.namespace if served.kind.namespaced else ""
+    return AuthzAttributes(
+        request.user, request.verb, served.group, served.plural, request.subresource, namespace, name
+    )
+
+
+def _has_secret_body(request: ApiRequest) -> bool:
+    """Return whether the request's body holds a Secret or a token, which errors and warnings may quote."""
+    return (request.resource.group, request.resource.plural) in _SECRET_RESOURCES and bool(request.body)
 
 
 @lru_cache(maxsize=1024)

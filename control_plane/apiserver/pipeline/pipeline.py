@@ -60,6 +60,8 @@ class RequestPipeline:
             None
         )
         """A hook, set while a recording is on, that awaits each response so that it can observe the outcome."""
+        self.unserved_hook: Callable[[AuthzAttributes, str, ApiError], None] | None = None
+        """A hook, set while a recording is on, for requests for unknown resources. It also gets the User-Agent."""
 
     async def handle(self, request: ApiRequest) -> PipelineResult:
         """Admit a request to a seat, authorize it and run it. A watch holds its seat only until it has started.

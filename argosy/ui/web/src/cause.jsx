@@ -14,13 +14,14 @@ import { Section, Some } from "./parts/section.jsx";
 export function Cause() {
   const { story } = usePage();
   const { failure, findings } = story;
-  const others = failure ? findings.slice(1) : findings;
+  const hasCause = failure && findings.length > 0 && !findings[0].leftover;
+  const others = hasCause ? findings.slice(1) : findings;
   return (
     <>
       <div class="scroll cause" tabIndex={0} role="group" aria-label="Findings">
         {failure && (
           <Section title="Likely cause">
-            {findings.length ? (
+            {hasCause ? (
               <Finding finding={findings[0]} isFirst />
             ) : (
               <p class="empty">

@@ -187,7 +187,10 @@ class RestServer:
         try:
             request = requests.build_request(http, path, resources)
         except ApiError as failure:
-            self._pipeline.authorization.require_allowed(requests.attributes_from_path(http, path, user), record)
+            attributes = requests.attributes_from_path(http, path, user)
+            self._pipeline.authorization.require_allowed(attributes, record)
+            if failure.code == 404 and self._pipeline.unserved_hook is not None:
+                self._pipeline.unserved_hook(attributes, http.headers.get("User-Agent", ""), failure)
             if failure.code == 404 and path.group and path.group not in resources.versions_by_group():
                 return responses.text_response(http, "404 page not found\n", 404)
             raise

@@ -209,7 +209,11 @@ class GrpcApi:
             await self._custom.catch_up()
             served = resources.get(target.group, target.version, target.resource)
         if served is None:
-            raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
+            error = errors.status_error(404, "NotFound", "the server could not find the requested resource")
+            if self._pipeline.unserved_hook is not None:
+                names = target.group, target.resource, target.subresource, target.namespace, target.name
+                self._pipeline.unserved_hook(AuthzAttributes(user, verb, *names), "", error)
+            raise error
         namespace = target.namespace if served.kind.namespaced else ""
         return ApiRequest(user, verb, served, namespace, target.name, target.subresource, **rest)
 

@@ -17,6 +17,7 @@ def test_children_of_a_spawned_program_are_killed_with_it(tmp_path) -> None:
     with held:
         assert select.select([held], [], [], 30)[0] and held.read() == ""
     assert "ran until it was stopped" in spawned.summary()
+    assert spawned.own_exit() is None
     spawned.discard()
 
 
@@ -26,6 +27,7 @@ def test_summary_shows_exit_status_and_last_lines() -> None:
         spawned.process.wait()
     head, *lines = spawned.summary().splitlines()
     assert "was killed by signal 9" in head
+    assert spawned.own_exit()[1] == -9
     assert len(lines) == 15 and lines[-2:] == ["    9998", "    \ufffd\\x1b[2Jend"]
     assert spawned.output().startswith("0\n1\n")
     spawned.discard()

@@ -34,7 +34,7 @@ export function Journal({ entries, name, empty, class: kind, children: draw }) {
         {entries.slice(from, to).map((entry, at) => (
           <li key={from + at} class={from + at < now ? "entry" : "entry later"} aria-current={from + at === now - 1}>
             <TimeLink t={entry.t} />
-            {draw(entry)}
+            {draw(entry, at ? entries[from + at - 1] : undefined)}
           </li>
         ))}
       </ol>

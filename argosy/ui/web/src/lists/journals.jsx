@@ -17,12 +17,12 @@ function useEntries(object, all, textOf) {
   );
 }
 
-/** Lists writes, including rejected ones. Initial state and heartbeats are listed only for a selected object. */
+/** Lists writes, rejections and warnings. Initial state and heartbeats are listed only for a selected object. */
 export function Changes({ object }) {
   const { story } = usePage();
   const all = () => {
     const changes = object?.changes ?? story.changes.filter((each) => each.op !== "found" && !each.object.routine);
-    return [...changes, ...story.refusals].sort((a, b) => a.t - b.t);
+    return [...changes, ...story.refusals, ...story.warnings].sort((a, b) => a.t - b.t);
   };
   const entries = useEntries(object, all, (entry) => `${entry.writer} ${entry.summary ?? entry.message}`);
   return (
@@ -42,7 +42,7 @@ export function Changes({ object }) {
             <span class="what">
               <b class={entry.usual ? "faint" : "bad"}>
                 {!entry.usual && <Icon name="bad" />}
-                rejected with {entry.code}: {entry.what}
+                {entry.code ? `rejected with ${entry.code}` : "warning"}: {entry.what}
               </b>
               <span class="faint reason" title={entry.message}>
                 {entry.message}
@@ -92,11 +92,15 @@ export function Logs({ object }) {
   );
   return (
     <Journal entries={entries} name="Logs" empty="No log lines were recorded." class="logs">
-      {(entry) => (
+      {(entry, before) => (
         <>
-          <span class="who clip" title={entry.source}>
-            {!object && entry.object ? <ObjectLink object={entry.object} tab="logs" isBare /> : entry.source}
-          </span>
+          {before?.source === entry.source && before.object === entry.object ? (
+            <span class="who same" />
+          ) : (
+            <span class="who clip" title={entry.source}>
+              {!object && entry.object ? <ObjectLink object={entry.object} tab="logs" isBare /> : entry.source}
+            </span>
+          )}
           <span class="what">{entry.text}</span>
         </>
       )}

@@ -16,6 +16,7 @@ export class Story {
   events = [];
   logs = [];
   refusals = [];
+  warnings = [];
   restarts = [];
   usage = [];
   waits = [];
@@ -56,7 +57,7 @@ export class Story {
     append(this.#texts, part.texts);
     append(this.#packs, part.packs);
     for (const row of part.changes) this.#addChange(row);
-    for (const name of ["events", "logs", "refusals", "restarts"]) {
+    for (const name of ["events", "logs", "refusals", "warnings", "restarts"]) {
       for (const entry of part[name]) {
         entry.object = this.objects[entry.object];
         entry.object?.[name]?.push(entry);

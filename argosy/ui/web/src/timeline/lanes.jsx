@@ -27,6 +27,7 @@ export function lanesOf(story, chosen, scale) {
     ["gaps", "Not recorded", gaps.length, () => bars(gaps, scale, story.end)],
     ["restarts", "Restarts", story.restarts.length, () => marks(story.restarts, scale, "restart", tell)],
     ["refusals", "Rejected", refusals.length, () => marks(refusals, scale, "bad", tell)],
+    ["warnings", "Warnings", story.warnings.length, () => marks(story.warnings, scale, "bad", tell)],
     ["events", "Events", true, () => [marks(story.events, scale, "none", tell), marks(warnings, scale, "bad", tell)]],
     ["changes", "Changes", true, () => histogram(writes, scale)],
     ["chosen", chosen?.kind, true, () => chosen && [bars(states(chosen), scale, story.end), notches(chosen, scale)]],

@@ -134,6 +134,36 @@ def test_rejected_requests_are_recorded(recorded: Run) -> None:
     recorded(body)
 
 
+def test_writes_that_fail_with_not_found_are_recorded(recorded: Run) -> None:
+    async def body(it: RecordingServer) -> None:
+        await it.start()
+        await assert_rejected(it.api.configmaps.patch("cm", {"data": {}}, namespace="default"), 404)
+        widgets = it.api.client().resource("example.com", "v1", "widgets")
+        await assert_rejected(widgets.list(namespace="default"), 404)
+        assert [(line["verb"], line["key"], line["code"]) for line in await it.lines("refusal")] == [
+            ("patch", "configmaps/default/cm", 404),
+            ("list", "widgets.example.com/default/", 404),
+        ]
+
+    recorded(body)
+
+
+def test_warnings_are_recorded_with_their_object_and_user(recorded: Run) -> None:
+    async def body(it: RecordingServer) -> None:
+        await it.start()
+        await it.api.configmaps.create({**config_map(), "date": {}}, field_validation="Warn")
+        secret = {"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "s", "namespace": "default"}}
+        invalid_pair = {"type": "kubernetes.io/tls", "stringData": {"tls.crt": "a", "tls.key": "b"}, "date": {}}
+        await it.api.client().resource("", "v1", "secrets").create(secret | invalid_pair, field_validation="Warn")
+        assert [(line["key"], line["user"], line["message"]) for line in await it.lines("warning")] == [
+            ("configmaps/default/cm", "kubernetes-admin", 'unknown field "date"'),
+            ("secrets/default/s", "kubernetes-admin", 'unknown field "date"'),
+            ("secrets/default/s", "kubernetes-admin", REDACTED),
+        ]
+
+    recorded(body)
+
+
 @pytest.mark.parametrize("is_sealed", [False, True])
 def test_no_secret_reaches_the_disk(recorded: Run, tmp_path: Path, is_sealed: bool) -> None:
     password, file = "hunter2-and-more", tmp_path / "encryption.json"

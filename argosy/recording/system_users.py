@@ -1,0 +1,18 @@
+"""Tells the cluster's own components from its users, whose requests are what a recording is read for."""
+
+from __future__ import annotations
+
+from typing import Final
+
+_PREFIXES: Final = (
+    "system:kube-",
+    "system:node:",
+    "system:serviceaccount:kube-system:",
+    "system:apiserver",
+    "system:argosy",
+)
+
+
+def is_system_user(user: str) -> bool:
+    """Return whether the user is one of the cluster's own components."""
+    return user.startswith(_PREFIXES)
