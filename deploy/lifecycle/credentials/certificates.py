@@ -148,9 +148,9 @@ def api_server_sans(config: ClusterConfig, topology: Topology) -> list[str]:
     return list(dict.fromkeys(found))
 
 
-def _api_server(ca: pki.CertificateAuthority, hosts: list[str], *, key: bytes, life_s: float) -> pki.KeyPair:
+def _api_server(ca: pki.CertificateAuthority, hosts: list[str], *, key: bytes, lifetime_s: float) -> pki.KeyPair:
     """Issue the API server's certificate with the CA appended, as a joining machine knows only the CA's key hash."""
-    identity = ca.issue("kube-apiserver", hosts=hosts, server=True, client=False, key=key, lifetime_s=life_s)
+    identity = ca.issue("kube-apiserver", hosts=hosts, server=True, client=False, key=key, lifetime_s=lifetime_s)
     return pki.KeyPair(identity.certificate + ca.certificate, identity.key)
 
 
@@ -208,4 +208,4 @@ def _ensure_certificate(
         key = found.key
     except (FileNotFoundError, ValueError):
         pass
-    make(key=key, life_s=life_s).write(path)
+    make(key=key, lifetime_s=life_s).write(path)
