@@ -18,6 +18,10 @@ TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.controller import Context, Controller, ResourceName, run_controllers
+    from argosy.custom_resources.condition import Condition
+    from argosy.custom_resources.markers import Column, Field, Rule, Scale
+    from argosy.custom_resources.model import Model
+    from argosy.custom_resources.resource import CustomResource, crds
     from argosy.discovery import ApiResource, Discovery, discover
     from argosy.election import LeaderElector, LeaseConfig
     from argosy.events import EventRecorder
@@ -36,13 +40,17 @@ __all__ = [
     "ApiResource",
     "Client",
     "Clock",
+    "Column",
+    "Condition",
     "Context",
     "Controller",
+    "CustomResource",
     "Discovery",
     "Event",
     "EventRecorder",
     "EventType",
     "ExecResult",
+    "Field",
     "Handler",
     "Host",
     "Informer",
@@ -50,13 +58,17 @@ __all__ = [
     "JsonObject",
     "LeaderElector",
     "LeaseConfig",
+    "Model",
     "ObjectList",
     "PatchType",
     "Pods",
     "Process",
     "Resource",
     "ResourceName",
+    "Rule",
+    "Scale",
     "WorkQueue",
+    "crds",
     "discover",
     "meta",
     "real_host",
@@ -72,6 +84,14 @@ _lazy_names.install_lazy_attributes(
         "Controller": "argosy.controller",
         "ResourceName": "argosy.controller",
         "run_controllers": "argosy.controller",
+        "Column": "argosy.custom_resources.markers",
+        "Condition": "argosy.custom_resources.condition",
+        "CustomResource": "argosy.custom_resources.resource",
+        "Field": "argosy.custom_resources.markers",
+        "Model": "argosy.custom_resources.model",
+        "Rule": "argosy.custom_resources.markers",
+        "Scale": "argosy.custom_resources.markers",
+        "crds": "argosy.custom_resources.resource",
         "ApiResource": "argosy.discovery",
         "Discovery": "argosy.discovery",
         "discover": "argosy.discovery",
