@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 from bisect import bisect_left
 from collections.abc import AsyncGenerator, AsyncIterator, Callable, Collection
+from dataclasses import replace
 from itertools import accumulate
 from typing import Final
 
@@ -75,11 +76,11 @@ class ServerCallStats:
         """Wrap the handlers to count their calls. Direct handlers named in `self_counting` do their own counting."""
         unary = self.unary = {name: MethodStats() for name in methods.unary}
         stream = self.stream = {name: MethodStats() for name in methods.stream}
-        return Methods(
-            {name: _unary(handler, unary[name], self._now) for name, handler in methods.unary.items()},
-            {name: _stream(handler, stream[name], self._now) for name, handler in methods.stream.items()},
-            methods.largest,
-            {
+        return replace(
+            methods,
+            unary={name: _unary(handler, unary[name], self._now) for name, handler in methods.unary.items()},
+            stream={name: _stream(handler, stream[name], self._now) for name, handler in methods.stream.items()},
+            direct={
                 name: handler if name in self_counting else _direct(handler, unary[name], self._now)
                 for name, handler in methods.direct.items()
             },

@@ -41,4 +41,5 @@ def restrict_for_learner(store: EtcdBackend, methods: Methods) -> Methods:
         {name: unary(name, handler) for name, handler in methods.unary.items()},
         {name: stream(name, handler) for name, handler in methods.stream.items()},
         methods.largest,
+        long=methods.long,
     )

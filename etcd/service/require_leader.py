@@ -36,6 +36,8 @@ class LeaderGuard:
         return Methods(
             {name: self._unary(handler) for name, handler in methods.unary.items()},
             {name: self._stream(handler) for name, handler in methods.stream.items()},
+            methods.largest,
+            long=methods.long,
         )
 
     def _unary(self, handler: Unary) -> Unary:

@@ -43,7 +43,7 @@ def add_permission_checks(methods: Methods, access: AccessControl) -> Methods:
                 unary[name] = _unary(unary[name], require)
             if name in stream:
                 stream[name] = _stream(stream[name], require)
-    return Methods(unary, stream, methods.largest)
+    return Methods(unary, stream, methods.largest, long=methods.long)
 
 
 def _unary(handler: Unary, require: PermissionCheck) -> Unary:
