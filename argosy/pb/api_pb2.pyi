@@ -63,15 +63,17 @@ class ListRequest(_message.Message):
     def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., resource_version: _Optional[str] = ..., resource_version_match: _Optional[str] = ..., limit: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., metadata_only: _Optional[bool] = ..., without_managed_fields: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class ObjectList(_message.Message):
-    __slots__ = ("items", "resource_version", "remaining_item_count")
+    __slots__ = ("items", "resource_version", "remaining_item_count", "warnings")
     ITEMS_FIELD_NUMBER: _ClassVar[int]
     RESOURCE_VERSION_FIELD_NUMBER: _ClassVar[int]
     CONTINUE_FIELD_NUMBER: _ClassVar[int]
     REMAINING_ITEM_COUNT_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     items: _containers.RepeatedScalarFieldContainer[bytes]
     resource_version: str
     remaining_item_count: int
-    def __init__(self, items: _Optional[_Iterable[bytes]] = ..., resource_version: _Optional[str] = ..., remaining_item_count: _Optional[int] = ..., **kwargs) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, items: _Optional[_Iterable[bytes]] = ..., resource_version: _Optional[str] = ..., remaining_item_count: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., **kwargs) -> None: ...
 
 class WatchRequest(_message.Message):
     __slots__ = ("target", "label_selector", "field_selector", "resource_version", "allow_bookmarks", "send_initial_events", "metadata_only", "without_managed_fields")
@@ -116,10 +118,12 @@ class WatchEvent(_message.Message):
     def __init__(self, type: _Optional[_Union[WatchEvent.Type, str]] = ..., json: _Optional[bytes] = ...) -> None: ...
 
 class WatchEvents(_message.Message):
-    __slots__ = ("events",)
+    __slots__ = ("events", "warnings")
     EVENTS_FIELD_NUMBER: _ClassVar[int]
+    WARNINGS_FIELD_NUMBER: _ClassVar[int]
     events: _containers.RepeatedCompositeFieldContainer[WatchEvent]
-    def __init__(self, events: _Optional[_Iterable[_Union[WatchEvent, _Mapping]]] = ...) -> None: ...
+    warnings: _containers.RepeatedScalarFieldContainer[str]
+    def __init__(self, events: _Optional[_Iterable[_Union[WatchEvent, _Mapping]]] = ..., warnings: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class CreateRequest(_message.Message):
     __slots__ = ("target", "json", "options")
@@ -224,7 +228,31 @@ class ExecFrame(_message.Message):
     def __init__(self, start: _Optional[_Union[ExecFrame.Start, _Mapping]] = ..., channel: _Optional[int] = ..., data: _Optional[bytes] = ...) -> None: ...
 
 class RawRequest(_message.Message):
-    __slots__ = ("path",)
+    __slots__ = ("path", "method", "body", "headers")
     PATH_FIELD_NUMBER: _ClassVar[int]
+    METHOD_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
     path: str
-    def __init__(self, path: _Optional[str] = ...) -> None: ...
+    method: str
+    body: bytes
+    headers: _containers.RepeatedCompositeFieldContainer[Header]
+    def __init__(self, path: _Optional[str] = ..., method: _Optional[str] = ..., body: _Optional[bytes] = ..., headers: _Optional[_Iterable[_Union[Header, _Mapping]]] = ...) -> None: ...
+
+class Header(_message.Message):
+    __slots__ = ("name", "value")
+    NAME_FIELD_NUMBER: _ClassVar[int]
+    VALUE_FIELD_NUMBER: _ClassVar[int]
+    name: str
+    value: str
+    def __init__(self, name: _Optional[str] = ..., value: _Optional[str] = ...) -> None: ...
+
+class RawResponse(_message.Message):
+    __slots__ = ("code", "headers", "body")
+    CODE_FIELD_NUMBER: _ClassVar[int]
+    HEADERS_FIELD_NUMBER: _ClassVar[int]
+    BODY_FIELD_NUMBER: _ClassVar[int]
+    code: int
+    headers: _containers.RepeatedCompositeFieldContainer[Header]
+    body: bytes
+    def __init__(self, code: _Optional[int] = ..., headers: _Optional[_Iterable[_Union[Header, _Mapping]]] = ..., body: _Optional[bytes] = ...) -> None: ...

@@ -12,17 +12,24 @@ import asyncio
 import enum
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping
 from dataclasses import dataclass, field, replace
-from typing import Protocol
+from typing import TYPE_CHECKING, Protocol, TypeVar
 
 from argosy import logs
 from argosy.base import lazy_names
+
+if TYPE_CHECKING:
+    from google.protobuf.message import Message
+
+M = TypeVar("M", bound="Message")
 
 log = logs.get("argosy.wire.rpc")
 
 MAX_MESSAGE_BYTES = 64 << 20
 
 Metadata = Mapping[str, "str | bytes"]
-"""gRPC metadata. Keys are lower case, and a value is bytes exactly when its key ends in `-bin`."""
+"""gRPC metadata. Keys are lower case, and a value is bytes exactly when its key ends in `-bin`. A server
+receives the text values of a repeated key joined by newlines.
+"""
 
 
 class Code(enum.IntEnum):
@@ -71,6 +78,16 @@ def requests_failed(error: Exception) -> RpcError:
         return error
     log.exception("a request iterator failed")
     return RpcError(Code.CANCELLED, f"request iterator failed: {error}")
+
+
+def parse_message(kind: type[M], data: bytes) -> M:
+    """Decode a request message. Raises RpcError if it is malformed."""
+    from google.protobuf.message import DecodeError
+
+    try:
+        return kind.FromString(data)
+    except DecodeError:
+        raise RpcError(Code.INVALID_ARGUMENT, f"the request is not a valid {kind.__name__}") from None
 
 
 @dataclass(frozen=True)

@@ -75,13 +75,13 @@ class ApiServer:
         listed = argosy_kinds.BUILTIN_KINDS if kinds is None else kinds
         self.components = assembly.build_components(config, host, network, http or PooledHttpClient(), listed)
         self.pipeline = self.components.pipeline
-        self._grpc = GrpcApi(self.components, config, default_grpc_user)
+        self._stopping = asyncio.Event()
+        self._grpc = GrpcApi(self.components, config, self._stopping, default_grpc_user)
         part = part or (PartWriter(config.recording_part) if config.recording_part else None)
         is_encrypted = bool(config.encryption_provider_config)
         self._recorder = None if part is None else ChangeRecorder(self.pipeline, part, is_encrypted=is_encrypted)
         self._switch: asyncio.Server | None = None
         self.ready = asyncio.Event()
-        self._stopping = asyncio.Event()
         self._servers: list[Server] = []
         self._rest: RestServer | None = None
         self._endpoint_reconciler: kubernetes_service.EndpointReconciler | None = None
@@ -205,12 +205,15 @@ class ApiServer:
         tls = self._tls
         if tls is None and config.certificate:
             tls = Tls.load(config.client_ca or config.ca, config.certificate, config.key)
-        for address in config.listen_grpc:
-            self._servers.append(await self._network.serve(address, self._grpc.methods(), tls))
         if config.listen or config.listen_fds:
             from argosy.control_plane.apiserver.edges.rest import start
 
-            self._rest, self.rest_addresses = await start.start_rest_server(self.components, config, self._host)
+            self._rest, self.rest_addresses = await start.start_rest_server(
+                self.components, config, self._host, self._stopping
+            )
+            self._grpc.send_raw_requests_to(self._rest.connect_in_process)
+        for address in config.listen_grpc:
+            self._servers.append(await self._network.serve(address, self._grpc.methods(), tls))
 
     async def _shut_down(self, tasks: list[asyncio.Task[None]]) -> None:
         self.components.healthy = False

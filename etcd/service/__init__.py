@@ -8,17 +8,18 @@ from argosy.etcd.service.auth import AuthService
 from argosy.etcd.service.cluster import ClusterService
 from argosy.etcd.service.contenders import ContenderQueue
 from argosy.etcd.service.election import ElectionService
-from argosy.etcd.service.grpc_health import HealthService
 from argosy.etcd.service.kv import KvService
 from argosy.etcd.service.kv_fast_path import RANGE_METHOD, KvFastPath
 from argosy.etcd.service.lease import LeaseService
 from argosy.etcd.service.lock import LockService
 from argosy.etcd.service.maintenance import MaintenanceService
-from argosy.etcd.service.reflection import ReflectionService
 from argosy.etcd.service.require_leader import LeaderGuard
 from argosy.etcd.service.restricted import add_permission_checks
 from argosy.etcd.service.store import EtcdBackend
 from argosy.etcd.service.watch import WatchService
+from argosy.pb import election_pb2, etcd_pb2, lock_pb2
+from argosy.wire.grpc_health import HealthService
+from argosy.wire.grpc_reflection import ReflectionService
 from argosy.wire.rpc import Methods
 
 GRPC_OVERHEAD_BYTES = 512 << 10
@@ -41,7 +42,7 @@ def build_rpc_methods(store: EtcdBackend, leaderless_s: float = 2.0) -> Methods:
         LockService(contenders, kv),
         ElectionService(contenders),
         HealthService(),
-        ReflectionService(),
+        ReflectionService(etcd_pb2.DESCRIPTOR, lock_pb2.DESCRIPTOR, election_pb2.DESCRIPTOR),
     ):
         result = result.merge(service.methods())
     guarded = LeaderGuard(store, leaderless_s).wrap_methods(
@@ -49,5 +50,5 @@ def build_rpc_methods(store: EtcdBackend, leaderless_s: float = 2.0) -> Methods:
     )
     max_bytes = store.limits.request_bytes + GRPC_OVERHEAD_BYTES
     largest = dict.fromkeys([*guarded.unary, *guarded.stream], max_bytes)
-    served = Methods(guarded.unary, guarded.stream, largest, KvFastPath(store).methods())
+    served = Methods(guarded.unary, guarded.stream, largest, KvFastPath(store).methods(), guarded.long)
     return store.call_metrics.instrument(served, self_counting=[RANGE_METHOD])

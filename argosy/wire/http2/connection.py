@@ -75,6 +75,7 @@ class Connection(asyncio.Protocol):
         self.tasks = 0
         """The number of handlers that are running or still finishing."""
         self._service = service
+        self._max_streams = service.max_streams
         self._transport: asyncio.Transport | None = None
         self._certificate: bytes | None = None
         self._partial = b""
@@ -133,11 +134,16 @@ class Connection(asyncio.Protocol):
         self.peer = f"{self.peername[0]}:{self.peername[1]}" if isinstance(self.peername, tuple) else "unix"
         increase = CONNECTION_WINDOW_BYTES - frames.DEFAULT_WINDOW_BYTES
         settings = {
-            frames.MAX_CONCURRENT_STREAMS: self._service.max_streams,
+            frames.MAX_CONCURRENT_STREAMS: self._max_streams,
             frames.MAX_FRAME_SIZE: MAX_FRAME_BYTES,
             frames.MAX_HEADER_LIST_SIZE: MAX_HEADER_LIST_BYTES,
         }
         self.write(frames.encode_settings(settings) + frames.encode_window_update(0, increase))
+
+    def allow_streams(self, count: int) -> None:
+        """Change this connection's limit on concurrent streams."""
+        self._max_streams = count
+        self.write(frames.encode_settings({frames.MAX_CONCURRENT_STREAMS: count}))
 
     def connection_lost(self, error: Exception | None) -> None:
         self._closing = True
@@ -367,7 +373,7 @@ class Connection(asyncio.Protocol):
 
     def _is_overloaded(self) -> bool:
         """Return whether the client has reached its limit of streams, handlers or unread response data."""
-        most = self._service.max_streams
+        most = self._max_streams
         if len(self._streams) >= most or self.tasks >= 2 * most:
             return True
         if not self._blocked and not self.paused:

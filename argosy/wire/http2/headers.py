@@ -227,7 +227,11 @@ def _parse_without_timeout(fields: tuple[HeaderField, ...]) -> RequestHeaders:
             encoding = value
         elif name not in _HOP:
             key = name.decode("latin-1")
-            metadata[key] = _binary(value) if key.endswith("-bin") else value.decode("latin-1")
+            if key.endswith("-bin"):
+                metadata[key] = _binary(value)
+            else:
+                text = value.decode("latin-1")
+                metadata[key] = f"{metadata[key]!s}\n{text}" if key in metadata else text
     path = pseudo.get(b":path", b"").decode("latin-1")
     if pseudo.get(b":method") != b"POST":
         return RequestHeaders(path, metadata, None, encode_error_response(405, "gRPC requires the POST method"))

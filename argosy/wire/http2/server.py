@@ -33,6 +33,34 @@ BACKLOG: Final = 1024
 _NOT_FOUND: Final = RESPONSE_HEADERS + encode_trailers(int(Code.UNIMPLEMENTED), "Method not found!", {})
 
 
+def accept_call(
+    methods: Methods,
+    connection: Connection,
+    stream_id: int,
+    headers: RequestHeaders,
+    limit_bytes: int = MAX_MESSAGE_BYTES,
+) -> ServerStream | bytes:
+    """Return the stream that serves a call, or its complete error response. `limit_bytes` limits a message."""
+    unary = methods.unary.get(headers.path)
+    handler = methods.stream.get(headers.path) if unary is None else None
+    if headers.error_response:
+        return headers.error_response
+    if unary is None and handler is None:
+        return _NOT_FOUND
+    max_bytes, direct = methods.largest.get(headers.path, MAX_MESSAGE_BYTES), methods.direct.get(headers.path)
+    is_long = headers.path in methods.long
+    return ServerStream(
+        connection,
+        stream_id,
+        headers,
+        unary,
+        handler,
+        min(max_bytes, limit_bytes),
+        direct,
+        has_large_response=is_long,
+    )
+
+
 class Http2Server(ConnectionOwner):
     """An `argosy.wire.rpc.Server` on Argosy's own HTTP/2 stack."""
 
@@ -53,18 +81,7 @@ class Http2Server(ConnectionOwner):
         return parse_request_headers(fields)
 
     def accept_stream(self, connection: Connection, stream_id: int, headers: RequestHeaders) -> ServerStream | bytes:
-        methods = self.methods
-        unary = methods.unary.get(headers.path)
-        handler = methods.stream.get(headers.path) if unary is None else None
-        if headers.error_response:
-            return headers.error_response
-        if unary is None and handler is None:
-            return _NOT_FOUND
-        max_bytes, direct = methods.largest.get(headers.path, MAX_MESSAGE_BYTES), methods.direct.get(headers.path)
-        is_long = headers.path in methods.long
-        return ServerStream(
-            connection, stream_id, headers, unary, handler, max_bytes, direct, has_large_response=is_long
-        )
+        return accept_call(self.methods, connection, stream_id, headers)
 
     def create_connection(self) -> asyncio.Protocol:
         """Create the protocol object for a newly connected client."""

@@ -67,6 +67,7 @@ class RestServer:
         endpoints: NonResourceHandler,
         streamer: StreamingHandler,
         aggregated: AggregatedApiProxy,
+        grpc: http2.GrpcServices,
     ) -> None:
         self._pipeline = parts.pipeline
         self._authentication = parts.authentication
@@ -91,7 +92,8 @@ class RestServer:
             auto_decompress=False,
             lingering_time=0,
         )
-        self._http2 = http2.Http2RestServer(self._respond)
+        self._http2 = http2.Http2RestServer(self._respond, grpc)
+        self.connect_in_process = self._http1.connect_in_process
         self._listening: list[asyncio.AbstractServer] = []
 
     async def listen(self, sockets: list[socket.socket], tls: ssl.SSLContext) -> None:
@@ -279,7 +281,9 @@ class RestServer:
         """Authenticate the request and return its user. Raises ApiError 401 if authentication fails."""
         certificate: User | None = None
         transport = http.transport
-        if transport is not None:
+        if isinstance(http.protocol, connections.InProcessConnection):
+            certificate = http.protocol.user
+        elif transport is not None:
             peer = transport.get_extra_info("peercert")
             if peer:
                 certificate = x509.with_node_address(x509.user_from_subject(peer.get("subject")), http.remote or "")

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import socket
 from collections.abc import Awaitable, Callable
 from typing import Any, Final
 
@@ -15,6 +16,8 @@ from aiohttp.http_exceptions import LineTooLong
 
 from argosy import logs
 from argosy.control_plane.apiserver.edges.streaming.routes import HijackedResponse
+from argosy.control_plane.apiserver.state.request import User
+from argosy.streaming import http1
 from argosy.wire.http2.exchange import UNREAD_TIMEOUT_S
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
@@ -43,6 +46,20 @@ class Http1Server(web.Server):
 
     def __call__(self) -> web.RequestHandler:
         return Http1Connection(self, loop=asyncio.get_running_loop(), **self._connection_options)
+
+    async def connect_in_process(self, user: User | None, peer: str) -> http1.Connection:
+        """Open a connection on behalf of the gRPC client at `peer`. `user` takes the place of its certificate."""
+        loop = asyncio.get_running_loop()
+        served = InProcessConnection(self, loop=loop, **self._connection_options)
+        served.user, served.client_host = user, peer.rpartition(":")[0]
+        near, far = socket.socketpair()
+        try:
+            await loop.connect_accepted_socket(lambda: served, far)
+            reader, writer = await asyncio.open_connection(sock=near)
+        except BaseException:
+            near.close()
+            raise
+        return http1.Connection(reader, writer, loop.time())
 
 
 BLOCKED_CONNECTIONS: Final[set[Http1Connection]] = set()
@@ -117,6 +134,17 @@ class Http1Connection(web.RequestHandler):
         response = web.Response(status=int(text[:3]), text=text)
         response.force_close()
         return response
+
+
+class InProcessConnection(Http1Connection):
+    """A connection that carries a gRPC client's raw request. It stands in for that client's own connection."""
+
+    user: User | None = None
+    client_host = ""
+
+    @property
+    def peername(self) -> tuple[str, int] | None:
+        return (self.client_host, 0) if self.client_host else None
 
 
 def mark_long_running(http: web.BaseRequest) -> None:

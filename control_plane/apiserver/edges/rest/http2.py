@@ -8,6 +8,8 @@ ALPN.
 `Http2RestServer` parses each request's headers into a `ParsedHeaders` and creates a `RestStream`, which runs the
 handler. aiohttp knows only HTTP/1.1, so it sees `StreamProtocolAdapter` as the connection, `StreamTransport` as the
 transport and `ResponseWriter` as the writer. All three end with their stream while the connection stays open.
+
+A stream with gRPC's content type is a gRPC call instead, so that both APIs share one address.
 """
 
 from __future__ import annotations
@@ -31,7 +33,16 @@ from argosy.wire.http2 import frames
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
 from argosy.wire.http2.exchange import UNREAD_TIMEOUT_S, Http2Stream
-from argosy.wire.http2.headers import HeaderField, HeaderFields, encode_error_response, encode_literal
+from argosy.wire.http2.headers import (
+    HeaderField,
+    HeaderFields,
+    RequestHeaders,
+    encode_error_response,
+    encode_literal,
+    parse_request_headers,
+)
+from argosy.wire.http2.server import accept_call
+from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Methods
 
 if TYPE_CHECKING:
     from argosy.control_plane.apiserver.edges.rest.connections import Http1Server
@@ -46,6 +57,13 @@ class EncodedResponse(NamedTuple):
     body: bytes
 
 
+class GrpcServices(NamedTuple):
+    """The gRPC side of the HTTPS port."""
+
+    methods: Methods
+    has_valid_credentials: Callable[[Call], bool]
+
+
 RestResponse = web.StreamResponse | EncodedResponse
 RestHandler = Callable[[web.BaseRequest], Awaitable[RestResponse]]
 
@@ -58,6 +76,8 @@ CONNECTION_HEADERS: Final = frozenset(
 RESET_DELAY_S: Final = 0.25
 MAX_CONCURRENT_STREAMS: Final = 100
 """The limit on concurrent streams per connection, as upstream. Go clients open another connection beyond it."""
+MAX_UNAUTHENTICATED_MESSAGE_BYTES: Final = 64 << 10
+"""The size limit for a gRPC message from an unknown client, because a message is buffered before authorization."""
 MAX_HEADER_COUNT: Final = 128
 _CONTINUE: Final = encode_literal(b":status", b"100")
 _BAD_PSEUDO_HEADERS: Final = encode_error_response(400, "pseudo-headers must come first and must not be repeated")
@@ -123,6 +143,8 @@ def _parse_shared_headers(fields: tuple[HeaderField, ...]) -> SharedHeaders | by
 class RestConnection(Connection):
     def __init__(self, edge: Http2RestServer) -> None:
         super().__init__(edge)
+        self.is_authenticated = False
+        """Whether a gRPC call on this connection has had valid credentials."""
         self.chunk_lock = asyncio.Lock()
         """Held while a chunk of a large response is produced, so that streams take turns. See
         `ResponseWriter.write_when_ready`.
@@ -135,15 +157,18 @@ class Http2RestServer(ConnectionOwner):
     max_streams = MAX_CONCURRENT_STREAMS
     slow_reader_grace_s = UNREAD_TIMEOUT_S
 
-    def __init__(self, handle: RestHandler) -> None:
+    def __init__(self, handle: RestHandler, grpc: GrpcServices | None = None) -> None:
         super().__init__()
         self.handle = handle
+        self._grpc = grpc or GrpcServices(Methods(), lambda _call: False)
 
-    def parse_headers(self, fields: HeaderFields) -> ParsedHeaders | bytes:
+    def parse_headers(self, fields: HeaderFields) -> ParsedHeaders | RequestHeaders | bytes:
         """Parse a request's headers. Return an encoded error response if they are not a valid request."""
         others: list[HeaderField] = []
         path: bytes | None = None
         for field in fields:
+            if field[0] == b"content-type" and field[1].partition(b"+")[0].partition(b";")[0] == b"application/grpc":
+                return parse_request_headers(fields)
             if field[0] != b":path":
                 others.append(field)
             elif path is None and (not others or others[-1][0][:1] == b":"):
@@ -163,10 +188,24 @@ class Http2RestServer(ConnectionOwner):
         return ParsedHeaders(message, common.expects_continue)
 
     def accept_stream(
-        self, connection: Connection, stream_id: int, headers: ParsedHeaders | bytes
+        self, connection: Connection, stream_id: int, headers: ParsedHeaders | RequestHeaders | bytes
     ) -> Http2Stream | bytes:
         assert isinstance(connection, RestConnection)
+        if isinstance(headers, RequestHeaders):
+            return self._accept_grpc_call(connection, stream_id, headers)
         return headers if isinstance(headers, bytes) else RestStream(connection, stream_id, headers, self.handle)
+
+    def _accept_grpc_call(
+        self, connection: RestConnection, stream_id: int, headers: RequestHeaders
+    ) -> Http2Stream | bytes:
+        if not connection.is_authenticated and self._grpc.has_valid_credentials(
+            Call(headers.path, headers.metadata, connection.peer, connection.peer_certificate)
+        ):
+            connection.is_authenticated = True
+            # At the limit, gRPC clients queue their calls behind their watches instead of opening another connection.
+            connection.allow_streams(ConnectionOwner.max_streams)
+        limit_bytes = MAX_MESSAGE_BYTES if connection.is_authenticated else MAX_UNAUTHENTICATED_MESSAGE_BYTES
+        return accept_call(self._grpc.methods, connection, stream_id, headers, limit_bytes)
 
 
 class RestStream(Http2Stream):

@@ -31,6 +31,8 @@ from argosy.objects import errors
 
 ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
+GRPC_HEADERS: Final = {"Argosy-Grpc": "argosy.v1"}
+"""Sent with /version, to tell clients that this address also serves the gRPC API."""
 VERSION_INFO: Final = {
     "major": str(KUBERNETES_VERSION[0]),
     "minor": str(KUBERNETES_VERSION[1]),
@@ -81,7 +83,7 @@ class NonResourceHandler:
         if parts[0] in ("healthz", "livez", "readyz"):
             return self._health.serve(http, parts[0], "/".join(parts[1:]))
         if path == "/version":
-            return responses.json_response(http, orjson.dumps(VERSION_INFO))
+            return responses.json_response(http, orjson.dumps(VERSION_INFO), headers=GRPC_HEADERS)
         if parts[0] in ("api", "apis"):
             return self._discover(http, parts)
         if parts[0] == "openapi":

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import socket
 from collections.abc import Awaitable, Callable
 
@@ -14,10 +15,12 @@ from argosy.control_plane.apiserver.background.aggregation.merged_openapi import
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest.app import RestServer, build_server_tls_context
 from argosy.control_plane.apiserver.edges.rest.health import HealthEndpoints
+from argosy.control_plane.apiserver.edges.rest.http2 import GrpcServices
 from argosy.control_plane.apiserver.edges.rest.non_resource_urls import NonResourceHandler
 from argosy.control_plane.apiserver.edges.rest.openapi_documents import LazyOpenApi
 from argosy.control_plane.apiserver.edges.rest.proxying.aggregated_requests import AggregatedApiProxy
 from argosy.control_plane.apiserver.edges.rest.streaming_subresources import StreamingSubresources
+from argosy.control_plane.apiserver.edges.rpc.api import GrpcApi
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.request import User
@@ -28,9 +31,9 @@ LISTEN_BACKLOG = 1024
 
 
 async def start_rest_server(
-    parts: ServerComponents, config: Config, host: Host
+    parts: ServerComponents, config: Config, host: Host, stopping: asyncio.Event
 ) -> tuple[RestServer, list[tuple[str, int]]]:
-    """Start the REST server and return it with the addresses it listens on.
+    """Start the HTTPS server, for REST and gRPC, and return it with the addresses it listens on.
 
     Raises ValueError if no certificate or key is configured, and OSError if a file or an address is unusable.
     """
@@ -51,7 +54,10 @@ async def start_rest_server(
         parts, config
     ).handle
     aggregated = AggregatedApiProxy(aggregation, parts.authorization, parts.pipeline.request_metrics)
-    rest = RestServer(parts, host, endpoints, streams, aggregated)
+    grpc = GrpcApi(parts, config, stopping, on_https_port=True)
+    services = GrpcServices(grpc.methods(), grpc.callers.has_valid_credentials)
+    rest = RestServer(parts, host, endpoints, streams, aggregated, services)
+    grpc.send_raw_requests_to(rest.connect_in_process)
     sockets = [_bind(item) for item in config.listen]
     sockets += [_inherited_socket(item) for item in config.listen_fds]
     await rest.listen(sockets, tls)

@@ -32,7 +32,8 @@ class AggregatedGrpcHandler:
         return self._calls.find_api(target.group, target.version)
 
     async def get_raw(self, message: Any, user: User, record: AuditRecord | None) -> bytes:
-        return pb.Object(json=await self._calls.get_raw(message.path, user, record)).SerializeToString()
+        raw, warnings = await self._calls.get_raw(message.path, user, record)
+        return pb.Object(json=raw, warnings=warnings).SerializeToString()
 
     async def request_object(
         self,
@@ -56,9 +57,9 @@ class AggregatedGrpcHandler:
         self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None
     ) -> bytes:
         if options.limit_bytes:
-            raw = await self._calls.list_page(remote, target, user, options, record)
+            raw, warnings = await self._calls.list_page(remote, target, user, options, record)
         else:
-            raw, _ = await self._calls.request("list", remote, target, user, record=record, options=options)
+            raw, warnings = await self._calls.request("list", remote, target, user, record=record, options=options)
         found = orjson.loads(raw)
         items, metadata = found.get("items") or [], found.get("metadata") or {}
         kind = str(found.get("kind") or "").removesuffix("List")
@@ -70,6 +71,7 @@ class AggregatedGrpcHandler:
             item.setdefault("kind", kind)
         answer = pb.ObjectList(
             items=[orjson.dumps(item) for item in items],
+            warnings=warnings,
             resource_version=str(metadata.get("resourceVersion") or ""),
             remaining_item_count=int(metadata.get("remainingItemCount") or 0),
         )

@@ -7,6 +7,7 @@ back as JSON.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Any, Final
@@ -17,6 +18,7 @@ import orjson
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.access.flow.control import FlowControl
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
 from argosy.control_plane.apiserver.background.aggregation.connector import error_from_response
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationLayer
@@ -44,23 +46,27 @@ _METHODS: Final = {
 
 
 class GrpcToRestProxy:
-    def __init__(self, aggregation: AggregationLayer, authorization: AuthorizerChain) -> None:
+    def __init__(self, aggregation: AggregationLayer, authorization: AuthorizerChain, flows: FlowControl) -> None:
+        self._flows = flows
         self._parts = aggregation
         self._authorization = authorization
 
     def find_api(self, group: str, version: str) -> AggregatedApi | None:
         return self._parts.services.find_api(group, version)
 
-    async def get_raw(self, path: str, user: User, record: AuditRecord | None = None) -> bytes:
-        """GET any path of an aggregated API and return the body.
+    def find_api_of_path(self, path: str) -> AggregatedApi | None:
+        words = path.partition("?")[0].split("/", 4)
+        return self.find_api(words[2], words[3]) if len(words) > 3 and words[:2] == ["", "apis"] else None
+
+    async def get_raw(self, path: str, user: User, record: AuditRecord | None = None) -> tuple[bytes, list[str]]:
+        """GET any path of an aggregated API and return (response JSON, warnings).
 
         Raises ApiError if the request fails or is a watch.
         """
-        parts = urlsplit(path)
-        words = parts.path.split("/", 4)
-        remote = self.find_api(words[2], words[3]) if len(words) > 3 and words[1] == "apis" else None
-        if remote is None or parts.scheme or parts.netloc:
+        remote = self.find_api_of_path(path)
+        if remote is None:
             raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
+        parts = urlsplit(path)
         found = api_paths.parse_api_path(parts.path, allow_extra_segments=True)
         if found is None:
             action = AuthzAttributes(user, "get", path=parts.path)
@@ -69,12 +75,10 @@ class GrpcToRestProxy:
             action = AuthzAttributes(
                 user, verb, found.group, found.resource, found.subresource, found.namespace, found.name
             )
-            if found.watch or (
-                verb == "list" and query_values.parse_bool(dict(parse_qsl(parts.query)).get("watch", "false"))
-            ):
-                raise errors.bad_request("GetRaw returns a single response; use Watch to watch")
+            reject_watch(path)
         self._authorization.require_allowed(action, record)
-        return (await self._exchange(remote, user, "GET", path))[0]
+        async with self._seat(action):
+            return await self._exchange(remote, user, "GET", path)
 
     async def request(
         self,
@@ -90,32 +94,31 @@ class GrpcToRestProxy:
         write: WriteOptions | None = None,
     ) -> tuple[bytes, list[str]]:
         """Make a call for one object or list and return (response JSON, warnings). Raises ApiError if it fails."""
-        self._authorize(verb, target, user, record)
+        action = self._authorize(verb, target, user, record)
         query = _list_query(options) + _write_query(write, patch)
         path = _path(remote, target, named=verb != "create" or bool(target.subresource))
         headers = [("Content-Type", patch.value if patch is not None else "application/json")] if body else []
-        return await self._exchange(
-            remote, user, _METHODS.get(verb, "GET"), path + _query_string(query), headers, body
-        )
+        async with self._seat(action):
+            return await self._exchange(
+                remote, user, _METHODS.get(verb, "GET"), path + _query_string(query), headers, body
+            )
 
     async def list_page(
         self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None = None
-    ) -> bytes:
-        """Return the JSON of a list, or of its first page if it exceeds `MAX_PAGE_BYTES`.
+    ) -> tuple[bytes, list[str]]:
+        """Return the JSON of a list, or of its first page if it exceeds `MAX_PAGE_BYTES`, and the warnings.
 
         Raises ApiError on failure.
         """
-        self._authorize("list", target, user, record)
+        action = self._authorize("list", target, user, record)
         if options.continue_ and not options.limit:
             options = replace(options, limit=DEFAULT_PAGE_SIZE)
         path = _path(remote, target, named=False)
         while True:
             try:
-                return (
-                    await self._read_response(
-                        remote, user, "GET", path + _query_string(_list_query(options)), MAX_PAGE_BYTES
-                    )
-                )[0]
+                async with self._seat(action):
+                    page = path + _query_string(_list_query(options))
+                    return await self._read_response(remote, user, "GET", page, MAX_PAGE_BYTES)
             except ResponseTooLarge as error:
                 if options.limit == 1:
                     raise errors.unavailable(f"error trying to reach service: {error}") from None
@@ -142,17 +145,24 @@ class GrpcToRestProxy:
             finally:
                 response.close()
 
-    def _authorize(self, verb: str, target: Any, user: User, record: AuditRecord | None) -> None:
+    def _authorize(self, verb: str, target: Any, user: User, record: AuditRecord | None) -> AuthzAttributes:
         if any("/" in part for part in (target.namespace, target.resource, target.name, target.subresource)):
             # A slash, even as %2F, would start a new path segment and so reach something that was not authorized.
             raise errors.bad_request("a target's namespace, resource, name and subresource must not contain '/'")
-        self._authorization.require_allowed(
-            AuthzAttributes(
-                user, verb, target.group, target.resource, target.subresource, target.namespace, target.name
-            ),
-            record,
-        )
+        action = target_attributes(user, verb, target)
+        self._authorization.require_allowed(action, record)
         validate_request_name(verb, (target.group, target.resource), target.name, target.subresource)
+        return action
+
+    @contextlib.asynccontextmanager
+    async def _seat(self, action: AuthzAttributes) -> AsyncIterator[None]:
+        """Hold a priority and fairness seat. Raises ApiError 429 if the request gets none."""
+        flow = self._flows.classify(action)
+        await self._flows.acquire_seat(flow)
+        try:
+            yield
+        finally:
+            self._flows.release_seat(flow)
 
     async def _exchange(
         self,
@@ -198,8 +208,7 @@ class GrpcToRestProxy:
             raise errors.unavailable(f"error trying to reach service: {error}") from None
         if not isinstance(_json(content), dict):
             raise errors.internal(f"{remote.name} returned a response that is not a JSON object")
-        warnings = [text for name, value in response.headers if name == "warning" and (text := _warning(value))]
-        return content, warnings
+        return content, warnings_of(response)
 
     async def _open(
         self,
@@ -255,6 +264,31 @@ def _json(body: bytes) -> Any:
         return orjson.loads(body)
     except orjson.JSONDecodeError:
         return None
+
+
+def target_attributes(user: User, verb: str, target: Any) -> AuthzAttributes:
+    return AuthzAttributes(
+        user, verb, target.group, target.resource, target.subresource, target.namespace, target.name
+    )
+
+
+def reject_watch(path: str) -> None:
+    """Raise ApiError 400 if a path with its query asks for a watch."""
+    name, _, query = path.partition("?")
+    found = api_paths.parse_api_path(name, allow_extra_segments=True)
+    if found is None:
+        return
+    is_list = not found.name and not found.subresource
+    if found.watch or (is_list and query_values.parse_bool(dict(parse_qsl(query)).get("watch", "false"))):
+        raise errors.bad_request("GetRaw returns a single response; use Watch to watch")
+
+
+def warnings_of(response: Response) -> list[str]:
+    """Return the texts of a response's Warning headers."""
+    values = (
+        value.encode("latin-1").decode("utf-8", "replace") for name, value in response.headers if name == "warning"
+    )
+    return [text for value in values if (text := _warning(value))]
 
 
 def _warning(value: str) -> str:

@@ -6,31 +6,34 @@ metadata carries the Kubernetes Status.
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from dataclasses import replace
 from typing import Any, Final
 
-import orjson
 from google.protobuf.message import DecodeError
 
 from argosy import logs
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
-from argosy.control_plane.apiserver.access.auth.x509 import CertificateUserCache, with_node_address
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rpc import watch_events
 from argosy.control_plane.apiserver.edges.rpc.aggregated import AggregatedGrpcHandler
-from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import GrpcToRestProxy
+from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import GrpcToRestProxy, target_attributes
 from argosy.control_plane.apiserver.edges.rpc.audit import (
-    STATUS_METADATA_KEY,
     AuditedStreamHandler,
     AuditedUnaryHandler,
     GrpcAuditor,
+    prepend,
 )
+from argosy.control_plane.apiserver.edges.rpc.callers import Callers
+from argosy.control_plane.apiserver.edges.rpc.raw import ConnectToRest, RawRequests
+from argosy.control_plane.apiserver.edges.rpc.status import ErrorWithWarnings, parse_request, to_rpc_error
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
+from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.list_json import list_json
 from argosy.control_plane.apiserver.state.request import (
@@ -46,7 +49,9 @@ from argosy.control_plane.apiserver.state.request import (
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
-from argosy.wire.rpc import Call, Code, Methods, RpcError, count_within
+from argosy.wire.grpc_health import HealthService
+from argosy.wire.grpc_reflection import ReflectionService
+from argosy.wire.rpc import Call, Methods, RpcError, Unary, count_within, parse_message
 
 METHOD_PREFIX: Final = "/argosy.v1.Api/"
 TARGET_MESSAGE_BYTES: Final = 8 << 20
@@ -73,23 +78,9 @@ MAX_OTHER_REQUEST_BYTES: Final = 1 << 20
 """The size limit for requests that carry no object. It is small because a message is read in full before
 authorization.
 """
-_WRITES: Final = ("Create", "Update", "Patch")
-_STREAMING_METHODS: Final = ("Watch", "Log", "Exec")
-_CODES: Final = {
-    400: Code.INVALID_ARGUMENT,
-    401: Code.UNAUTHENTICATED,
-    403: Code.PERMISSION_DENIED,
-    404: Code.NOT_FOUND,
-    405: Code.UNIMPLEMENTED,
-    409: Code.ABORTED,
-    410: Code.OUT_OF_RANGE,
-    413: Code.RESOURCE_EXHAUSTED,
-    422: Code.INVALID_ARGUMENT,
-    429: Code.RESOURCE_EXHAUSTED,
-    501: Code.UNIMPLEMENTED,
-    503: Code.UNAVAILABLE,
-    504: Code.DEADLINE_EXCEEDED,
-}
+_WRITES: Final = ("Create", "Update", "Patch", "Raw")
+_STREAMING_METHODS: Final = ("Watch", "Log", "Exec", "Raw")
+_DISCOVERY_PATHS: Final = ("/api", "/apis")
 _PATCHES: Final = {
     pb.PatchRequest.JSON: PatchType.JSON,
     pb.PatchRequest.MERGE: PatchType.MERGE,
@@ -98,28 +89,36 @@ _PATCHES: Final = {
 }
 
 
-def to_rpc_error(error: ApiError) -> RpcError:
-    metadata = {STATUS_METADATA_KEY: orjson.dumps(error.status)}
-    return RpcError(_CODES.get(error.code, Code.INTERNAL), error.message[:1024], metadata)
-
-
 class GrpcApi:
-    """The gRPC service. `trusted` is the user for callers without credentials, and is only for embedded servers."""
+    """The gRPC services of either the HTTPS port, which follows REST's defaults, or the components' own listeners.
 
-    def __init__(self, parts: ServerComponents, config: Config, default_user: User | None = None) -> None:
+    `default_user` is the user for callers without credentials, and is only for embedded servers.
+    """
+
+    def __init__(
+        self,
+        parts: ServerComponents,
+        config: Config,
+        stopping: asyncio.Event,
+        default_user: User | None = None,
+        *,
+        on_https_port: bool = False,
+    ) -> None:
         aggregation = parts.aggregation
         self._metrics = parts.metrics
         self._auditor = parts.auditor
         self._kubelet_tls_files = (config.ca, config.kubelet_certificate, config.kubelet_key)
         """The CA, client certificate and key files for connecting to kubelets."""
         self._pipeline = parts.pipeline
-        self._authentication = parts.authentication
         self._custom = parts.crd_controller
         own = DiscoveryDocuments(parts.resources, "")
         self._discovery = MergedDiscovery(own, aggregation.services, aggregation.documents)
-        self._aggregated = AggregatedGrpcHandler(GrpcToRestProxy(aggregation, parts.authorization))
-        self._pem = CertificateUserCache()
-        self._default_user = default_user
+        self._proxy = GrpcToRestProxy(aggregation, parts.authorization, parts.pipeline.flow_control)
+        self._aggregated = AggregatedGrpcHandler(self._proxy)
+        self.callers = Callers(parts, default_user, token_wins=not on_https_port)
+        self._default_field_validation = "Warn" if on_https_port else "Ignore"
+        self._health = HealthService([METHOD_PREFIX.strip("/")], stopping)
+        self._raw: RawRequests | None = None
 
     def methods(self) -> Methods:
         unary: dict[str, UnaryHandler] = {
@@ -140,41 +139,33 @@ class GrpcApi:
         methods = Methods(guarded, streams)
         if self._auditor is not None:
             context = self._pipeline.context
-            methods = GrpcAuditor(self._auditor, self._user, context.host.rng, context.resources).wrap_handlers(
-                guarded, streams
-            )
-        most_bytes = {
-            name: MAX_WRITE_REQUEST_BYTES if name in _WRITES else MAX_OTHER_REQUEST_BYTES
+            methods = GrpcAuditor(
+                self._auditor, self.callers.authenticate, context.host.rng, context.resources
+            ).wrap_handlers(guarded, streams)
+        get_raw = METHOD_PREFIX + "GetRaw"
+        # The REST server audits the raw requests that it serves.
+        raw = Methods({get_raw: self._route_get_raw(methods.unary[get_raw])}, {METHOD_PREFIX + "Raw": self._send_raw})
+        largest = {
+            METHOD_PREFIX + name: MAX_WRITE_REQUEST_BYTES if name in _WRITES else MAX_OTHER_REQUEST_BYTES
             for name in (*unary, *_STREAMING_METHODS)
         }
-        largest = {METHOD_PREFIX + name: most for name, most in most_bytes.items()}
-        return replace(methods, largest=largest, long=frozenset((METHOD_PREFIX + "List", METHOD_PREFIX + "GetRaw")))
+        methods = replace(methods.merge(raw), largest=largest, long=frozenset((METHOD_PREFIX + "List", get_raw)))
+        return methods.merge(self._health.methods()).merge(ReflectionService(pb.DESCRIPTOR).methods())
 
-    def _user(self, call: Call) -> User:
-        """Authenticate a call. A token takes precedence over the client certificate, which gRPC requests from all."""
-        token = call.metadata.get("authorization", "")
-        if isinstance(token, str) and token:
-            return self._authentication.authenticate(None, token)
-        certificate: User | None = None
-        if call.peer_certificate:
-            found, ends_s = self._pem.user_and_expiry(call.peer_certificate)
-            certificate = with_node_address(found, call.peer.rpartition(":")[0])
-            self._metrics.observe_certificate_expiry(ends_s - self._pipeline.context.host.clock.now())
-        if certificate is None and self._default_user is not None:
-            return self._default_user
-        return self._authentication.authenticate(certificate, "")
+    def send_raw_requests_to(self, connect: ConnectToRest) -> None:
+        """Serve every path through the REST server. Without one, GetRaw serves only discovery and aggregated APIs."""
+        self._raw = RawRequests(self.callers, connect)
 
-    def _caller(self, call: Call) -> User:
-        """Return the user that a call runs as. Raises ApiError 401 if unauthenticated, and 501 for impersonation.
+    def _route_get_raw(self, own_handler: Unary) -> Unary:
+        async def get_raw(request: bytes, call: Call) -> bytes:
+            path = parse_message(pb.RawRequest, request).path
+            is_own = path in _DISCOVERY_PATHS or not path.startswith("/") or self._proxy.find_api_of_path(path)
+            return await (own_handler(request, call) if is_own or self._raw is None else self._raw.get(path, call))
 
-        Only REST supports impersonation, because call metadata holds one value per key, too few for a list of groups.
-        """
-        user = self._user(call)
-        if call.metadata and any(key.lower().startswith("impersonate-") for key in call.metadata):
-            raise errors.status_error(
-                501, "NotImplemented", "impersonation is not supported over gRPC; use the REST API"
-            )
-        return user
+        return get_raw
+
+    def _send_raw(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
+        return self._raw.stream(requests, call) if self._raw is not None else _without_rest()
 
     def _guard(self, name: str, handler: UnaryHandler) -> AuditedUnaryHandler:
         verb, clock = _HTTP_VERBS[name], self._pipeline.context.host.clock
@@ -182,7 +173,7 @@ class GrpcApi:
         async def guarded(request: bytes, call: Call, record: AuditRecord | None = None) -> bytes:
             started, code = clock.monotonic(), 500
             try:
-                response = await handler(request, self._caller(call), record)
+                response = await handler(request, self.callers.effective_user(call, request, record), record)
                 code = 201 if name == "Create" else 200
                 return response
             except ApiError as error:
@@ -209,16 +200,30 @@ class GrpcApi:
             await self._custom.catch_up()
             served = resources.get(target.group, target.version, target.resource)
         if served is None:
+            # As in REST, only those who may use a resource learn that it does not exist.
+            action = target_attributes(user, verb, target)
+            self._pipeline.authorization.require_allowed(action, rest["audit_record"])
             error = errors.status_error(404, "NotFound", "the server could not find the requested resource")
             if self._pipeline.unserved_hook is not None:
-                names = target.group, target.resource, target.subresource, target.namespace, target.name
-                self._pipeline.unserved_hook(AuthzAttributes(user, verb, *names), "", error)
+                self._pipeline.unserved_hook(action, "", error)
             raise error
         namespace = target.namespace if served.kind.namespaced else ""
         return ApiRequest(user, verb, served, namespace, target.name, target.subresource, **rest)
 
+    async def _handle(self, request: ApiRequest) -> PipelineResult:
+        try:
+            return await self._pipeline.handle(request)
+        except ApiError as error:
+            if request.warnings:
+                raise ErrorWithWarnings(error, request.warnings) from None
+            raise
+
+    def _write_options(self, message: pb.WriteOptions, force: bool = False) -> WriteOptions:
+        validation = message.field_validation or self._default_field_validation
+        return WriteOptions(message.dry_run, message.field_manager, validation, force or None)
+
     async def _get(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.GetRequest, body)
+        message = parse_request(pb.GetRequest, body)
         options = ListOptions(resource_version=message.resource_version)
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.request_object(
@@ -228,15 +233,15 @@ class GrpcApi:
         return await self._object(request)
 
     async def _get_raw(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.RawRequest, body)
-        if message.path in ("/api", "/apis"):
+        message = parse_request(pb.RawRequest, body)
+        if message.path in _DISCOVERY_PATHS:
             self._pipeline.authorization.require_allowed(AuthzAttributes(user, "get", path=message.path), record)
             found, _ = self._discovery.aggregated_json(message.path == "/api", "v2")
             return pb.Object(json=found).SerializeToString()
         return await self._aggregated.get_raw(message, user, record)
 
     async def _list(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.ListRequest, body)
+        message = parse_request(pb.ListRequest, body)
         options = ListOptions(
             label_selector=message.label_selector,
             field_selector=message.field_selector,
@@ -251,7 +256,7 @@ class GrpcApi:
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.list(remote, message.target, user, options, record)
         request = await self._request("list", message.target, user, options=options, audit_record=record)
-        result = await self._pipeline.handle(request)
+        result = await self._handle(request)
         assert isinstance(result, ListResult)
         if record is not None and record.logs_response_body:
             record.set_response_body(list_json(result))
@@ -269,13 +274,14 @@ class GrpcApi:
             items=items,
             resource_version=result.resource_version,
             remaining_item_count=result.remaining_item_count or 0,
+            warnings=request.warnings,
         )
         setattr(response, "continue", result.continue_)
         return response.SerializeToString()
 
     async def _create(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.CreateRequest, body)
-        options = _options(message.options)
+        message = parse_request(pb.CreateRequest, body)
+        options = self._write_options(message.options)
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.request_object(
                 "create", remote, message.target, user, record=record, body=message.json, write=options
@@ -286,8 +292,8 @@ class GrpcApi:
         return await self._object(request)
 
     async def _update(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.UpdateRequest, body)
-        options = _options(message.options)
+        message = parse_request(pb.UpdateRequest, body)
+        options = self._write_options(message.options)
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.request_object(
                 "update", remote, message.target, user, record=record, body=message.json, write=options
@@ -298,11 +304,11 @@ class GrpcApi:
         return await self._object(request)
 
     async def _patch(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.PatchRequest, body)
+        message = parse_request(pb.PatchRequest, body)
         kind = _PATCHES.get(message.type)
         if kind is None:
             raise errors.bad_request("unknown patch type")
-        write = _options(message.options, message.force)
+        write = self._write_options(message.options, message.force)
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.request_object(
                 "patch", remote, message.target, user, record=record, body=message.body, patch=kind, write=write
@@ -319,7 +325,7 @@ class GrpcApi:
         return await self._object(request)
 
     async def _delete(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
-        message = _parse(pb.DeleteRequest, body)
+        message = parse_request(pb.DeleteRequest, body)
         options = ListOptions(
             label_selector=message.label_selector,
             field_selector=message.field_selector,
@@ -337,7 +343,7 @@ class GrpcApi:
         return await self._object(request)
 
     async def _object(self, request: ApiRequest) -> bytes:
-        result = await self._pipeline.handle(request)
+        result = await self._handle(request)
         assert not isinstance(result, WatchResult)
         content = list_json(_truncate_to_message(result)) if isinstance(result, ListResult) else result.raw
         if request.audit_record is not None:
@@ -348,7 +354,9 @@ class GrpcApi:
         self, requests: AsyncIterator[bytes], call: Call, record: AuditRecord | None = None
     ) -> AsyncIterator[bytes]:
         try:
-            message = _parse(pb.WatchRequest, await anext(requests, b""))
+            body = await anext(requests, b"")
+            user = self.callers.effective_user(call, body, record)
+            message = parse_request(pb.WatchRequest, body)
             options = ListOptions(
                 label_selector=message.label_selector,
                 field_selector=message.field_selector,
@@ -361,14 +369,11 @@ class GrpcApi:
                 fail_early=True,
             )
             if remote := self._aggregated.find_api(message.target):
-                user = self._caller(call)
                 async for message_out in self._aggregated.watch(remote, message.target, user, options, record):
                     yield message_out
                 return
-            request = await self._request(
-                "watch", message.target, self._caller(call), options=options, audit_record=record
-            )
-            result = await self._pipeline.handle(request)
+            request = await self._request("watch", message.target, user, options=options, audit_record=record)
+            result = await self._handle(request)
         except ApiError as error:
             raise to_rpc_error(error) from None
         assert isinstance(result, WatchResult)
@@ -376,6 +381,8 @@ class GrpcApi:
             record.emit_response_started(200)
         counted = self._pipeline.request_metrics.event_counter(request)
         async with contextlib.aclosing(result.batches) as batches:  # type: ignore[type-var]
+            if request.warnings:
+                yield pb.WatchEvents(warnings=request.warnings).SerializeToString()
             async for batch in batches:
                 for events in watch_events.encode_event_batch(request, batch, counted, TARGET_MESSAGE_BYTES):
                     yield events
@@ -391,12 +398,13 @@ class GrpcApi:
 
             streams = GrpcPodStreams(self._pipeline, KubeletDialer(*self._kubelet_tls_files))
             try:
+                first = await anext(requests, b"")
+                user = self.callers.effective_user(call, first, record)
                 if not self._kubelet_tls_files[1]:
                     detail = f"{name} needs the flags --kubelet-certificate and --kubelet-key"
                     raise errors.status_error(501, "NotImplemented", detail)
-                user = self._caller(call)
                 response = streams.stream_log if name == "Log" else streams.exec
-                async for chunk in response(requests, user, record):
+                async for chunk in response(prepend(first, requests), user, record):
                     yield chunk
             except ApiError as error:
                 raise to_rpc_error(error) from None
@@ -415,12 +423,6 @@ def _truncate_to_message(result: ListResult) -> ListResult:
     return replace(result, entries=result.entries[:count], remaining_item_count=left) if left else result
 
 
-def _options(message: pb.WriteOptions, force: bool = False) -> WriteOptions:
-    return WriteOptions(message.dry_run, message.field_manager, message.field_validation or "Ignore", force or None)
-
-
-def _parse(kind: Any, body: bytes) -> Any:
-    try:
-        return kind.FromString(body)
-    except DecodeError:
-        raise errors.bad_request("the request is not a valid protobuf message") from None
+async def _without_rest() -> AsyncIterator[bytes]:
+    raise to_rpc_error(errors.status_error(501, "NotImplemented", "Raw needs the REST API; set --listen"))
+    yield b""  # type: ignore[unreachable]

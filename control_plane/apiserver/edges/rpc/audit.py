@@ -17,6 +17,7 @@ import orjson
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.audit.record import AUDIT_ID_HEADER, AuditRecord, RequestOrigin
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, exact_selector_value
+from argosy.control_plane.apiserver.edges.rpc.status import STATUS_METADATA_KEY, parse_request
 from argosy.control_plane.apiserver.state import api_paths
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
@@ -25,8 +26,6 @@ from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
 from argosy.wire.rpc import Call, Methods, RpcError, Stream, Unary
 
-STATUS_METADATA_KEY: Final = "argosy-status-bin"
-"""The key of the trailing metadata entry that carries an error's Status."""
 REQUEST_TYPES: Final[dict[str, Any]] = {
     "Get": pb.GetRequest,
     "GetRaw": pb.RawRequest,
@@ -101,7 +100,7 @@ class GrpcAuditor:
         async def audited(requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
             first = await anext(requests, b"")
             record = self._begin(first, call)
-            async with contextlib.aclosing(handler(_prepend(first, requests), call, record)) as answers:  # type: ignore[type-var]
+            async with contextlib.aclosing(handler(prepend(first, requests), call, record)) as answers:  # type: ignore[type-var]
                 if record is None:
                     async for answer in answers:
                         yield answer
@@ -119,20 +118,16 @@ class GrpcAuditor:
         Return None if the call is not audited, or if its message or credentials are invalid, which the handler
         reports.
         """
-        from google.protobuf.message import DecodeError
-
         name = call.method.rpartition("/")[2]
         try:
-            message = REQUEST_TYPES[name].FromString(body)
-        except DecodeError:
+            message = parse_call(name, body, self._resources)
+        except ApiError:
             return None
-        if name != "GetRaw":
-            self._drop_namespace(message.start.target if name == "Exec" else message.target)
         try:
             user: User | None = self._user_of(call)
         except ApiError:
             user = None
-        action, version, uri = _describe_call(name, message, user or User(""))
+        action, version, uri = describe_call(name, message, user or User(""))
 
         def origin() -> RequestOrigin:
             metadata = call.metadata
@@ -149,16 +144,11 @@ class GrpcAuditor:
         if record is None:
             return None
         if user is None:
-            record.emit_unauthorized("Authentication failed, attempted: bearer")
+            tried = "attempted: bearer" if call.metadata.get("authorization") else "no credentials provided"
+            record.emit_unauthorized(f"Authentication failed, {tried}")
             return None
         record.emit_request_received()
         return record
-
-    def _drop_namespace(self, target: Any) -> None:
-        """Clear the namespace of a cluster-scoped target, so that it is audited the same way as it is authorized."""
-        served = self._resources.get(target.group, target.version, target.resource)
-        if served is not None and not served.kind.namespaced:
-            target.namespace = ""
 
 
 class _RecordCompleter:
@@ -183,13 +173,27 @@ class _RecordCompleter:
             self._record.emit_response_complete(0)
 
 
-async def _prepend(first: bytes, requests: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+async def prepend(first: bytes, requests: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
     yield first
     async for request in requests:
         yield request
 
 
-def _describe_call(name: str, message: Any, user: User) -> tuple[AuthzAttributes, str, Callable[[], str]]:
+def parse_call(name: str, body: bytes, resources: ResourceRegistry) -> Any:
+    """Decode a call's first message. Raises ApiError 400 if it is malformed.
+
+    The namespace of a cluster-scoped target is cleared, so that the call is described as it is authorized.
+    """
+    message = parse_request(REQUEST_TYPES[name], body)
+    if name != "GetRaw":
+        target = message.start.target if name == "Exec" else message.target
+        served = resources.get(target.group, target.version, target.resource)
+        if served is not None and not served.kind.namespaced:
+            target.namespace = ""
+    return message
+
+
+def describe_call(name: str, message: Any, user: User) -> tuple[AuthzAttributes, str, Callable[[], str]]:
     """Return a call's authorization attributes, its API version, and a function that builds its REST URI."""
     if name == "GetRaw":
         found = api_paths.parse_api_path(message.path.partition("?")[0], allow_extra_segments=True)

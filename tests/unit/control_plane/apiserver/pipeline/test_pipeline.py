@@ -76,8 +76,7 @@ async def test_grpc_log_and_exec_reject_targets_other_than_pods(api):
 
 @pytest.mark.parametrize("key", ["impersonate-user", "impersonate-group", "impersonate-extra-a"])
 @scene("with_api", kubelet_certificate="node.crt", kubelet_key="node.key")
-async def test_impersonation_over_grpc_is_rejected(api, *, key):
-    """Call metadata holds one value per key, so groups would be lost."""
+async def test_impersonation_over_grpc_is_never_ignored(api, *, key):
     identity = api.authority.issue("kubernetes-admin", organizations=("system:masters",))
     tls = Tls(api.authority.certificate, identity.certificate, identity.key)
     channel = api.network.host("client").dial(API_ADDRESS, tls)
@@ -92,8 +91,8 @@ async def test_impersonation_over_grpc_is_rejected(api, *, key):
                 pass
         failures.append(stream.value)
     for failure in failures:
-        assert failure.code is Code.UNIMPLEMENTED
-        assert "impersonation" in failure.message
+        assert failure.code is (Code.PERMISSION_DENIED if key == "impersonate-user" else Code.INVALID_ARGUMENT)
+        assert ('User "alice"' if key == "impersonate-user" else "impersonation") in failure.message
     await channel.close()
 
 

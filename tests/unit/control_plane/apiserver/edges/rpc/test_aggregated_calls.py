@@ -35,7 +35,7 @@ async def test_grpc_clients_reach_aggregated_apis(api, http, shelf) -> None:
     assert (await flavours.delete_collection(namespace="default"))["status"] == "Success"
     raw = await api.client().get_raw(f"{PATH}/namespaces/default/pods/*/requests?x=y")
     assert raw["path"] == ["pods", "requests"] and shelf.calls[-1].query == {"x": ["y"]}
-    for path in ("/apis/apps/v1/deployments", "https://evil/apis/a/b", "/healthz", ""):
+    for path in ("/apis/apps/v9/deployments", "https://evil/apis/a/b", "/nothing", ""):
         with pytest.raises(ApiError) as caught:
             await api.client().get_raw(path)
         assert caught.value.code == 404
