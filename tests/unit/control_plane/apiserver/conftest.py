@@ -189,7 +189,7 @@ def with_rest(with_api, tmp_path):
                     await stack.enter_async_context(session)
                     return RestClient(session, f"https://127.0.0.1:{port}")
 
-                while not begins and not api.server.parts.aggregation.progress.is_over:
+                while not begins and not api.server.components.aggregation.progress.is_complete:
                     await asyncio.sleep(0.001)
                 api.http_of, api.rest_authority = http_of, authority
                 await body(api, await http_of("kubernetes-admin", ("system:masters",)))
