@@ -52,13 +52,15 @@ async def _objects(client: Client, query: kubectl_get.GetQuery) -> list[JsonObje
     return [found] if query.is_single_object else list(found["items"])
 
 
-async def diagnose_cluster(client: Client, cluster: str, failure_message: str) -> list[str]:
-    """Diagnose the whole cluster, omitting what the failure message `failure_message` already covers.
+async def diagnose_cluster(client: Client, cluster: str, failure_message: str, begun_s: float = 0.0) -> list[str]:
+    """Diagnose the whole cluster, omitting what `failure_message` already covers.
 
+    Objects that are older than the test, which began at `begun_s`, come last, because they may be another test's.
     A test often notices a container's exit before the pod's status shows it. So if everything looks healthy, wait
     briefly for a pod to change and check again.
     """
-    diagnose = partial(live.unwell, client, None, cluster=cluster, context=well_known.context_name(cluster))
+    context = well_known.context_name(cluster)
+    diagnose = partial(live.unwell, client, None, cluster=cluster, context=context, since_s=begun_s)
     found = await diagnose()
     with contextlib.suppress(TimeoutError):
         async with asyncio.timeout(STATUS_LAG_S):

@@ -45,6 +45,8 @@ class FailureReporter:
         """Whether any results exist. Most runs have none and can skip looking for each test's directory."""
         self._recording: TestRecording | None = None
         """The recording of the current test."""
+        self._begun_s = 0.0
+        """When the current test began."""
         self.notes: list[str] = []
 
     def pytest_sessionstart(self) -> None:
@@ -54,7 +56,7 @@ class FailureReporter:
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
         if self._has_results:
             results.remove_test_directory(results.directory_for_test(self._options.results, item.nodeid))
-        self._recording = TestRecording(item)
+        self._recording, self._begun_s = TestRecording(item), RealClock.now()
         try:
             return (yield)
         finally:
@@ -78,7 +80,11 @@ class FailureReporter:
             return report
         recorded = self._save_recording(item, report, call, found) if is_recorded else []
         sections = (
-            [text for cluster in found for text in _describe_cluster_state(cluster, report.longreprtext)]
+            [
+                text
+                for cluster in found
+                for text in _describe_cluster_state(cluster, report.longreprtext, self._begun_s)
+            ]
             if report.failed
             else []
         )
@@ -153,12 +159,14 @@ def _clusters_of(item: pytest.Item) -> list[Cluster]:
     return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())
 
 
-def _describe_cluster_state(cluster: Cluster, message: str) -> list[str]:
+def _describe_cluster_state(cluster: Cluster, message: str, begun_s: float) -> list[str]:
     """Return the state of spawned programs and the cluster's diagnoses, omitting what `message` already covers."""
     from argosy.testing import explanations
 
     sections = [spawned.summary() for spawned in cluster.spawned]
     try:
-        return sections + cluster.ask(lambda client: explanations.diagnose_cluster(client, cluster.name, message))
+        return sections + cluster.ask(
+            lambda client: explanations.diagnose_cluster(client, cluster.name, message, begun_s)
+        )
     except ApiError:  # The cluster is gone or never started.
         return sections

@@ -10,7 +10,8 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Explanation, Finding, FindingReason
-from argosy.why.rules import custom, deletion, devices, ingress, node, pod, pvc, service, volume_snapshot, workload
+from argosy.why.rules import custom, deletion, devices, node, pod, pvc, rbac, volume_snapshot, webhook, workload
+from argosy.why.rules.networking import dns, gateway, ingress, service
 from argosy.why.rules.phrases import (
     RuleResult,
     closest_name,
@@ -20,7 +21,14 @@ from argosy.why.rules.phrases import (
     pluralize,
     suggest_names,
 )
-from argosy.why.snapshot import ALL_KINDS, Snapshot, last_event_timestamp, object_kind, qualified_kind
+from argosy.why.snapshot import (
+    ALL_KINDS,
+    Snapshot,
+    last_event_timestamp,
+    object_kind,
+    qualified_kind,
+    to_unix_seconds,
+)
 
 MAX_FINDINGS: Final = 5
 MAX_EVENTS: Final = 3
@@ -41,6 +49,14 @@ RULES_BY_KIND: Final[Mapping[str, Callable[[Snapshot, JsonObject], RuleResult]]]
     "Pod": pod.diagnose_pod,
     "Service": service.diagnose_service,
     "Ingress": ingress.diagnose_ingress,
+    "Gateway": gateway.diagnose_gateway,
+    **dict.fromkeys(gateway.ROUTE_KINDS, gateway.diagnose_route),
+    "BackendTLSPolicy": gateway.diagnose_policy,
+    "ValidatingWebhookConfiguration": webhook.diagnose_webhook_configuration,
+    "MutatingWebhookConfiguration": webhook.diagnose_webhook_configuration,
+    "CustomResourceDefinition": webhook.diagnose_crd,
+    "RoleBinding": rbac.diagnose_binding,
+    "ClusterRoleBinding": rbac.diagnose_binding,
 }
 """The rule for each kind. A problem that two objects share is reported under the kind listed first."""
 _WHICH_POD: Final = re.compile(r" in pod \S+\([0-9a-f-]{36}\)$")
@@ -51,7 +67,7 @@ _KIND_RANKS: Final = {kind: rank for rank, kind in enumerate(RULES_BY_KIND)}
 def explain(snapshot: Snapshot, obj: JsonObject) -> Explanation:
     """Explain whether `obj` is healthy, and if not, why. It must have `apiVersion` and `kind`."""
     reported = _explanation(obj, _diagnose(snapshot, obj))
-    return reported if reported.is_well else replace(reported, events=_last_events(snapshot, obj, reported.findings))
+    return replace(reported, events=_last_events(snapshot, obj, reported.findings)) if reported.findings else reported
 
 
 def explain_missing(snapshot: Snapshot, kind: str, namespace: str, name: str) -> Explanation:
@@ -71,28 +87,50 @@ def explain_missing(snapshot: Snapshot, kind: str, namespace: str, name: str) ->
     return Explanation(requested, namespace, False, finding.cause, (finding,))
 
 
-def unwell(snapshot: Snapshot, namespace: str | None = None, kinds: Sequence[str] = ()) -> list[Explanation]:
+def unwell(
+    snapshot: Snapshot, namespace: str | None = None, kinds: Sequence[str] = (), *, since_s: float = 0.0
+) -> list[Explanation]:
     """Explain the unhealthy objects in one or all namespaces, and unhealthy nodes, with the likely root cause first.
 
     An owned object is reported under its owner. Similar pods are reported once, and so is the evidence for a shared
     cause. With `kinds`, such as `Pod`, only objects of those kinds are reported, whether or not they have owners.
+    Namespaced objects that were created before the Unix time `since_s` are listed last.
     """
     if namespace and snapshot.is_known_missing("Namespace", "", namespace):
         return [explain_missing(snapshot, "Namespace", "", namespace)]
     found = list(_find_unhealthy(snapshot, namespace or "", kinds))
     found.sort(key=lambda each: (_RANKS[each[1].findings[0].reason], _KIND_RANKS.get(each[0], len(RULES_BY_KIND))))
+    if since_s:
+        found.sort(key=lambda each: _is_older(snapshot, each[0], each[1], since_s))
     reported: set[tuple[str, str, str]] = set()
     result = []
     for kind, each in found:
         findings = []
         inside = each.subject.partition("/")[2] if kind == "Namespace" else each.namespace
         for finding in each.findings:
-            key = ("" if finding.reason is FindingReason.NODE else inside, finding.subject, finding.cause)
+            key = (
+                "" if finding.reason in (FindingReason.NODE, FindingReason.DNS) else inside,
+                finding.subject,
+                finding.cause,
+            )
             again = replace(finding, cause=f"{finding.cause} (see above)", evidence=(), advice="", command="")
             findings.append(again if key in reported else finding)
             reported.add(key)
         result.append(replace(each, findings=tuple(findings)))
     return result
+
+
+def _is_older(snapshot: Snapshot, kind: str, explanation: Explanation, since_s: float) -> bool:
+    obj = snapshot.get(kind, explanation.namespace, explanation.subject.partition("/")[2]) or {}
+    created_s = to_unix_seconds(meta.metadata(obj).get("creationTimestamp"))
+    return bool(explanation.namespace) and created_s < int(since_s)
+
+
+def list_unchecked(snapshot: Snapshot, namespace: str | None, kinds: Sequence[str] = ()) -> list[str]:
+    """Return the names of the objects that no rule could judge: those of `kinds`, or else custom resources."""
+    candidates = (obj for obj in _candidates(snapshot, namespace or "", kinds) if kinds or "." in object_kind(obj))
+    results = ((obj, _diagnose(snapshot, obj)) for obj in candidates if object_kind(obj) != "Pod")
+    return sorted(format_object_name(obj) for obj, result in results if not (result.is_checked or result.findings))
 
 
 def _candidates(snapshot: Snapshot, namespace: str, kinds: Sequence[str]) -> list[JsonObject]:
@@ -153,21 +191,21 @@ def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = 
         return RuleResult(deletion.summarize_deletion(snapshot, obj), [*below, *kept])
     if kind in RULES_BY_KIND:
         return RULES_BY_KIND[kind](snapshot, obj)
+    if kind == "ConfigMap" and dns.is_corefile(obj):
+        return dns.diagnose_corefile(snapshot)
     if kind == "Namespace":
         inside = [reported for _, reported in _find_unhealthy(snapshot, meta.name(obj)) if reported.namespace]
         summary = (
-            f"it contains {pluralize(len(inside), 'unhealthy object')}" if inside else "all its objects are healthy"
+            f"it contains {pluralize(len(inside), 'unhealthy object')}"
+            if inside
+            else "none of its objects has a known problem"
         )
         return RuleResult(summary, [finding for told in inside for finding in told.findings])
     verdict = custom.diagnose_generic(snapshot, obj)
     owned = snapshot.owned_by(obj) if "." in kind else []
     if below := _dependent_findings(snapshot, obj, owned, ancestors):
-        summary = (
-            "an object that it owns is unhealthy"
-            if verdict.summary == custom.NO_PROBLEMS_SUMMARY
-            else verdict.summary
-        )
-        return RuleResult(summary, [*below, *(() if verdict.may_be_intentional else verdict.findings)])
+        own = [] if verdict.may_be_intentional else list(verdict.findings)
+        return RuleResult(verdict.summary if own else "an object that it owns is unhealthy", [*below, *own])
     return verdict
 
 
@@ -192,10 +230,13 @@ def _explanation(obj: JsonObject, verdict: RuleResult) -> Explanation:
     # Work in progress is not worth reporting next to a real problem.
     findings = [each for each in findings if each.reason is not FindingReason.IN_PROGRESS] or findings
     more = len(findings) - MAX_FINDINGS
-    summary = verdict.summary + (f" ({pluralize(more, 'more cause')} not shown)" if more > 0 else "")
-    return Explanation(
-        format_object_name(obj), meta.namespace(obj), not findings, summary, tuple(findings[:MAX_FINDINGS])
-    )
+    summary = verdict.summary
+    if findings and verdict.sounds_healthy:
+        summary += f", but it has {pluralize(len(findings), 'problem')}"
+    if more > 0:
+        summary += f" ({pluralize(more, 'more cause')} not shown)"
+    is_well = verdict.is_checked and not findings
+    return Explanation(format_object_name(obj), meta.namespace(obj), is_well, summary, tuple(findings[:MAX_FINDINGS]))
 
 
 def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Sequence[Finding]) -> tuple[str, ...]:

@@ -18,11 +18,13 @@ class FindingReason(StrEnum):
     """The category of a finding. A reason is listed before those that it can cause."""
 
     NODE = auto()
+    DNS = auto()
     WEBHOOK = auto()
     QUOTA = auto()
     POD_SECURITY = auto()
     REFUSED = auto()
     MISSING = auto()
+    RBAC = auto()
     STORAGE = auto()
     UNSCHEDULABLE = auto()
     IMAGE = auto()
@@ -34,6 +36,7 @@ class FindingReason(StrEnum):
     NETWORK_POLICY = auto()
     CRASH = auto()
     PROBE = auto()
+    SIDECAR = auto()
     FINALIZER = auto()
     NO_CONTROLLER = auto()
     SUSPENDED = auto()
@@ -95,7 +98,7 @@ class Finding:
 
 @dataclass(frozen=True)
 class Explanation:
-    """The diagnosis of one object. If `is_well` is false without findings, `gaps` says why it was not checked."""
+    """The diagnosis of one object. If `is_well` is false without findings, it was not checked."""
 
     subject: str
     """The object as kubectl names it, such as `deployment/web`."""

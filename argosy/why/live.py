@@ -25,7 +25,7 @@ from argosy.why import diagnosis
 from argosy.why.explanation import Explanation
 from argosy.why.readers import ApiReader, GrpcReader
 from argosy.why.rules.phrases import format_kind_name, format_list, format_object_name
-from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, Snapshot, object_kind, qualified_kind
+from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, ServiceProbe, Snapshot, object_kind, qualified_kind
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -33,6 +33,7 @@ if TYPE_CHECKING:
 TIMEOUT_S: Final = 5.0
 LOG_TIMEOUT_S: Final = 2.5
 """A shorter timeout for logs, so that a dead node cannot use up all the time."""
+PROBE_TIMEOUT_S: Final = 2.5
 MAX_ROUNDS: Final = 12
 MAX_CALLS: Final = 16
 """The limit on concurrent requests."""
@@ -85,13 +86,18 @@ async def unwell(
     context: str = "",
     kubeconfig: str = "",
     clock: Clock | None = None,
+    since_s: float = 0.0,
+    unchecked: list[str] | None = None,
 ) -> list[Explanation]:
     """Explain the unhealthy objects in a namespace, or in all namespaces if it is None.
 
-    Failed lookups are reported in a final explanation without findings.
+    Failed lookups are reported in a final explanation without findings. Objects that are older than the Unix time
+    `since_s` come last. The names of objects that no rule could judge are appended to `unchecked`.
     """
     fetcher = _SnapshotFetcher(client, timeout_s, clock, cluster, context, kubeconfig)
-    found = await fetcher.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds))
+    found = await fetcher.run(lambda snapshot: diagnosis.unwell(snapshot, namespace, kinds, since_s=since_s))
+    if unchecked is not None:
+        unchecked += diagnosis.list_unchecked(fetcher.snapshot(), namespace, kinds)
     if fetcher.gaps:
         whole = format_kind_name("Namespace", namespace) if namespace else "the cluster"
         found.append(Explanation(whole, "", False, "the results may be incomplete", gaps=fetcher.gap_lines()))
@@ -119,8 +125,9 @@ class _SnapshotFetcher:
         self._resources: dict[str, discovery.ApiResource] = {}
         self._objects: dict[tuple[str, str], JsonObject] = {}
         self._logs: dict[LogKey, list[str]] = {}
+        self._probes: dict[ServiceProbe, str] = {}
         self._complete: set[ObjectLookup] = set()
-        self._tried: set[ObjectLookup | LogKey] = set()
+        self._tried: set[ObjectLookup | LogKey | ServiceProbe] = set()
         self.gaps: dict[str, list[str]] = {}
         """The failed lookups, grouped by the reason for the failure."""
 
@@ -134,9 +141,9 @@ class _SnapshotFetcher:
                     self._resources[qualified_kind(each.api_version, each.kind)] = each
         except (ApiError, TimeoutError) as error:
             self._record_failure("anything", error)
-            return diagnose(self._snapshot())
+            return diagnose(self.snapshot())
         for _ in range(MAX_ROUNDS):
-            snapshot = self._snapshot()
+            snapshot = self.snapshot()
             result = diagnose(snapshot)
             wanted = [each for each in snapshot.missing_lookups if each not in self._tried]
             if not wanted:
@@ -148,14 +155,16 @@ class _SnapshotFetcher:
             else:
                 room = max(0, MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried))
                 self._tried.update(logs := [each for each in wanted if isinstance(each, LogKey)])
-                await asyncio.gather(*map(self._fetch_log, logs[:room]))
-        return diagnose(self._snapshot())
+                self._tried.update(probes := [each for each in wanted if isinstance(each, ServiceProbe)])
+                await asyncio.gather(*map(self._fetch_log, logs[:room]), *map(self._probe, probes))
+        return diagnose(self.snapshot())
 
-    def _snapshot(self) -> Snapshot:
+    def snapshot(self) -> Snapshot:
         return Snapshot(
             self._objects.values(),
             now=self._clock.now(),
             logs=self._logs,
+            probes=self._probes,
             complete=self._complete,
             cluster=self._cluster,
             context=self._context,
@@ -214,6 +223,21 @@ class _SnapshotFetcher:
                 self.gaps.setdefault("its node did not respond in time", []).append(f"the log of pod/{key.pod}")
             elif error.code not in (400, 404):  # These mean that the container has since been removed.
                 self._record_failure(f"the log of pod/{key.pod}", error)
+
+    async def _probe(self, probe: ServiceProbe) -> None:
+        """Send a probe. Its result stays unknown if the user may not send it or too little time is left."""
+        if asyncio.get_running_loop().time() + PROBE_TIMEOUT_S > self._end_s:
+            return
+        path = f"/api/v1/namespaces/{probe.namespace}/services/{probe.service}:{probe.port}/proxy{probe.path}"
+        try:
+            async with asyncio.timeout(PROBE_TIMEOUT_S):
+                await self._reader.probe(path)
+            self._probes[probe] = ""
+        except TimeoutError:
+            self._probes[probe] = f"a request through the API server timed out after {PROBE_TIMEOUT_S:g}s"
+        except ApiError as error:
+            if error.code in (502, 503):
+                self._probes[probe] = error.message
 
     def _record_failure(self, what: str, error: ApiError | TimeoutError) -> None:
         why = "the request timed out"

@@ -52,6 +52,9 @@ class ApiReader(Protocol):
     async def fetch_log_tail(self, key: LogKey) -> list[str]:
         """Return the last lines of a container's log."""
 
+    async def probe(self, path: str) -> None:
+        """Send a GET request and discard the response."""
+
     async def aclose(self) -> None: ...
 
 
@@ -82,6 +85,9 @@ class GrpcReader:
             limit_bytes=MAX_LOG_BYTES,
         )
         return [line async for line in lines]
+
+    async def probe(self, path: str) -> None:
+        await self._client.get_raw(path)
 
     async def aclose(self) -> None:
         await self._client.close()
@@ -122,6 +128,9 @@ class HttpsReader:
         query |= {"tailLines": str(TAIL_LINES), "limitBytes": str(MAX_LOG_BYTES)}
         body = await self._get("/api/v1" + _path("namespaces", key.namespace, "pods", key.pod, "log"), query, "*/*")
         return body.decode("utf-8", "replace").split("\n")
+
+    async def probe(self, path: str) -> None:
+        await self._get(path, {}, "*/*")
 
     async def aclose(self) -> None:
         await self._http.close()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from typing import Final
 
 from argosy import logs
@@ -19,6 +20,7 @@ log = logs.get("dns.reloader")
 
 EVENT_SOURCE: Final = "argosy-dns"
 FORBIDDEN_GRACE_S: Final = 1.0
+REPEAT_REJECTION_S: Final = 1800.0
 
 
 class CorefileReloader:
@@ -32,6 +34,8 @@ class CorefileReloader:
             for name in config_maps.MOUNT_DIRECTORIES
         }
         self._files: dict[str, str] | None = None
+        self._rejection = ""
+        """Why the current files were rejected, if they were."""
         self._changed = asyncio.Event()
         self.loaded = asyncio.Event()
         """Set once the initial configuration has been processed."""
@@ -54,7 +58,22 @@ class CorefileReloader:
                 self._changed.clear()
                 self._load()
                 self.loaded.set()
-                await self._changed.wait()
+                await self._wait_for_change()
+
+    async def _wait_for_change(self) -> None:
+        """Wait for a ConfigMap to change. Meanwhile repeat a rejection's Event, which would otherwise expire."""
+        while not self._changed.is_set():
+            with contextlib.suppress(TimeoutError):
+                await asyncio.wait_for(self._changed.wait(), REPEAT_REJECTION_S)
+            if self._rejection and not self._changed.is_set():
+                self._record_event(self._config_maps(), "Warning", "InvalidCorefile", self._rejection)
+
+    def _config_maps(self) -> dict[str, JsonObject]:
+        return {
+            name: obj
+            for name, informer in self._informers.items()
+            if (obj := informer.get(f"{config_maps.NAMESPACE}/{name}")) is not None
+        }
 
     async def _use_default_if_forbidden(self) -> None:
         """Start with the default Corefile if reading the ConfigMap is forbidden.
@@ -70,11 +89,7 @@ class CorefileReloader:
         self.loaded.set()
 
     def _load(self) -> None:
-        found = {
-            name: obj
-            for name, informer in self._informers.items()
-            if (obj := informer.get(f"{config_maps.NAMESPACE}/{name}")) is not None
-        }
+        found = self._config_maps()
         files = config_maps.files_by_path(
             {config_maps.MAIN_CONFIG_MAP: config_maps.default_config_map(self._env.zone.domain), **found}
         )
@@ -93,8 +108,10 @@ class CorefileReloader:
                 else "only cluster names are resolved"
             )
             log.error("invalid Corefile rejected", error=error, meanwhile=holds)
-            self._record_event(found, "Warning", "InvalidCorefile", f"{error}. Until this is fixed, {holds}")
+            self._rejection = f"{error}. Until this is fixed, {holds}"
+            self._record_event(found, "Warning", "InvalidCorefile", self._rejection)
             return
+        self._rejection = ""
         if self.loaded.is_set():
             log.info("Corefile reloaded")
             self._record_event(found, "Normal", "Reloaded", "DNS now uses the updated Corefile")

@@ -74,6 +74,16 @@ class WhyOptions:
     timeout: Annotated[str, typer.Option("--timeout", help="Timeout for the API server's responses.")] = "15s"
 
 
+@dataclass(frozen=True)
+class _Report:
+    found: list[Explanation]
+    healthy_message: str = ""
+    """What to print if nothing was found."""
+    unchecked: Sequence[str] = ()
+    is_incomplete: bool = False
+    """Whether `unchecked` has objects of a type that the user asked about."""
+
+
 def register(app: typer.Typer) -> None:
     app.command("why")(command_from_dataclass(WhyOptions, why))
 
@@ -88,29 +98,32 @@ def why(flags: WhyOptions) -> None:
 
     from argosy.objects.errors import ApiError
     from argosy.why.explanation import sanitize_line
+    from argosy.why.rules.phrases import format_list
 
     try:
         as_json = is_json_output(flags.output.lower())
-        found, healthy_message = asyncio.run(_explain(flags))
+        report = asyncio.run(_explain(flags))
     except (ApiError, ValueError, OSError) as error:
         print(
             f"argosy: {sanitize_line(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr
         )
         raise typer.Exit(EXIT_CHECK_FAILED) from None
-    is_well = all(each.is_well for each in found)
+    is_well = all(each.is_well for each in report.found) and not report.is_incomplete
     if as_json:
-        print(
-            json.dumps({"is_well": is_well, "explanations": [dataclasses.asdict(each) for each in found]}, indent=1)
-        )
+        explanations = [dataclasses.asdict(each) for each in report.found]
+        result = {"is_well": is_well, "explanations": explanations, "not_checked": report.unchecked}
+        print(json.dumps(result, indent=1))
     else:
-        text = "\n\n".join(map(str, found)) or sanitize_line(healthy_message)
+        text = "\n\n".join(map(str, report.found)) or sanitize_line(report.healthy_message)
+        if report.unchecked:
+            text += f"\n\nNot checked, because no rule applies: {sanitize_line(format_list(report.unchecked))}"
         print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
     if not is_well:
-        raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in found) else EXIT_CHECK_FAILED)
+        raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in report.found) else EXIT_CHECK_FAILED)
 
 
-async def _explain(flags: WhyOptions) -> tuple[list[Explanation], str]:
-    """Return the explanations, and the message to print if there are none. Raises ApiError, ValueError or OSError."""
+async def _explain(flags: WhyOptions) -> _Report:
+    """Diagnose what the arguments select. Raises ApiError, ValueError or OSError."""
     import asyncio
 
     from argosy.why import live
@@ -129,16 +142,19 @@ async def _explain(flags: WhyOptions) -> tuple[list[Explanation], str]:
         if any(name for _, name in wanted):
             objects = [_stub(resource, name, namespace or "") for resource, name in wanted]
             asking = (live.why(reader, each, timeout_s=timeout_s, **access) for each in objects)
-            return list(await asyncio.gather(*asking)), ""
+            return _Report(list(await asyncio.gather(*asking)))
         kinds = (
             [qualified_kind(each.api_version, each.kind) for each, _ in wanted] if len(wanted) == len(targets) else []
         )
         if kinds and not any(each.namespaced for each, _ in wanted):
             namespace = None
-        found = await live.unwell(reader, namespace, kinds=kinds, timeout_s=timeout_s, **access)
+        unchecked: list[str] = []
+        found = await live.unwell(reader, namespace, kinds=kinds, timeout_s=timeout_s, unchecked=unchecked, **access)
     what = f"All {' and '.join(each.plural for each, _ in wanted)} are" if kinds else "Everything is"
     where = f"the namespace {namespace}; use -A to check every namespace" if namespace else "the cluster"
-    return found, f"{what} healthy in {where}."
+    if unchecked:
+        return _Report(found, f"No problems were found in {where}.", unchecked, is_incomplete=bool(kinds))
+    return _Report(found, f"{what} healthy in {where}.")
 
 
 def _parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:

@@ -1,10 +1,12 @@
 """Diagnoses any kind that has no rules of its own, using the API conventions for `status`.
 
-A custom resource's status may have any shape, so every field's type is checked.
+A custom resource's status may have any shape, so every field's type is checked. An object whose status follows no
+known convention is reported as not checked, never as healthy.
 """
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Final
 
 from argosy.objects import meta
@@ -19,19 +21,11 @@ _GOOD: Final = (
 )
 """The suffixes of condition types that should be True."""
 _BAD: Final = (
-    "Failed",
-    "Failure",
-    "Error",
-    "Degraded",
-    "Stalled",
-    "Denied",
-    "Invalid",
-    "NotReady",
-    "Unhealthy",
-    "Unavailable",
+    *("Failed", "Failure", "Error", "Degraded", "Stalled", "Denied", "Invalid", "NotReady", "Unhealthy"),
+    *("Unavailable", "Conflicted"),
 )
 """The suffixes of condition types that should not be True."""
-NO_PROBLEMS_SUMMARY: Final = "it exists and reports no problems"
+_GOOD_PHASES: Final = ("active", "available", "bound", "completed", "healthy", "ready", "running", "succeeded")
 _BAD_PHASES: Final = ("failed", "error", "degraded", "lost")
 
 
@@ -42,44 +36,63 @@ def _is_wrong(condition: JsonObject) -> bool:
     return type_.endswith(_GOOD) and not is_true and condition.get("reason") != "ScalingDisabled"
 
 
-def diagnose_generic(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
-    status = obj["status"] if isinstance(obj.get("status"), dict) else {}
-    given = status.get("conditions")
-    conditions = [each for each in given if isinstance(each, dict)] if isinstance(given, list) else []
-    describe = kubectl_command(snapshot, "describe", obj)
+def conditions_of(status: object) -> list[JsonObject]:
+    """Return the conditions in a status, or in a part of one, whatever its shape."""
+    given = status.get("conditions") if isinstance(status, dict) else None
+    return [each for each in given if isinstance(each, dict)] if isinstance(given, list) else []
+
+
+def explain_conditions(
+    snapshot: Snapshot, obj: JsonObject, conditions: Sequence[JsonObject], prefix: str = ""
+) -> list[Finding]:
+    """Return a finding for each condition that reports a problem. `prefix` names the part of `obj` that has them."""
     found = []
     for each in filter(_is_wrong, conditions):
-        cause = f"{each.get('type')} is {each.get('status')}" + (f": {each['reason']}" if each.get("reason") else "")
-        evidence = (str(each.get("message") or ""),)
-        found.append(
-            Finding(
-                FindingReason.CONDITION, format_object_name(obj), cause, evidence, "see its full status", describe
-            )
+        reason = f": {each['reason']}" if each.get("reason") else ""
+        cause, evidence = (
+            f"{prefix}{each.get('type')} is {each.get('status')}{reason}",
+            str(each.get("message") or ""),
         )
-    phase = str(status.get("phase") or "")
-    if phase.lower() in _BAD_PHASES and not found:
-        evidence = (str(status.get("message") or ""),)
-        found.append(
-            Finding(
-                FindingReason.FAILED,
-                format_object_name(obj),
-                f"its phase is {phase}",
-                evidence,
-                "see its full status",
-                describe,
-            )
-        )
-    seen = [each.get("observedGeneration") for each in (status, *conditions)]
+        next_step = "see its full status", kubectl_command(snapshot, "describe", obj)
+        found.append(Finding(FindingReason.CONDITION, format_object_name(obj), cause, (evidence,), *next_step))
+    return found
+
+
+def find_unobserved_change(snapshot: Snapshot, obj: JsonObject, reports: Sequence[JsonObject]) -> list[Finding]:
+    """Return a finding if every `observedGeneration` in these statuses or conditions is outdated."""
+    seen = [each.get("observedGeneration") for each in reports]
     newest = max((each for each in seen if isinstance(each, int)), default=None)
-    if newest is not None and newest < meta.generation(obj):
-        evidence = (f"its generation is {meta.generation(obj)}, but its observedGeneration is {newest}",)
-        next_step = "check that its controller is running", snapshot.why_command("", "-A")
-        cause = "its controller has not acted on its last change"
-        found.append(Finding(FindingReason.NO_CONTROLLER, format_object_name(obj), cause, evidence, *next_step))
+    if newest is None or newest >= meta.generation(obj):
+        return []
+    evidence = (f"its generation is {meta.generation(obj)}, but its observedGeneration is {newest}",)
+    next_step = "check that its controller is running", snapshot.why_command("", "-A")
+    cause = "its controller has not acted on its last change"
+    return [Finding(FindingReason.NO_CONTROLLER, format_object_name(obj), cause, evidence, *next_step)]
+
+
+def diagnose_generic(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
+    status = obj["status"] if isinstance(obj.get("status"), dict) else {}
+    if not status:
+        return _without_status(snapshot, obj) if "." in object_kind(obj) else _without_rule(obj)
+    conditions, phase = conditions_of(status), str(status.get("phase") or "")
+    found = explain_conditions(snapshot, obj, conditions)
     summary = format_list(f"{each.get('type')}={each.get('status')}" for each in conditions) if conditions else phase
-    if not status and "." in object_kind(obj):
-        return _without_status(snapshot, obj)
-    return RuleResult(summary or NO_PROBLEMS_SUMMARY, found)
+    if phase.lower() in _BAD_PHASES and not found:
+        evidence, summary = (str(status.get("message") or ""),), phase
+        next_step = "see its full status", kubectl_command(snapshot, "describe", obj)
+        cause = f"its phase is {phase}"
+        found.append(Finding(FindingReason.FAILED, format_object_name(obj), cause, evidence, *next_step))
+    unobserved = find_unobserved_change(snapshot, obj, [status, *conditions])
+    if found or unobserved:
+        return RuleResult(summary if found else "its status is outdated", [*found, *unobserved])
+    if phase.lower() in _GOOD_PHASES or any(str(each.get("type")).endswith(_GOOD + _BAD) for each in conditions):
+        return RuleResult(summary)
+    shown = f" ({summary})" if summary else ""
+    return RuleResult(f"it exists, but no rule says whether its status{shown} is healthy", is_checked=False)
+
+
+def _without_rule(obj: JsonObject) -> RuleResult:
+    return RuleResult(f"it exists, but there is no rule for {obj.get('kind')} objects", is_checked=False)
 
 
 def _without_status(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
@@ -94,7 +107,7 @@ def _without_status(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
             [Finding(FindingReason.CONDITION, format_object_name(obj), cause, evidence, *next_step)],
         )
     if not _has_status_subresource(snapshot, obj):
-        return RuleResult("it exists, and its kind has no status to check")
+        return RuleResult("it exists, but it has no status to check", is_checked=False)
     evidence = (f"it was created {snapshot.format_age(meta.metadata(obj).get('creationTimestamp'))} ago",)
     next_step = "check that its controller is running", snapshot.why_command("", "-A")
     unseen = Finding(

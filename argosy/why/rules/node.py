@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 from argosy.pod_network import third_party_cni
 from argosy.pod_network.condition import NETWORK_UNAVAILABLE
 from argosy.why.explanation import Finding, FindingReason
-from argosy.why.rules import pod_network
+from argosy.why.rules.networking import pod_network
 from argosy.why.rules.phrases import RuleResult, format_kind_name, format_object_name, last_event_message, pluralize
 from argosy.why.snapshot import Snapshot, last_event_timestamp
 
@@ -104,6 +104,5 @@ def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
             f"; {snapshot.format_age(last_event_timestamp(event))} ago its kubelet reported a static pod error: "
             f"{event.get('message')}"
         )
-    return RuleResult(
-        summary, found, may_be_intentional=all(each.reason is FindingReason.SUSPENDED for each in found)
-    )
+    is_only_cordoned = all(each.reason is FindingReason.SUSPENDED for each in found)
+    return RuleResult(summary, found, may_be_intentional=is_only_cordoned, sounds_healthy=True)

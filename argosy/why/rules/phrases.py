@@ -20,7 +20,7 @@ _SHORT: Final = {"PersistentVolumeClaim": "pvc", "PersistentVolume": "pv"}
 
 
 class RuleResult(NamedTuple):
-    """A rule's result for one object. The object is healthy if there are no findings."""
+    """A rule's result for one object. The object is healthy if it was checked and there are no findings."""
 
     summary: str
     findings: Sequence[Finding] = ()
@@ -28,6 +28,10 @@ class RuleResult(NamedTuple):
     """Whether the state may be intentional, as for a suspended Job. If so, it is reported only when the user asks
     about this object or its kind.
     """
+    is_checked: bool = True
+    """Whether the rule could tell if the object is healthy. If not, `summary` says why."""
+    sounds_healthy: bool = False
+    """Whether `summary` describes only what works, so that it needs a caveat if there are findings."""
 
 
 def format_kind_name(kind: str, name: str) -> str:

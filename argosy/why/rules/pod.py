@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from typing import Final
@@ -9,18 +10,7 @@ from typing import Final
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
-from argosy.why.rules import (
-    deletion,
-    devices,
-    drivers,
-    image,
-    node,
-    placement,
-    pod_network,
-    policies,
-    pvc,
-    references,
-)
+from argosy.why.rules import deletion, devices, drivers, image, node, placement, pvc, rbac, references
 from argosy.why.rules.container import (
     ContainerDiagnoser,
     build_container_diagnosers,
@@ -28,9 +18,24 @@ from argosy.why.rules.container import (
     get_container_state,
     problem_termination,
 )
-from argosy.why.rules.phrases import RuleResult, format_object_name, kubectl_command, pluralize, suggest_spec_change
-from argosy.why.snapshot import Snapshot
+from argosy.why.rules.networking import dns, pod_network, policies
+from argosy.why.rules.phrases import (
+    RuleResult,
+    format_list,
+    format_object_name,
+    kubectl_command,
+    pluralize,
+    suggest_spec_change,
+)
+from argosy.why.snapshot import Snapshot, to_unix_seconds
 
+SLOW_START_S: Final = 300.0
+"""After this long, a pod that is not ready is no longer described as starting."""
+_DNS_ERROR: Final = re.compile(
+    r"no such host|bad address|name or service not known|name resolution|resolve host|getaddrinfo|UnknownHost"
+    r"|NXDOMAIN|SERVFAIL|no servers could be reached|lookup \S+.*(?:timeout|refused|misbehaving)",
+    re.IGNORECASE,
+)
 _NOT_YET: Final = ("", "ContainerCreating", "PodInitializing")
 _MOUNT: Final = ("FailedMount", "FailedMapVolume")
 _SANDBOX: Final = ("FailedPrepareDynamicResources", "FailedCreatePodSandBox")
@@ -91,7 +96,7 @@ def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
             ago = snapshot.format_age(ended.get("finishedAt"))
             summary += f"; container {each.get('name')} was restarted {ago} ago after {describe_exit(ended)}"
     summary = "; ".join(filter(None, [summary, policies.describe_egress_limits(snapshot, pod)]))
-    return RuleResult(summary, pod_network.diagnose_pod_connectivity(snapshot, [pod]))
+    return RuleResult(summary, pod_network.diagnose_pod_connectivity(snapshot, [pod]), sounds_healthy=True)
 
 
 def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
@@ -132,8 +137,36 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
             snapshot, pod
         )
         found = [replace(each, evidence=(*each.evidence, limit)) if each is suspects[0] else each for each in found]
-        found = [*pod_network.diagnose_pod_connectivity(snapshot, [pod]), *found]
-    return found or [_fallback_finding(snapshot, pod)]
+        logged = _find_logged_causes(snapshot, pod, [line for each in suspects for line in each.evidence])
+        found = [*pod_network.diagnose_pod_connectivity(snapshot, [pod]), *logged, *found]
+    return [*found, *_find_lingering_sidecars(snapshot, pod)] or [_fallback_finding(snapshot, pod)]
+
+
+def _find_logged_causes(snapshot: Snapshot, pod: JsonObject, lines: list[str]) -> list[Finding]:
+    """Return the problems of DNS and RBAC that a failing container's log points to."""
+    of_dns = dns.find_dns_problems(snapshot) if any(map(_DNS_ERROR.search, lines)) else []
+    return [*of_dns, *rbac.explain_forbidden_request(snapshot, pod, lines)]
+
+
+def _find_lingering_sidecars(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Return a finding if some containers of a run-to-completion pod have finished and the others keep it open."""
+    policy, statuses = meta.spec(pod).get("restartPolicy", "Always"), meta.status(pod).get("containerStatuses") or ()
+    running = [each["name"] for each in statuses if get_container_state(each, "running") is not None]
+    finished = {
+        each["name"]: ended
+        for each in statuses
+        if (ended := get_container_state(each, "terminated")) and (policy == "Never" or not ended.get("exitCode"))
+    }
+    if policy == "Always" or not running or not finished:
+        return []
+    cause = f"it cannot finish, because container {format_list(running)} is still running"
+    evidence = tuple(
+        f"container {name} finished {snapshot.format_age(ended.get('finishedAt'))} ago with {describe_exit(ended)}"
+        for name, ended in finished.items()
+    )
+    advice = "if that is a sidecar, move it to initContainers with restartPolicy: Always, so that it is stopped"
+    next_step = suggest_spec_change(snapshot, pod, advice)
+    return [Finding(FindingReason.SIDECAR, format_object_name(pod), cause, evidence, *next_step)]
 
 
 def _diagnose_container(container: ContainerDiagnoser) -> Finding | None:
@@ -213,6 +246,9 @@ def _fallback_finding(snapshot: Snapshot, pod: JsonObject) -> Finding:
         for each in build_container_diagnosers(snapshot, pod)
         if each.status
     ]
+    if 0 < to_unix_seconds(meta.metadata(pod).get("creationTimestamp")) < snapshot.now - SLOW_START_S:
+        cause, next_step = "it is not ready, and no rule explains why", ("see its status and events", describe)
+        return Finding(FindingReason.IN_PROGRESS, format_object_name(pod), cause, tuple(evidence), *next_step)
     wait = kubectl_command(snapshot, "wait", pod, "--for=condition=Ready")
     return Finding(
         FindingReason.IN_PROGRESS,

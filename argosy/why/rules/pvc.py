@@ -64,7 +64,9 @@ def diagnose_pod_pvcs(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 def diagnose_pvc(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
     phase, volume = meta.status(claim).get("phase") or "Pending", meta.spec(claim).get("volumeName", "")
     if phase == "Bound":
-        return RuleResult(f"Bound to volume {volume}", drivers.diagnose_bound_pvc(snapshot, claim))
+        return RuleResult(
+            f"Bound to volume {volume}", drivers.diagnose_bound_pvc(snapshot, claim), sounds_healthy=True
+        )
     if phase == "Lost" or snapshot.is_known_missing("PersistentVolume", "", volume):
         next_step = (
             "create that volume, or recreate the PVC without volumeName",

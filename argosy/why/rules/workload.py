@@ -80,10 +80,11 @@ def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
         found.append(
             Finding(FindingReason.SUSPENDED, format_object_name(workload), "its rollout is paused", (), *next_step)
         )
+    sounds_healthy = ready >= wanted and ", but" not in summary
     if found:
-        return RuleResult(summary, found)
+        return RuleResult(summary, found, sounds_healthy=sounds_healthy)
     if status.get("observedGeneration", 0) < meta.generation(workload):
-        return RuleResult(summary, [_not_yet_reconciled(snapshot, workload)])
+        return RuleResult(summary, [_not_yet_reconciled(snapshot, workload)], sounds_healthy=sounds_healthy)
     if ready < wanted or is_rolling:
         next_step = (
             "watch its pods",

@@ -14,9 +14,12 @@ VERSIONS = {
     **dict.fromkeys(STORAGE_KINDS, "storage.k8s.io/v1"),
     "EndpointSlice": "discovery.k8s.io/v1",
     "ValidatingWebhookConfiguration": "admissionregistration.k8s.io/v1",
+    **dict.fromkeys(("Role", "ClusterRole", "RoleBinding", "ClusterRoleBinding"), "rbac.authorization.k8s.io/v1"),
+    **dict.fromkeys(("GatewayClass", "Gateway", "HTTPRoute"), "gateway.networking.k8s.io/v1"),
     "Database": "example.com/v1",
 }
 CLUSTER_SCOPED_KINDS = ("Node", "Namespace", "IngressClass", "PersistentVolume", *STORAGE_KINDS)
+CLUSTER_SCOPED_KINDS += ("ClusterRole", "ClusterRoleBinding", "GatewayClass", "ValidatingWebhookConfiguration")
 
 
 def timestamp_ago(seconds: float) -> str:
@@ -95,6 +98,15 @@ def deployment(*states: dict, name: str = "web", replicas: int | None = None, **
         below,
         *(pod(f"{name}-1-{at}", each, owner=below, metadata=labels) for at, each in enumerate(states)),
     ]
+
+
+def web_service(port: int = 80) -> dict:
+    """Build the Service `web`, which selects the pods that `pod` builds."""
+    return build_object("Service", "web", spec={"selector": {"app": "web"}, "ports": [{"port": port}]})
+
+
+def causes_of(explanation: Explanation) -> list[str]:
+    return [finding.cause for finding in explanation.findings]
 
 
 def event(about: dict, reason: str, message: str, age_s: float = 5, **more) -> dict:

@@ -73,6 +73,14 @@ PAIRS: dict[str, Callable[[int], list[dict]]] = {
     "Services without pods, and workloads": lambda at: [*deployment(name=f"d{at}"), service(at, f"none-{at}")],
     "Ingresses and pods": lambda at: [pod(f"p{at}"), ingress(at, "s0"), service(0)],
     "Ingresses and other Services": lambda at: [ingress(at, f"none-{at}"), service(at)],
+    "routes and other Gateways": lambda at: [
+        build_object("HTTPRoute", f"r{at}", spec={"parentRefs": [{"name": f"none-{at}"}]}),
+        build_object("Gateway", f"g{at}"),
+    ],
+    "bindings and other Roles": lambda at: [
+        build_object("RoleBinding", f"b{at}", roleRef={"kind": "Role", "name": f"none-{at}"}),
+        build_object("Role", f"r{at}"),
+    ],
     "pods and tainted nodes": lambda at: [
         unschedulable(at, "node(s) had untolerated taint(s)"),
         node(f"n{at}", spec={"taints": [{"key": "gpu", "effect": "NoSchedule"}]}),

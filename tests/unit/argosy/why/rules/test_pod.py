@@ -220,3 +220,17 @@ def test_egress_network_policy_is_named(egress: list, said: str) -> None:
     assert (
         f"NetworkPolicy in {said}" in explain_first(pod(state=crash_loop_status(1)), policy).findings[0].evidence[-1]
     )
+
+
+def test_sidecar_that_outlives_the_main_container_keeps_the_pod_from_finishing() -> None:
+    containers = [{"name": "app", "image": "shop:1"}, {"name": "proxy", "image": "proxy:1"}]
+    statuses = [{"name": "app", "state": terminated_state(0, "Completed")}, {"name": "proxy", **running_status()}]
+    spec, status = {"restartPolicy": "Never", "containers": containers}, {"containerStatuses": statuses}
+    (finding,) = explain_first(pod(state=running_status(ready=False), spec=spec, status=status)).findings
+    assert finding.cause == "it cannot finish, because container proxy is still running"
+    assert "initContainers with restartPolicy: Always" in finding.advice
+
+
+def test_pod_that_has_been_unready_for_minutes_is_not_called_starting() -> None:
+    stuck = pod(state=waiting_status("ContainerCreating"), metadata={"creationTimestamp": timestamp_ago(660)})
+    assert explain_first(stuck).findings[0].cause == "it is not ready, and no rule explains why"

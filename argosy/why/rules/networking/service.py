@@ -12,7 +12,9 @@ from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.names import NameIndex
 from argosy.why.rules import pod as pod_rules
-from argosy.why.rules import pod_network, workload
+from argosy.why.rules import workload
+from argosy.why.rules.networking import dns, pod_network
+from argosy.why.rules.networking.policies import PortIngressPolicy
 from argosy.why.rules.phrases import (
     RuleResult,
     closest_name,
@@ -24,7 +26,6 @@ from argosy.why.rules.phrases import (
     last_event_message,
     pluralize,
 )
-from argosy.why.rules.policies import PortIngressPolicy
 from argosy.why.snapshot import Snapshot
 
 _CONTROLLER: Final = "endpointslice-controller.k8s.io"
@@ -90,17 +91,20 @@ def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, manual_only: bool
 def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
     spec = meta.spec(service)
     if spec.get("type") == "ExternalName":
-        return RuleResult(f"it is an alias for {spec.get('externalName')}")
+        return RuleResult(f"it is an alias for {spec.get('externalName')}, which is not probed", is_checked=False)
     if meta.key(service) == "default/kubernetes":
         return RuleResult("it is the API server's own Service")
+    if dns.is_builtin_service(snapshot, service):
+        return dns.diagnose_builtin_service(snapshot)
     pods = selected_pods(snapshot, service)
     has_endpoints = _has_endpoints(snapshot, service, manual_only=not pods)
     if not pods:
         if has_endpoints or (has_endpoints is None and not spec.get("selector")):
-            return RuleResult("its endpoints are not managed by a selector", _no_address(snapshot, service))
+            summary = "its endpoints are not selected pods, and are not probed"
+            return RuleResult(summary, _no_address(snapshot, service), is_checked=False)
         labels = format_labels(spec.get("selector") or {})
         if labels and not snapshot.has_fetched("Pod", meta.namespace(service), labels=labels):
-            return RuleResult("its pods could not be looked up")
+            return RuleResult("its pods could not be looked up", is_checked=False)
         return RuleResult("it has no endpoints", _no_pods(snapshot, service))
     takes_all = spec.get("publishNotReadyAddresses")
     ready = _cached_per_selector(
@@ -119,7 +123,7 @@ def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
     elif has_endpoints is False and not found:
         found.append(_not_yet(snapshot, service, "its endpoints have not been written yet"))
     if found:
-        return RuleResult(summary, found)
+        return RuleResult(summary, found, sounds_healthy=bool(ready))
     notes = list(dict.fromkeys(each.describe_allowed_peers() for each in port_policies))
     if unsure := [_target(each) for each in spec.get("ports") or () if not _is_served(ready[0], each)]:
         notes.append(f"they do not declare port {format_list(unsure)}, so check that they listen there")

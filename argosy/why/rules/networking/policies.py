@@ -11,7 +11,7 @@ from argosy.objects import meta
 from argosy.objects.endpoint_slice import DNS_SLICE_NAME, INGRESS_SLICE_NAME
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
-from argosy.why.rules import policy_index
+from argosy.why.rules.networking import policy_index
 from argosy.why.rules.phrases import format_list, format_object_name
 from argosy.why.snapshot import Snapshot
 

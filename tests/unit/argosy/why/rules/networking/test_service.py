@@ -53,7 +53,9 @@ def test_a_port_need_not_be_declared(targets: tuple, container: dict) -> None:
 def test_endpoints_by_hand() -> None:
     labels = {"labels": {"kubernetes.io/service-name": "web"}}
     piece = build_object("EndpointSlice", "web-1", metadata=labels, endpoints=[{"addresses": ["10.0.0.1"]}])
-    assert explain_first(service(selector=None), piece).is_well
+    assert str(explain_first(service(selector=None), piece)) == (
+        "service/web in shop was not checked: its endpoints are not selected pods, and are not probed"
+    )
     assert (
         explain_first(service(selector=None), complete=["EndpointSlice"]).findings[0].reason
         is FindingReason.NO_ENDPOINTS

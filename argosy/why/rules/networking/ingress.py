@@ -8,7 +8,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import pod as pod_rules
-from argosy.why.rules import service as service_rules
+from argosy.why.rules.networking import service as service_rules
 from argosy.why.rules.phrases import (
     RuleResult,
     closest_name,
@@ -38,7 +38,8 @@ def diagnose_ingress(snapshot: Snapshot, ingress: JsonObject) -> RuleResult:
             seen.append(backend)
             found += _diagnose_backend(snapshot, ingress, path, backend)
     found += [*_certificates(snapshot, ingress), *_rejections(snapshot, ingress)]
-    return RuleResult(f"its address is {format_list(addresses)}" if addresses else "it has no address", found)
+    summary = f"its address is {format_list(addresses)}" if addresses else "it has no address"
+    return RuleResult(summary, found, sounds_healthy=bool(addresses))
 
 
 def _class_name(ingress: JsonObject) -> str:

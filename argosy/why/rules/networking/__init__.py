@@ -1,0 +1,1 @@
+"""The rules for Services, Ingresses, the Gateway API, DNS, NetworkPolicies and the pod network."""

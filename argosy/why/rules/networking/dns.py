@@ -1,0 +1,72 @@
+"""Explains why cluster DNS fails: its server does not respond, or it rejected the Corefile.
+
+Argosy's DNS server is not a pod, so no status shows that it is down. It is asked for its metrics through the API
+server instead, and it reports a rejected Corefile in Events.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import meta
+from argosy.objects.endpoint_slice import DNS_SLICE_NAME
+from argosy.objects.types import JsonObject
+from argosy.why.explanation import Finding, FindingReason
+from argosy.why.rules.phrases import RuleResult, format_object_name, kubectl_command
+from argosy.why.snapshot import ServiceProbe, Snapshot
+
+NAMESPACE: Final = "kube-system"
+SERVICE: Final = "kube-dns"
+CONFIG_MAPS: Final = ("coredns", "coredns-custom")
+_PROBE: Final = ServiceProbe(NAMESPACE, SERVICE, "metrics", "/metrics")
+
+
+def is_builtin_service(snapshot: Snapshot, service: JsonObject) -> bool:
+    """Return whether this is the Service of Argosy's own DNS server, which a user may have replaced."""
+    if meta.key(service) != f"{NAMESPACE}/{SERVICE}" or meta.spec(service).get("selector"):
+        return False
+    return any(meta.name(each) == DNS_SLICE_NAME for each in snapshot.endpoint_slices(service) or ())
+
+
+def is_corefile(config_map: JsonObject) -> bool:
+    """Return whether the ConfigMap configures cluster DNS."""
+    return meta.namespace(config_map) == NAMESPACE and meta.name(config_map) in CONFIG_MAPS
+
+
+def diagnose_builtin_service(snapshot: Snapshot) -> RuleResult:
+    """Diagnose Argosy's own DNS server."""
+    error, rejected = snapshot.probe_error(_PROBE), _find_rejected_corefile(snapshot)
+    if error is None:
+        return RuleResult("the DNS server could not be probed", rejected, is_checked=False)
+    if not error:
+        return RuleResult("the DNS server responds", rejected, sounds_healthy=True)
+    next_step = "check whether it is running", snapshot.argosy_command("status")
+    down = Finding(FindingReason.DNS, f"service/{SERVICE}", "the DNS server does not respond", (error,), *next_step)
+    return RuleResult("pods cannot resolve names", [down, *rejected])
+
+
+def diagnose_corefile(snapshot: Snapshot) -> RuleResult:
+    """Diagnose the ConfigMaps that together make up the Corefile."""
+    if rejected := _find_rejected_corefile(snapshot):
+        return RuleResult("DNS does not use it", rejected)
+    return RuleResult("the DNS server has reported no error in it")
+
+
+def find_dns_problems(snapshot: Snapshot) -> list[Finding]:
+    """Return the problems of Argosy's own DNS server, for a pod that fails to resolve names."""
+    service = snapshot.get("Service", NAMESPACE, SERVICE)
+    is_builtin = service is not None and is_builtin_service(snapshot, service)
+    return list(diagnose_builtin_service(snapshot).findings) if is_builtin else []
+
+
+def _find_rejected_corefile(snapshot: Snapshot) -> list[Finding]:
+    """Return the server's last verdict if it was a rejection. It reports each verdict on both ConfigMaps."""
+    existing = [found for name in CONFIG_MAPS if (found := snapshot.get("ConfigMap", NAMESPACE, name))]
+    events = snapshot.events_for(existing[0], "InvalidCorefile", "Reloaded") if existing else []
+    if not events or events[-1]["reason"] == "Reloaded":
+        return []
+    message = str(events[-1].get("message") or "")
+    culprit = existing[0] if message.startswith("Corefile:") else existing[-1]
+    next_step = "fix the error above", kubectl_command(snapshot, "edit", culprit)
+    cause = "the DNS server rejected the Corefile"
+    return [Finding(FindingReason.DNS, format_object_name(culprit), cause, (message,), *next_step)]
