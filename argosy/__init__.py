@@ -2,7 +2,7 @@
 
     from argosy import Client
 
-    async with Client.from_kubeconfig() as client:
+    async with Client.connect() as client:
         pod = await client.pods.get("web-0", namespace="default")
 
 Objects are plain dictionaries, as in a manifest. Each name is imported on first use, so `import argosy` is cheap.
@@ -33,11 +33,13 @@ if TYPE_CHECKING:
     from argosy.sdk.conflicts import retry_conflicts
     from argosy.sdk.pods import ExecResult, Pods, Process
     from argosy.sdk.resource import Event, EventType, ObjectList, PatchType, Resource
+    from argosy.sdk.server_warnings import ApiWarning
     from argosy.work_queue import WorkQueue
 
 __all__ = [
     "ApiError",
     "ApiResource",
+    "ApiWarning",
     "Client",
     "Clock",
     "Column",
@@ -116,6 +118,7 @@ _lazy_names.install_lazy_attributes(
         "ObjectList": "argosy.sdk.resource",
         "PatchType": "argosy.sdk.resource",
         "Resource": "argosy.sdk.resource",
+        "ApiWarning": "argosy.sdk.server_warnings",
         "WorkQueue": "argosy.work_queue",
     },
 )

@@ -1,6 +1,6 @@
-"""The asyncio client for an Argosy cluster. It offers the operations of the Kubernetes API over gRPC.
+"""The asyncio client for the Kubernetes API. It uses gRPC with Argosy, and REST with any other cluster.
 
-async with Client.from_cluster() as client:
+async with Client.connect() as client:
     pod = await client.pods.get("web-0", namespace="default")
     async for event in client.pods.follow(namespace="default"): ...
 """
@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from collections.abc import AsyncIterator, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, Final, Literal
 
 import orjson
 
@@ -18,24 +19,28 @@ from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.builtin_resources import BuiltinResources
+from argosy.sdk.caller import CALL_TIMEOUT_S as CALL_TIMEOUT_S
+from argosy.sdk.caller import SERVICE as SERVICE
+from argosy.sdk.caller import STATUS_KEY as STATUS_KEY
+from argosy.sdk.caller import Response
 from argosy.sdk.conflicts import retry_conflicts as retry_conflicts
 from argosy.sdk.resource import Event as Event
 from argosy.sdk.resource import EventType as EventType
 from argosy.sdk.resource import ObjectList as ObjectList
 from argosy.sdk.resource import PatchType as PatchType
 from argosy.sdk.resource import Resource as Resource
-from argosy.sdk.resource import object_of
 from argosy.sdk.traffic import WriteTracker
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 if TYPE_CHECKING:
+    from argosy.sdk.config.server import ServerConfig
     from argosy.sdk.connection import ClusterAccess
     from argosy.sdk.pods import Pods
+    from argosy.sdk.scopes import ResourceScopes
+    from argosy.sdk.transport.channel import ClusterChannel
 
-SERVICE: Final = "/argosy.v1.Api/"
-STATUS_KEY: Final = "argosy-status-bin"
-CALL_TIMEOUT_S: Final = 30.0
+WARNINGS_KEY: Final = "argosy-warnings-bin"
 PATIENCE_S: Final = 15.0
 """The default retry period. It covers a restart of the API server, which takes a few seconds."""
 RETRY_MIN_S: Final = 0.1
@@ -58,11 +63,11 @@ def api_error(error: RpcError) -> errors.ApiError:
     return errors.internal(error.message)
 
 
-class Client(BuiltinResources):
-    """An asyncio client for one Argosy cluster, which fails over between its API servers.
+class Client(BuiltinResources[Resource]):
+    """An asyncio client for one cluster, which may be Argosy or any other Kubernetes.
 
-    Create one with `from_kubeconfig` or `from_cluster`, use it in a single event loop, and close it, usually with
-    `async with`. Each built-in resource is an attribute with its plural name, such as `client.deployments`.
+    Create one with `connect`, use it in a single event loop, and close it, usually with `async with`. Each built-in
+    resource is an attribute with its plural name, such as `client.deployments`.
 
     A failed request raises `ApiError` with the server's Status, or with code 503 if no server was reachable and 504
     on a timeout. Reads are retried for `patience_s` seconds while no server is reachable. Writes are sent only once,
@@ -84,9 +89,27 @@ class Client(BuiltinResources):
     ) -> None:
         if not addresses:
             raise ValueError("at least one API server address is required")
-        self._channels: list[Channel] = [network.dial(address, tls) for address in addresses]
+        self._set_up([network.dial(address, tls) for address in addresses], field_manager, patience_s)
+        self.server = ", ".join(addresses)
+        """The API server's URL or gRPC addresses, for use in messages."""
+        if token:
+            self._metadata["authorization"] = f"Bearer {token}"
+
+    def _set_up(self, channels: Sequence[Channel | ClusterChannel], field_manager: str, patience_s: float) -> None:
+        self._channels = channels
+        self._cluster: ClusterChannel | None = None
+        """The connection to the HTTPS port, which a client that was given gRPC addresses does not have."""
+        self._scopes: ResourceScopes | None = None
         self._current = 0
-        self._metadata = {"authorization": f"Bearer {token}"} if token else {}
+        self._metadata: dict[str, str] = {}
+        self.namespace = ""
+        """The namespace for calls that name none: the kubeconfig context's, or the pod's own."""
+        self.implied_namespace = ""
+        """The namespace for logs, exec, `wait` and `delete_collection`. Only `connect` sets it, because these calls
+        already had other defaults in 0.3.0.
+        """
+        self.reports_warnings = False
+        """Whether the server's warnings are issued as `ApiWarning`. The cluster's own components leave it off."""
         self._field_manager = field_manager
         self.patience_s = patience_s
         self.traffic = WriteTracker()
@@ -94,6 +117,52 @@ class Client(BuiltinResources):
         self._server_reachable = asyncio.Event()
         """Cleared when a server is unreachable, and set again by any response."""
         self._server_reachable.set()
+
+    @staticmethod
+    def connect(
+        kubeconfig: str | os.PathLike[str] = "",
+        *,
+        context: str = "",
+        namespace: str = "",
+        transport: Literal["", "auto", "grpc", "rest"] = "",
+        as_user: str = "",
+        as_groups: Sequence[str] = (),
+        user_agent: str = "",
+        field_manager: str = "argosy",
+        patience_s: float = PATIENCE_S,
+    ) -> Client:
+        """Connect to the cluster that kubectl would use. Nothing is sent until the first request.
+
+        The settings come from the file `kubeconfig`, or else from the merged files in `$KUBECONFIG`, from
+        `~/.kube/config` or from the pod's service account. `context`, `namespace`, `as_user` and `as_groups` work
+        like kubectl's `--context`, `--namespace`, `--as` and `--as-group`.
+
+        `transport` defaults to `$ARGOSY_TRANSPORT` or `auto`, which uses gRPC if the server is Argosy and REST
+        otherwise. Raises ValueError if no cluster is configured or its settings cannot be used.
+        """
+        from argosy.sdk import connection as connecting
+
+        config = connecting.server_config(os.fspath(kubeconfig), context, namespace, as_user, as_groups)
+        client = Client._for_server(config, transport, user_agent, field_manager, patience_s)
+        client.implied_namespace = config.namespace
+        return client
+
+    @staticmethod
+    def _for_server(
+        config: ServerConfig, transport: str, user_agent: str, field_manager: str, patience_s: float
+    ) -> Client:
+        from argosy.sdk.connection import default_user_agent
+        from argosy.sdk.scopes import ResourceScopes
+        from argosy.sdk.transport.channel import ClusterChannel
+
+        client = Client.__new__(Client)
+        scopes = ResourceScopes(client.get_raw)
+        transport = transport or os.environ.get("ARGOSY_TRANSPORT", "").strip().lower() or "auto"
+        channel = ClusterChannel(config, transport, user_agent or default_user_agent(), scopes)
+        client._set_up([channel], field_manager, patience_s)
+        client.server, client._cluster, client._scopes = config.url, channel, scopes
+        client.namespace, client.reports_warnings = config.namespace, True
+        return client
 
     @staticmethod
     def from_cluster(
@@ -111,16 +180,30 @@ class Client(BuiltinResources):
     def from_kubeconfig(
         path: str = "", *, context: str = "", field_manager: str = "argosy", patience_s: float = PATIENCE_S
     ) -> Client:
-        """Connect to the cluster of a kubeconfig context.
+        """Connect to the cluster of a kubeconfig context, as `connect` does, but never with a service account.
 
-        `path` defaults to the first existing file in `$KUBECONFIG`, or `~/.kube/config`, and `context` to the current
-        context. The cluster must be an Argosy cluster, and the user must have a client certificate. A cluster on this
-        machine is reached through its Unix sockets, any other at the gRPC port, which is the HTTPS port plus one.
-        Raises ValueError if the kubeconfig cannot be used.
+        An Argosy cluster on this machine is reached through its Unix sockets if this user may open them. Without a
+        `namespace`, logs and exec use `default`, and `wait` and `delete_collection` cover all namespaces.
         """
         from argosy.sdk import connection as connecting
+        from argosy.sdk.config.search import find_server
 
-        return _connect(connecting.kubeconfig_access(path, context), field_manager, patience_s)
+        config = find_server(path, context, os.environ, in_cluster=False)
+        client = Client._for_server(config, "", "", field_manager, patience_s)
+        if client.transport != "rest" and (access := connecting.socket_access(config)) is not None:
+            client._channels = [GrpcNetwork().dial(address, access.tls) for address in access.addresses]
+            client._metadata = {"authorization": f"Bearer {access.token}"} if access.token else {}
+        return client
+
+    @property
+    def transport(self) -> str:
+        """The transport in use: `grpc` or `rest`, or `auto` until the first request has chosen one."""
+        return self._cluster.transport if self._cluster is not None and self._cluster in self._channels else "grpc"
+
+    @property
+    def is_reachable(self) -> bool:
+        """False from the moment a request finds no server until another one gets a response."""
+        return self._server_reachable.is_set()
 
     async def __aenter__(self) -> Client:
         return self
@@ -168,14 +251,35 @@ class Client(BuiltinResources):
         return await discovery.resource_of(self, obj)
 
     async def get_raw(self, path: str) -> JsonObject:
-        """Send a GET request for a discovery document (`/api`, `/apis`) or for a path of an aggregated API."""
-        return object_of(await self.call("GetRaw", pb.RawRequest(path=path).SerializeToString(), read=True))
+        """Send a GET request for any path, such as `/version`, and return the JSON object in the response.
+
+        `/api` and `/apis` return aggregated discovery. Use `request` for other methods and content types.
+        """
+        from argosy.sdk.decoding import decode_object
+
+        response = await self.call("GetRaw", pb.RawRequest(path=path).SerializeToString(), read=True)
+        assert isinstance(response, bytes)
+        return decode_object(pb.Object.FromString(response).json)
 
     async def close(self) -> None:
         """Close the connections. Requests in flight fail with ApiError 503."""
         self._closed = True
-        for channel in self._channels:
-            await channel.close()
+        for channel in dict.fromkeys((*self._channels, self._cluster)):
+            if channel is not None:
+                await channel.close()
+
+    async def default_namespace(self, group: str, version: str, plural: str) -> str:
+        """Return the client's namespace if a resource is namespaced, and otherwise an empty string."""
+        if self._scopes is None or not await self._scopes.is_namespaced(group, version, plural):
+            return ""
+        return self.namespace
+
+    def warn(self, messages: Sequence[str]) -> None:
+        """Issue the server's warnings as Python warnings, if this client reports them."""
+        if self.reports_warnings:
+            from argosy.sdk import server_warnings
+
+            server_warnings.warn(messages)
 
     async def pause(self, seconds: float) -> None:
         """Sleep before a retry. If no API server was reachable, wake as soon as one responds to another request."""
@@ -195,10 +299,11 @@ class Client(BuiltinResources):
     ) -> pb.WriteOptions:
         """Build the options of a write request, using the client's field manager by default."""
         manager = field_manager or self._field_manager
-        return pb.WriteOptions(field_manager=manager, field_validation=field_validation, dry_run=dry_run)
+        validation = field_validation or ("Warn" if self.reports_warnings else "")
+        return pb.WriteOptions(field_manager=manager, field_validation=validation, dry_run=dry_run)
 
-    async def call(self, method: str, request: bytes, *, read: bool) -> bytes:
-        """Make a unary gRPC call, switching to the next API server if the current one is unreachable.
+    async def call(self, method: str, request: bytes, *, read: bool) -> Response:
+        """Make a unary call, switching to the next API server if the current one is unreachable.
 
         Reads are retried until `patience_s` has passed, as is any request that the server rejects with a retry delay.
         """
@@ -210,7 +315,7 @@ class Client(BuiltinResources):
         finally:
             self.traffic.record_write_end()
 
-    async def _call(self, method: str, request: bytes, *, read: bool) -> bytes:
+    async def _call(self, method: str, request: bytes, *, read: bool) -> Response:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + self.patience_s
         tried, backoff_s = 0, RETRY_MIN_S
@@ -224,13 +329,9 @@ class Client(BuiltinResources):
                 return response
             except RpcError as error:
                 if STATUS_KEY in error.metadata or error.code not in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
-                    failure = api_error(error)
-                    retry_after_s = errors.retry_after_s(failure)
-                    if not retry_after_s or self._closed or loop.time() + retry_after_s > deadline_s:
-                        raise failure from None
-                    await asyncio.sleep(retry_after_s)
+                    await self._sleep_or_raise(error, deadline_s)
                     continue
-                # # Switch away from a server that hangs too, but do not retry: it may still process the request.
+                # Switch away from a server that hangs too, but do not retry: it may still process the request.
                 self._switch_server(index)
                 tried += 1
                 if not read or self._closed or error.code is not Code.UNAVAILABLE:
@@ -244,25 +345,45 @@ class Client(BuiltinResources):
 
     async def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
-    ) -> AsyncIterator[bytes]:
-        """Make a streaming gRPC call. With `retry`, which is only for reads, try each server until one responds."""
-        attempts = len(self._channels) if retry else 1
-        for attempt in range(attempts):
+    ) -> AsyncIterator[Response]:
+        """Make a streaming call. With `retry`, which is only for reads, try each server until one responds.
+
+        A single request that the server rejects with a retry delay is sent again until `patience_s` has passed.
+        """
+        loop = asyncio.get_running_loop()
+        deadline_s = loop.time() + self.patience_s
+        attempts_left = len(self._channels) if retry else 1
+        while True:
             index = self._current
             has_responded = False
+            messages = self._channels[index].stream(SERVICE + method, request, metadata=self._metadata)
             try:
-                async for message in self._channels[index].stream(SERVICE + method, request, metadata=self._metadata):
-                    has_responded = True
-                    self._server_reachable.set()
-                    yield message
-            except RpcError as error:
-                if error.code is not Code.UNAVAILABLE or STATUS_KEY in error.metadata:
-                    raise api_error(error) from None
-                self._switch_server(index)
-                if has_responded or attempt + 1 == attempts:
-                    raise api_error(error) from None
-            else:
+                async with contextlib.aclosing(messages):  # type: ignore[type-var]
+                    async for message in messages:
+                        has_responded = True
+                        self._server_reachable.set()
+                        yield message
                 return
+            except RpcError as error:
+                if error.code is Code.UNAVAILABLE and STATUS_KEY not in error.metadata:
+                    self._switch_server(index)
+                    attempts_left -= 1
+                    if has_responded or not attempts_left:
+                        raise api_error(error) from None
+                else:
+                    may_repeat = not has_responded and isinstance(request, bytes)
+                    await self._sleep_or_raise(error, deadline_s if may_repeat else 0.0)
+
+    async def _sleep_or_raise(self, error: RpcError, deadline_s: float) -> None:
+        """Wait for the retry delay of a 429 if it ends before the deadline. Otherwise raise ApiError."""
+        if self.reports_warnings and STATUS_KEY in error.metadata:
+            self._server_reachable.set()
+            self.warn(orjson.loads(error.metadata.get(WARNINGS_KEY, "[]")))
+        failure = api_error(error)
+        retry_after_s = errors.retry_after_s(failure)
+        if not retry_after_s or self._closed or asyncio.get_running_loop().time() + retry_after_s > deadline_s:
+            raise failure from None
+        await asyncio.sleep(retry_after_s)
 
     def _switch_server(self, failed: int) -> None:
         self._server_reachable.clear()
@@ -272,6 +393,8 @@ class Client(BuiltinResources):
 
 def _connect(access: ClusterAccess, field_manager: str, patience_s: float) -> Client:
     network, addresses = GrpcNetwork(), access.addresses
-    return Client(
+    client = Client(
         network, addresses, access.tls, token=access.token, field_manager=field_manager, patience_s=patience_s
     )
+    client.reports_warnings = True
+    return client

@@ -9,7 +9,7 @@ import sys
 from typing import Final
 
 CLUSTER_MODULES: Final = (
-    *("pysyncobj", "hpack", "aiohttp", "isal", "lightkube", "jsonpatch", "jwt", "numpy"),
+    *("pysyncobj", "hpack", "isal", "lightkube", "jsonpatch", "jwt", "numpy"),
     *("prometheus_client", "dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
 )
 CLOUD_MODULES: Final = {

@@ -2,11 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
-from typing import Protocol
+from collections.abc import AsyncIterator, Sequence
+from typing import Final, Protocol, TypeAlias
 
+from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.traffic import WriteTracker
+
+SERVICE: Final = "/argosy.v1.Api/"
+STATUS_KEY: Final = "argosy-status-bin"
+CALL_TIMEOUT_S: Final = 30.0
+
+Response: TypeAlias = bytes | JsonObject
+"""A serialized message of argosy.v1.Api, or JSON that the REST transport has already decoded."""
 
 
 class RequestSender(Protocol):
@@ -14,12 +22,13 @@ class RequestSender(Protocol):
 
     patience_s: float
     traffic: WriteTracker
+    implied_namespace: str
 
-    async def call(self, method: str, request: bytes, *, read: bool) -> bytes: ...
+    async def call(self, method: str, request: bytes, *, read: bool) -> Response: ...
 
     def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
-    ) -> AsyncIterator[bytes]: ...
+    ) -> AsyncIterator[Response]: ...
 
     def write_options(
         self, dry_run: bool = False, field_manager: str = "", field_validation: str = ""
@@ -28,3 +37,7 @@ class RequestSender(Protocol):
     async def pause(self, seconds: float) -> None: ...
 
     def is_closed(self) -> bool: ...
+
+    async def default_namespace(self, group: str, version: str, plural: str) -> str: ...
+
+    def warn(self, messages: Sequence[str]) -> None: ...

@@ -5,14 +5,18 @@ from __future__ import annotations
 import base64
 import binascii
 import os
+import re
+import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import urlsplit
 
-from argosy import yaml_io
 from argosy.base import lazy_names, well_known
 from argosy.objects import errors
+from argosy.sdk.config.search import find_server
+from argosy.sdk.config.server import Impersonation, ServerConfig
+from argosy.wire.loopback import is_loopback
 from argosy.wire.rpc import Tls
 
 
@@ -49,13 +53,36 @@ def local_cluster_access(name: str) -> ClusterAccess:
     return ClusterAccess([f"unix:{path}" for path in sockets], tls)
 
 
-def kubeconfig_access(path: str, context: str) -> ClusterAccess:
-    """Return gRPC access for a kubeconfig context. Raises ValueError if invalid or without a certificate."""
-    found = load_context(path, context)
-    addresses, server_name = _addresses(found)
-    if not found.tls.certificate or not found.tls.key:
-        raise ValueError(f"{found.path}: user {found.user} has no client certificate, which the gRPC API requires")
-    return ClusterAccess(addresses, replace(found.tls, server_name=found.tls.server_name or server_name), found.token)
+def server_config(path: str, context: str, namespace: str, as_user: str, as_groups: Sequence[str]) -> ServerConfig:
+    """Return the settings for `Client.connect`, with its arguments applied. Raises ValueError if unusable."""
+    config = find_server(path, context, os.environ)
+    if as_user or as_groups:
+        identity = config.impersonation or Impersonation("")
+        groups = [as_groups] if isinstance(as_groups, str) else list(as_groups or identity.groups)
+        if not (username := as_user or identity.username):
+            raise ValueError("as_groups needs as_user, the user to impersonate")
+        config = replace(config, impersonation=replace(identity, username=username, groups=groups))
+    return replace(config, namespace=namespace or config.namespace)
+
+
+def default_user_agent() -> str:
+    """Return `PROGRAM argosy-python`. As with client-go, the program's name identifies it in audit logs."""
+    directory, name = os.path.split(sys.argv[0] if sys.argv else "")
+    name = os.path.basename(directory) if name == "__main__.py" else name.removesuffix(".py")
+    return f"{re.sub(r'[^A-Za-z0-9._-]', '', name).lstrip('-') or 'python'} argosy-python"
+
+
+def socket_access(config: ServerConfig) -> ClusterAccess | None:
+    """Return access through the Unix sockets of a cluster on this machine, or None if they cannot be used."""
+    user, name = config.user, well_known.cluster_name_from_context(config.cluster_name)
+    if not (name and is_loopback(config.host) and user.certificate) or user.token_file or config.impersonation:
+        return None
+    try:
+        sockets = well_known.api_sockets(name)
+    except PermissionError:
+        return None
+    tls = Tls(config.ca, user.certificate, user.key, config.server_name or "localhost")
+    return ClusterAccess([f"unix:{socket}" for socket in sockets], tls, user.token) if sockets else None
 
 
 def load_context(path: str, context: str) -> KubeconfigContext:
@@ -108,20 +135,9 @@ def _server(name: str, cluster: dict[str, Any], path: str) -> str:
     return server
 
 
-def _addresses(found: KubeconfigContext) -> tuple[list[str], str]:
-    """Return the gRPC addresses, and the TLS server name if it differs from the host name."""
-    url = urlsplit(found.server)
-    host, port = url.hostname or "", url.port or 443
-    if host in ("127.0.0.1", "::1", "localhost"):
-        local_name = well_known.cluster_name_from_context(found.cluster)
-        sockets = well_known.api_sockets(local_name) if local_name else []
-        if sockets:
-            return [f"unix:{socket}" for socket in sockets], "localhost"
-    url_host = f"[{host}]" if ":" in host else host
-    return [f"{url_host}:{port + 1}"], ""
-
-
 def _read(path: str) -> dict[str, Any]:
+    from argosy import yaml_io
+
     try:
         with open(path, "rb") as file:
             read = yaml_io.load_kubeconfig(file.read())

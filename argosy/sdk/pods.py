@@ -47,11 +47,14 @@ class ExecResult:
 class Pods(Resource):
     """The type of `client.pods`: a `Resource` that can also read logs and run commands in containers."""
 
+    def _pod_target(self, name: str, namespace: str) -> pb.Target:
+        return self.target(name, namespace or self.client.implied_namespace or "default")
+
     async def log_chunks(
         self,
         name: str,
         *,
-        namespace: str = "default",
+        namespace: str = "",
         container: str = "",
         follow: bool = False,
         previous: bool = False,
@@ -69,7 +72,7 @@ class Pods(Resource):
         options |= {"sinceSeconds": since_s} if since_s else {}
         options |= {"tailLines": tail_lines} if tail_lines is not None else {}
         options |= {"limitBytes": limit_bytes} if limit_bytes else {}
-        request = pb.LogRequest(target=self.target(name, namespace), options_json=orjson.dumps(options))
+        request = pb.LogRequest(target=self._pod_target(name, namespace), options_json=orjson.dumps(options))
         async with contextlib.aclosing(
             _stream_messages(self.client, "Log", request.SerializeToString(), retry=True)
         ) as messages:
@@ -80,7 +83,7 @@ class Pods(Resource):
         self,
         name: str,
         *,
-        namespace: str = "default",
+        namespace: str = "",
         container: str = "",
         follow: bool = False,
         previous: bool = False,
@@ -121,7 +124,7 @@ class Pods(Resource):
         name: str,
         command: Sequence[str],
         *,
-        namespace: str = "default",
+        namespace: str = "",
         container: str = "",
         stdin: bytes | None = None,
         timeout_s: float = 60.0,
@@ -159,7 +162,7 @@ class Pods(Resource):
         name: str,
         command: Sequence[str],
         *,
-        namespace: str = "default",
+        namespace: str = "",
         container: str = "",
         stdin: bool = False,
         tty: bool = False,
@@ -177,7 +180,7 @@ class Pods(Resource):
             "stderr": not tty,
             "tty": tty,
         }
-        start = pb.ExecFrame.Start(target=self.target(name, namespace), options_json=orjson.dumps(options))
+        start = pb.ExecFrame.Start(target=self._pod_target(name, namespace), options_json=orjson.dumps(options))
         return Process(self.client, pb.ExecFrame(start=start))
 
 
@@ -286,4 +289,5 @@ async def _stream_messages(
     stream = client.stream(method, request, retry=retry)
     async with contextlib.aclosing(stream):  # type: ignore[type-var]
         async for message in stream:
+            assert isinstance(message, bytes)
             yield message

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 from collections.abc import AsyncIterator, Sequence
 from dataclasses import dataclass
 from enum import Enum
@@ -13,7 +14,7 @@ import orjson
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.caller import RequestSender
+from argosy.sdk.caller import RequestSender, Response
 
 if TYPE_CHECKING:
     from argosy.sdk.watch import ObjectPredicate
@@ -44,7 +45,7 @@ class EventType(Enum):
     BOOKMARK = pb.WatchEvent.BOOKMARK
 
 
-_EVENT_TYPES: Final = {int(one.value): one for one in EventType}
+_EVENT_TYPES: Final = {key: one for one in EventType for key in (int(one.value), one.name)}
 """A lookup table, because calling the Enum costs more than the rest of decoding an event."""
 
 
@@ -69,8 +70,8 @@ class ObjectList:
 class Resource:
     """A handle for one API resource, such as `client.deployments`. Its methods raise `ApiError` on failure.
 
-    Objects are plain dictionaries. Leave `namespace` empty for cluster-scoped resources, or to list or watch all
-    namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`.
+    Objects are plain dictionaries. Without a `namespace`, calls use the client's, except that lists and watches cover
+    all namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`.
     """
 
     def __init__(
@@ -124,10 +125,31 @@ class Resource:
             subresource=subresource,
         )
 
+    async def _namespace(self, given: str) -> str:
+        return given or await self._client.default_namespace(self.group, self.version, self.plural)
+
+    async def _object_target(self, name: str, namespace: str, subresource: str = "") -> pb.Target:
+        if self._client.implied_namespace:
+            checked_name(name)  # REST rejects such names, and a client from `connect` acts alike on both transports.
+        return self.target(name, namespace or await self._namespace(""), subresource)
+
+    async def _implied_namespace(self, given: str) -> str:
+        """Return the namespace for a call that covers all namespaces unless its client came from `connect`."""
+        return await self._namespace(given) if self._client.implied_namespace else given
+
+    def _object(self, response: Response) -> JsonObject:
+        if not isinstance(response, bytes):
+            return response
+        message = pb.Object.FromString(response)
+        if message.warnings:
+            self._client.warn(message.warnings)
+        result: JsonObject = orjson.loads(message.json)
+        return result
+
     async def get(self, name: str, *, namespace: str = "", subresource: str = "") -> JsonObject:
         """Return an object, or one of its subresources. Raises ApiError 404 if it does not exist."""
-        request = pb.GetRequest(target=self.target(name, namespace, subresource))
-        return object_of(await self._client.call("Get", request.SerializeToString(), read=True))
+        request = pb.GetRequest(target=await self._object_target(name, namespace, subresource))
+        return self._object(await self._client.call("Get", request.SerializeToString(), read=True))
 
     async def list(
         self,
@@ -174,7 +196,13 @@ class Resource:
         )
         setattr(request, "continue", continue_)
         body = await self._client.call("List", request.SerializeToString(), read=True)
+        if not isinstance(body, bytes):
+            page = meta.metadata(body)
+            version, token = page.get("resourceVersion", ""), page.get("continue", "")
+            return ObjectList(body["items"], version, token, page.get("remainingItemCount") or None)
         response = pb.ObjectList.FromString(body)
+        if response.warnings:
+            self._client.warn(response.warnings)
         items: list[JsonObject] = []
         for start in range(0, len(response.items), DECODE_ITEMS):
             await asyncio.sleep(0)
@@ -233,16 +261,32 @@ class Resource:
             metadata_only=self._metadata_only,
             without_managed_fields=self._lean,
         )
-        async for message in self._client.stream("Watch", request.SerializeToString()):
-            events: list[Event] = []
-            for item in pb.WatchEvents.FromString(message).events:
-                body = orjson.loads(item.json)
+        messages = self._client.stream("Watch", request.SerializeToString())
+        async with contextlib.aclosing(messages):  # type: ignore[type-var]
+            async for message in messages:
+                events, failure = self._events(message)
+                if events:
+                    yield events
+                if failure is not None:
+                    raise errors.ApiError(failure)
+
+    def _events(self, message: Response) -> tuple[Sequence[Event], JsonObject | None]:
+        """Decode a batch of watch events. If it ends with an error, also return that error's Status."""
+        events: list[Event] = []
+        if isinstance(message, bytes):
+            batch = pb.WatchEvents.FromString(message)
+            if batch.warnings:
+                self._client.warn(batch.warnings)
+            for item in batch.events:
                 if item.type == pb.WatchEvent.ERROR:
-                    if events:
-                        yield events
-                    raise errors.ApiError(body)
-                events.append(Event(_EVENT_TYPES[item.type], body))
-            yield events
+                    return events, orjson.loads(item.json)
+                events.append(Event(_EVENT_TYPES[item.type], orjson.loads(item.json)))
+        else:
+            for line in message["events"]:
+                if line["type"] == "ERROR":
+                    return events, line["object"]
+                events.append(Event(_EVENT_TYPES[line["type"]], line["object"]))
+        return events, None
 
     def follow(
         self, *, namespace: str = "", labels: str = "", fields: str = "", bookmarks: bool = False
@@ -284,6 +328,7 @@ class Resource:
         from argosy.sdk import watch as following
 
         checks = following.build_wait_target(condition, until, deleted)
+        namespace = await self._implied_namespace(namespace)
         return await following.wait_for_object(self, name, namespace, checks, timeout_s)
 
     async def scale(self, name: str, replicas: int, *, namespace: str = "") -> JsonObject:
@@ -307,22 +352,22 @@ class Resource:
         only with `field_validation="Strict"`.
         """
         request = pb.CreateRequest(
-            target=self.target(name, namespace or meta.namespace(obj), subresource),
+            target=self.target(name, await self._namespace(namespace or meta.namespace(obj)), subresource),
             json=orjson.dumps(obj),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
-        return object_of(await self._client.call("Create", request.SerializeToString(), read=False))
+        return self._object(await self._client.call("Create", request.SerializeToString(), read=False))
 
     async def update(
         self, obj: JsonObject, *, subresource: str = "", dry_run: bool = False, field_manager: str = ""
     ) -> JsonObject:
         """Replace an object and return the result. Raises ApiError 409 if its resourceVersion is outdated."""
         request = pb.UpdateRequest(
-            target=self.target(obj["metadata"]["name"], meta.namespace(obj), subresource),
+            target=self.target(obj["metadata"]["name"], await self._namespace(meta.namespace(obj)), subresource),
             json=orjson.dumps(obj),
             options=self._client.write_options(dry_run, field_manager),
         )
-        return object_of(await self._client.call("Update", request.SerializeToString(), read=False))
+        return self._object(await self._client.call("Update", request.SerializeToString(), read=False))
 
     async def update_status(self, obj: JsonObject) -> JsonObject:
         """Replace an object's status and return the result. Conflicts raise ApiError 409, as in `update`."""
@@ -342,13 +387,13 @@ class Resource:
     ) -> JsonObject:
         """Patch an object and return the result. The default `type` is a JSON merge patch."""
         request = pb.PatchRequest(
-            target=self.target(name, namespace, subresource),
+            target=await self._object_target(name, namespace, subresource),
             type=type.value,
             body=orjson.dumps(patch),
             options=self._client.write_options(dry_run, field_manager),
             force=force,
         )
-        return object_of(await self._client.call("Patch", request.SerializeToString(), read=False))
+        return self._object(await self._client.call("Patch", request.SerializeToString(), read=False))
 
     async def apply(
         self, obj: JsonObject, *, field_manager: str = "", force: bool = False, dry_run: bool = False
@@ -383,8 +428,9 @@ class Resource:
         `propagation` is `Background`, `Foreground` or `Orphan`. `uid` and `resource_version` are preconditions.
         """
         options = _delete_options(grace_period_s, propagation, uid, resource_version)
-        request = pb.DeleteRequest(target=self.target(name, namespace), options_json=orjson.dumps(options))
-        return object_of(await self._client.call("Delete", request.SerializeToString(), read=False))
+        target = await self._object_target(name, namespace)
+        request = pb.DeleteRequest(target=target, options_json=orjson.dumps(options))
+        return self._object(await self._client.call("Delete", request.SerializeToString(), read=False))
 
     async def delete_collection(
         self,
@@ -397,21 +443,23 @@ class Resource:
         limit: int = 0,
         continue_: str = "",
     ) -> JsonObject:
-        """Delete all matching objects, in all namespaces if none is given, and return them as a list object.
+        """Delete all matching objects and return them as a list object.
+
+        Without `namespace`, a client from `Client.connect` uses its own, and any other deletes in all namespaces.
 
         A request has 30 seconds, enough for a few thousand objects. For more, set `limit` and pass the result's
         `metadata.continue` as `continue_` to the next call.
         """
         options = _delete_options(grace_period_s, propagation, "", "")
         request = pb.DeleteRequest(
-            target=self.target(namespace=namespace),
+            target=self.target(namespace=await self._implied_namespace(namespace)),
             options_json=orjson.dumps(options),
             label_selector=labels,
             field_selector=fields,
             limit=limit,
             **{"continue": continue_},
         )
-        return object_of(await self._client.call("Delete", request.SerializeToString(), read=False))
+        return self._object(await self._client.call("Delete", request.SerializeToString(), read=False))
 
 
 def _delete_options(grace_period_s: int | None, propagation: str, uid: str, resource_version: str) -> dict[str, Any]:
@@ -428,6 +476,8 @@ def _delete_options(grace_period_s: int | None, propagation: str, uid: str, reso
     return options
 
 
-def object_of(body: bytes) -> JsonObject:
-    result: JsonObject = orjson.loads(pb.Object.FromString(body).json)
-    return result
+def checked_name(name: str, description: str = "name") -> str:
+    """Return a name. Raises ApiError 400 if it would address something else in a path, such as the collection."""
+    if name in ("", ".", "..") or "/" in name or "%" in name:
+        raise errors.bad_request(f"invalid {description} {name!r}: it may not be empty, . or .., or contain / or %")
+    return name

@@ -117,7 +117,7 @@ async def follow_resource(
                 for event in state.apply_list(items):
                     yield event
                 if bookmarks:
-                    yield _bookmark(version)
+                    yield initial_events_bookmark(version)
             watch = resource.watch_batches(
                 namespace=namespace, labels=labels, fields=fields, resource_version=version, bookmarks=True
             )
@@ -166,7 +166,7 @@ async def _list(resource: Resource, namespace: str, labels: str, fields: str) ->
             return items, page.resource_version
 
 
-def _bookmark(version: str) -> Event:
+def initial_events_bookmark(version: str) -> Event:
     metadata = {"resourceVersion": version, "annotations": {INITIAL_EVENTS_END_ANNOTATION: "true"}}
     return Event(EventType.BOOKMARK, {"metadata": metadata})
 

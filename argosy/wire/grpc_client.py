@@ -25,6 +25,7 @@ from argosy.wire.rpc import MAX_MESSAGE_BYTES, Channel, Code, Metadata, RpcError
 _CHANNEL_OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.max_receive_message_length", MAX_MESSAGE_BYTES),
     ("grpc.max_send_message_length", MAX_MESSAGE_BYTES),
+    ("grpc.max_metadata_size", 1 << 20),  # A Status with many validation errors travels in the trailers.
     ("grpc.initial_reconnect_backoff_ms", 100),
     # Despite its name, this is the timeout of a connection attempt, up to the server's first frame. It is short so
     # that an attempt lost in a partition is abandoned soon after the partition heals.
@@ -161,12 +162,14 @@ class GrpcChannel:
             await channel.close()
 
 
-def dial(address: str, tls: Tls | None) -> Channel:
-    """Return a channel that connects on its first call."""
+def dial(address: str, tls: Tls | None, *, user_agent: str = "", is_direct: bool = False) -> Channel:
+    """Return a channel that connects on its first call. With `is_direct`, the proxy variables are ignored."""
     options = list(_CHANNEL_OPTIONS)
+    if user_agent:
+        options.append(("grpc.primary_user_agent", user_agent))
     if address.startswith("unix:"):
         options.append(("grpc.default_authority", "localhost"))
-    elif is_loopback(address.rpartition(":")[0].strip("[]")):
+    elif is_direct or is_loopback(address.rpartition(":")[0].strip("[]")):
         options.append(("grpc.enable_http_proxy", 0))  # As in Go: a proxy's loopback is not ours.
     if tls is not None or not address.startswith("unix:"):  # containerd drops clients that ping this often.
         options += _KEEPALIVE
@@ -177,7 +180,9 @@ def dial(address: str, tls: Tls | None) -> Channel:
 
     def make() -> Any:
         current = tls.renewed()
-        credentials = grpc.ssl_channel_credentials(current.ca, current.key or None, current.certificate or None)
+        credentials = grpc.ssl_channel_credentials(
+            current.ca or None, current.key or None, current.certificate or None
+        )
         return grpc.aio.secure_channel(address, credentials, options=options)
 
     return GrpcChannel(make, tls.files or ())

@@ -35,6 +35,7 @@ from argosy.node_agent.runtime.fake import FAKE_ANNOTATION_PREFIX, FakeRuntime
 from argosy.node_agent.volumes.local_path import LocalPathProvisioner, NodeScope
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.caller import Response
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.rpc import Network, Tls
 from argosy.wire.server_tls import optional_client_auth_context
@@ -240,7 +241,7 @@ class ConcurrencyLimitedClient(Client):
         super().__init__(network, addresses, tls, field_manager="kubelet")
         self._places = asyncio.Semaphore(MAX_CONCURRENT_API_CALLS)
 
-    async def call(self, method: str, request: bytes, *, read: bool) -> bytes:
+    async def call(self, method: str, request: bytes, *, read: bool) -> Response:
         async with self._places:
             return await super().call(method, request, read=read)
 

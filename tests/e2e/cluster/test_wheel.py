@@ -21,7 +21,7 @@ from argosy.testing import run
 from tests.e2e import clients
 from tests.root import ROOT
 
-SERVERS_ONLY = ("aiohttp", "numpy", "lightkube", "pysyncobj", "redis", "dns", "hpack")
+SERVERS_ONLY = ("numpy", "lightkube", "pysyncobj", "redis", "dns", "hpack")
 NAME = f"wheel-{os.getpid()}"
 OPERATOR = """
 apiVersion: apps/v1

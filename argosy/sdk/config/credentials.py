@@ -1,0 +1,94 @@
+"""Keeps a user's credentials current while files are rotated and plugins' tokens expire."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import math
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.host import Clock
+from argosy.objects import errors
+from argosy.sdk.config import exec_plugin
+from argosy.sdk.config.server import UserConfig
+
+REREAD_S: Final = 10.0
+"""How long the content of a token or certificate file is used before the file is read again."""
+
+
+@dataclass(frozen=True)
+class Credential:
+    """What a request presents: an Authorization header, a client certificate, both or neither."""
+
+    authorization: str = field(default="", repr=False)
+    certificate: bytes = b""
+    key: bytes = field(default=b"", repr=False)
+
+
+class CredentialSource:
+    """Caches a user's credential. It is the same object for as long as its content does not change."""
+
+    def __init__(self, user: UserConfig, clock: Clock) -> None:
+        self._user = user
+        self._clock = clock
+        self._credential = Credential("", user.certificate, user.key)
+        self._token = user.token
+        self._expires_at_s = -math.inf
+        self._loads = 0
+        self._loading = asyncio.Lock()
+
+    async def current(self) -> Credential:
+        """Return the credential, loading it if it has expired. Raises ApiError 401 if it cannot be obtained."""
+        if self._clock.now() >= self._expires_at_s:
+            await self._load()
+        return self._credential
+
+    async def replace(self, rejected: Credential) -> bool:
+        """Load the credential again after a 401, and return whether there is now a different one to try."""
+        if rejected is self._credential:
+            await self._load()
+        return rejected is not self._credential
+
+    async def _load(self) -> None:
+        loads = self._loads
+        async with self._loading:
+            if loads != self._loads:
+                return  # Concurrent requests share one run of the plugin, which may prompt the user.
+            if self._user.exec is not None:
+                result = await exec_plugin.run(self._user.exec)
+                loaded = Credential(_bearer(result.token), result.certificate, result.key)
+                self._expires_at_s = result.expires_at_s
+            else:
+                loaded = self._read_files()
+                self._expires_at_s = self._clock.now() + REREAD_S
+            self._loads += 1
+            if loaded != self._credential:
+                self._credential = loaded
+
+    def _read_files(self) -> Credential:
+        """Read the files again. One that is missing or empty is being replaced, so its last content stays in use."""
+        user = self._user
+        self._token = _read(user.token_file).decode("utf-8-sig", "replace").strip() or self._token
+        authorization = _bearer(self._token)
+        if user.username or user.password:
+            authorization = "Basic " + base64.b64encode(f"{user.username}:{user.password}".encode()).decode()
+        certificate = _read(user.certificate_file) or self._credential.certificate
+        return Credential(authorization, certificate, _read(user.key_file) or self._credential.key)
+
+
+def _bearer(token: str) -> str:
+    if not (token.isascii() and token.isprintable()):
+        message = "the bearer token contains a line break or another character that a header cannot carry"
+        raise errors.status_error(401, "Unauthorized", message)
+    return f"Bearer {token}" if token else ""
+
+
+def _read(path: str) -> bytes:
+    if not path:
+        return b""
+    try:
+        with open(path, "rb") as file:
+            return file.read()
+    except OSError:
+        return b""

@@ -1,0 +1,19 @@
+"""Decodes JSON that came over HTTP, where a proxy or a login page may have answered in the API server's place."""
+
+from __future__ import annotations
+
+import orjson
+
+from argosy.objects import errors
+from argosy.objects.types import JsonObject
+
+
+def decode_object(body: bytes) -> JsonObject:
+    """Parse a JSON object. Raises ApiError 500 if the body is anything else."""
+    try:
+        decoded = orjson.loads(body)
+    except orjson.JSONDecodeError:
+        decoded = None
+    if not isinstance(decoded, dict):
+        raise errors.status_error(500, "InternalError", f"the response is not a JSON object: {body[:80]!r}")
+    return decoded

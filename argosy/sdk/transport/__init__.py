@@ -1,0 +1,1 @@
+"""Carries the client's requests to any cluster: over gRPC to Argosy, and over REST to every other server."""

@@ -1,0 +1,165 @@
+"""Performs the calls of argosy.v1.Api over the Kubernetes REST API, so that the client works with any cluster.
+
+JSON responses are returned decoded, with the differences from gRPC removed: list items get their apiVersion and kind,
+and objects lose the fields that the request asked to omit.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import AsyncGenerator, AsyncIterator
+from typing import Any
+
+import orjson
+
+from argosy.objects import errors, meta
+from argosy.objects.types import JsonObject
+from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import CALL_TIMEOUT_S, Response
+from argosy.sdk.config.credentials import Credential
+from argosy.sdk.decoding import decode_object
+from argosy.sdk.scopes import ResourceScopes
+from argosy.sdk.transport import rest_requests
+from argosy.sdk.transport.http_session import HttpSession, WebSocketPipe
+from argosy.sdk.transport.rest_requests import RestRequest
+from argosy.sdk.watch import initial_events_bookmark
+from argosy.streaming import remotecommand
+from argosy.tasks import background
+from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
+
+
+class RestTransport:
+    def __init__(self, http: HttpSession, scopes: ResourceScopes) -> None:
+        self.http = http
+        self._scopes = scopes
+
+    async def unary(self, credential: Credential, method: str, request: bytes, timeout_s: float | None) -> Response:
+        """Make a call that has one response."""
+        if method == "GetRaw":
+            rest = rest_requests.raw_get(pb.RawRequest.FromString(request).path)
+            body = await self.http.fetch(credential, "GET", rest.path, rest.headers, b"", timeout_s)
+            return pb.Object(json=body).SerializeToString()
+        message, rest = await self._translate(method, request)
+        try:
+            body = await self.http.fetch(credential, rest.method, rest.path, rest.headers, rest.body, timeout_s)
+        except errors.ApiError as error:
+            if error.code == 404 and not (error.status.get("details") or {}).get("name"):
+                self._scopes.forget(message.target.group, message.target.version, message.target.resource)
+            raise
+        result = decode_object(body)
+        if method == "List":
+            result["items"] = await self._trim(message, _typed_items(result))
+        return result
+
+    def stream(
+        self, credential: Credential, method: str, request: bytes | AsyncIterator[bytes]
+    ) -> AsyncGenerator[Response, None]:
+        """Make a call that has a stream of responses."""
+        if not isinstance(request, bytes):
+            return self._command(credential, method.lower(), request)
+        return self._watch(credential, request) if method == "Watch" else self._log(credential, request)
+
+    async def _translate(self, method: str, request: bytes) -> tuple[Any, RestRequest]:
+        message = rest_requests.MESSAGES[method].FromString(request)
+        target = message.target
+        is_namespaced = bool(target.namespace) and await self._scopes.is_namespaced(
+            target.group, target.version, target.resource
+        )
+        return message, rest_requests.translate(method, message, is_namespaced=is_namespaced)
+
+    async def _trim(self, message: pb.ListRequest | pb.WatchRequest, objects: list[JsonObject]) -> list[JsonObject]:
+        """Remove what `Resource.lean` and `Resource.outlines` omit, in place."""
+        if message.metadata_only:
+            target = message.target
+            kind = await self._scopes.kind(target.group, target.version, target.resource)
+            api_version = f"{target.group}/{target.version}".lstrip("/")
+            for obj in objects:
+                outline = meta.outline(obj)
+                obj.clear()
+                obj.update(outline, apiVersion=api_version, kind=kind)
+        elif message.without_managed_fields:
+            for obj in objects:
+                meta.metadata(obj).pop("managedFields", None)
+        return objects
+
+    async def _watch(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
+        """Yield `{"events": [...]}` for the complete lines of each read."""
+        message = pb.WatchRequest.FromString(request)
+        if message.send_initial_events:
+            yield {"events": await self._initial_events(credential, message)}
+        _, rest = await self._translate("Watch", message.SerializeToString())
+        is_trimmed = message.metadata_only or message.without_managed_fields
+        async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
+            partial = b""
+            while chunk := await response.content.readany():
+                *lines, partial = (partial + chunk).split(b"\n")
+                if len(partial) > MAX_MESSAGE_BYTES:
+                    raise errors.too_large(f"a watch event is larger than {MAX_MESSAGE_BYTES} bytes")
+                events = [decode_object(line) for line in lines if line and line != b"\r"]
+                if is_trimmed:
+                    changes = [event for event in events if event["type"] not in ("BOOKMARK", "ERROR")]
+                    await self._trim(message, [event["object"] for event in changes])
+                if events:
+                    yield {"events": events}
+            if partial.strip():
+                raise RpcError(Code.UNAVAILABLE, "the watch ended in the middle of an event")
+
+    async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> list[JsonObject]:
+        """List the current state as events, and move the watch's start to it. Many clusters lack streaming lists."""
+        shared = ("target", "label_selector", "field_selector", "metadata_only", "without_managed_fields")
+        request = pb.ListRequest(**{name: getattr(message, name) for name in shared})
+        listed = await self.unary(credential, "List", request.SerializeToString(), CALL_TIMEOUT_S)
+        assert not isinstance(listed, bytes)
+        message.resource_version = meta.resource_version(listed)
+        events = [{"type": "ADDED", "object": item} for item in listed["items"]]
+        return [*events, {"type": "BOOKMARK", "object": initial_events_bookmark(message.resource_version).object}]
+
+    async def _log(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
+        _, rest = await self._translate("Log", request)
+        async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
+            while chunk := await response.content.readany():
+                yield pb.Chunk(data=chunk).SerializeToString()
+
+    async def _command(
+        self, credential: Credential, subresource: str, frames: AsyncIterator[bytes]
+    ) -> AsyncGenerator[Response, None]:
+        """Run an exec or attach session over a WebSocket, whose messages start with their channel's number."""
+        start = pb.ExecFrame.FromString(await anext(frames)).start
+        start.target.subresource = subresource
+        options = orjson.loads(start.options_json)
+        path = rest_requests.with_query(rest_requests.resource_path(start.target, is_namespaced=True), options)
+        # Version 4, the last that Kubernetes before 1.30 speaks, cannot close stdin.
+        protocols = [remotecommand.PROTOCOL_V5, *(() if options["stdin"] else (remotecommand.PROTOCOL_V4,))]
+        async with self.http.websocket(credential, path, protocols) as websocket:
+            sending = background.spawn(_send_frames(frames, websocket, has_stdin=options["stdin"]), "exec input")
+            status = b""
+            try:
+                while data := await websocket.read():
+                    if data[0] == remotecommand.ERROR_CHANNEL:
+                        status += data[1:]
+                    else:
+                        yield pb.ExecFrame(channel=data[0], data=data[1:]).SerializeToString()
+            finally:
+                sending.cancel()
+                await asyncio.gather(sending, return_exceptions=True)
+        if status:
+            yield pb.ExecFrame(channel=remotecommand.ERROR_CHANNEL, data=status).SerializeToString()
+
+
+async def _send_frames(frames: AsyncIterator[bytes], websocket: WebSocketPipe, *, has_stdin: bool) -> None:
+    with contextlib.suppress(ConnectionError):  # The reader reports the lost connection.
+        async for serialized in frames:
+            frame = pb.ExecFrame.FromString(serialized)
+            if has_stdin or frame.channel == remotecommand.RESIZE_CHANNEL:
+                await websocket.write(bytes((frame.channel,)) + frame.data)
+
+
+def _typed_items(listed: JsonObject) -> list[JsonObject]:
+    """Return a list's items with their apiVersion and kind, which REST omits for built-in resources."""
+    items: list[JsonObject] = listed.get("items") or []
+    if items and "kind" not in items[0]:
+        api_version, kind = listed.get("apiVersion", ""), listed.get("kind", "").removesuffix("List")
+        for item in items:
+            item["apiVersion"], item["kind"] = api_version, kind
+    return items

@@ -1,0 +1,133 @@
+"""Translates the messages of argosy.v1.Api into requests of the Kubernetes REST API. No I/O."""
+
+from __future__ import annotations
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+from urllib.parse import quote, urlencode
+
+import orjson
+
+from argosy.pb import api_pb2 as pb
+from argosy.sdk.resource import checked_name
+from argosy.sdk.scopes import group_version_path
+
+JSON: Final = "application/json"
+_METADATA_ONLY: Final = f"{JSON};as=PartialObjectMetadata{{}};g=meta.k8s.io;v=v1,{JSON}"
+_AGGREGATED_DISCOVERY: Final = ",".join(
+    (*(f"{JSON};g=apidiscovery.k8s.io;v={version};as=APIGroupDiscoveryList" for version in ("v2", "v2beta1")), JSON)
+)
+_PATCH_TYPES: Final = {
+    pb.PatchRequest.JSON: "application/json-patch+json",
+    pb.PatchRequest.MERGE: "application/merge-patch+json",
+    pb.PatchRequest.STRATEGIC: "application/strategic-merge-patch+json",
+    pb.PatchRequest.APPLY: "application/apply-patch+yaml",
+}
+MESSAGES: Final[Mapping[str, Any]] = {
+    "Get": pb.GetRequest,
+    "List": pb.ListRequest,
+    "Watch": pb.WatchRequest,
+    "Create": pb.CreateRequest,
+    "Update": pb.UpdateRequest,
+    "Patch": pb.PatchRequest,
+    "Delete": pb.DeleteRequest,
+    "Log": pb.LogRequest,
+}
+"""The request message of each method that addresses a resource."""
+
+
+@dataclass(slots=True)
+class RestRequest:
+    method: str
+    path: str
+    """The path and the query string, already percent-encoded."""
+    accept: str = JSON
+    body: bytes = b""
+    content_type: str = JSON
+
+    @property
+    def headers(self) -> list[tuple[str, str]]:
+        return [("Accept", self.accept), *([("Content-Type", self.content_type)] if self.body else ())]
+
+
+def path_segment(text: str, description: str) -> str:
+    """Percent-encode one segment. Raises ApiError 400 if it would address something else, as client-go does."""
+    return quote(checked_name(text, description), safe=":")
+
+
+def resource_path(target: pb.Target, *, is_namespaced: bool, needs_name: bool = False) -> str:
+    """Return the REST path of a collection, an object or a subresource."""
+    path = group_version_path(quote(target.group, safe=""), path_segment(target.version, "version"))
+    if is_namespaced and target.namespace:
+        path += f"/namespaces/{path_segment(target.namespace, 'namespace')}"
+    path += f"/{path_segment(target.resource, 'resource')}"
+    if target.name or target.subresource or needs_name:
+        path += f"/{path_segment(target.name, 'name')}"
+    return f"{path}/{path_segment(target.subresource, 'subresource')}" if target.subresource else path
+
+
+def with_query(path: str, parameters: Mapping[str, object]) -> str:
+    """Append the parameters to a path, leaving out those that are None, False or empty strings."""
+    pairs = [
+        (name, "true" if value is True else value)
+        for name, value in parameters.items()
+        if value is not None and value is not False and value != ""
+    ]
+    return f"{path}?{urlencode(pairs, doseq=True)}" if pairs else path
+
+
+def raw_get(path: str) -> RestRequest:
+    return RestRequest("GET", path, _AGGREGATED_DISCOVERY if path in ("/api", "/apis") else f"{JSON}, */*")
+
+
+def translate(method: str, message: Any, *, is_namespaced: bool) -> RestRequest:
+    """Return the REST request for a message of one of the `MESSAGES`."""
+    if method == "Log":
+        message.target.subresource = "log"
+    path = resource_path(message.target, is_namespaced=is_namespaced, needs_name=method in ("Get", "Update", "Patch"))
+    match method:
+        case "Get":
+            return RestRequest("GET", with_query(path, {"resourceVersion": message.resource_version}))
+        case "List":
+            query = _selectors(message) | _page(message) | {"resourceVersion": message.resource_version}
+            accept = _METADATA_ONLY.format("List") if message.metadata_only else JSON
+            return RestRequest("GET", with_query(path, query), accept)
+        case "Watch":
+            accept = _METADATA_ONLY.format("") if message.metadata_only else JSON
+            return RestRequest("GET", with_query(path, _selectors(message) | _watch_options(message)), accept)
+        case "Create" | "Update":
+            verb = "POST" if method == "Create" else "PUT"
+            return RestRequest(verb, with_query(path, _write_options(message.options)), body=message.json)
+        case "Patch":
+            path = with_query(path, _write_options(message.options) | {"force": message.force})
+            return RestRequest("PATCH", path, body=message.body, content_type=_PATCH_TYPES[message.type])
+        case "Delete":
+            path = with_query(path, _selectors(message) | _page(message))
+            return RestRequest("DELETE", path, body=message.options_json)
+        case _:
+            return RestRequest("GET", with_query(path, orjson.loads(message.options_json)), f"{JSON}, */*")
+
+
+def _selectors(message: Any) -> dict[str, object]:
+    return {"labelSelector": message.label_selector, "fieldSelector": message.field_selector}
+
+
+def _page(message: Any) -> dict[str, object]:
+    return {"limit": message.limit or None, "continue": getattr(message, "continue")}
+
+
+def _watch_options(message: pb.WatchRequest) -> dict[str, object]:
+    return {
+        "watch": True,
+        "resourceVersion": message.resource_version,
+        "allowWatchBookmarks": message.allow_bookmarks or message.send_initial_events,
+    }
+
+
+def _write_options(options: pb.WriteOptions) -> dict[str, object]:
+    return {
+        "fieldManager": options.field_manager,
+        "fieldValidation": options.field_validation,
+        "dryRun": "All" if options.dry_run else "",
+    }

@@ -1,0 +1,256 @@
+"""One suite for the client over gRPC, over REST, and against a real kube-apiserver if one is installed.
+
+The real server is taken from the directory that PEERS names, or from `kube-apiserver` and `etcd` in PATH.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import os
+import shlex
+import shutil
+from collections.abc import Iterator
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from argosy import ApiError, Client, EventType, JsonObject, PatchType, discover, meta, real_host
+from argosy.election import LeaderElector, LeaseConfig
+from argosy.informer import InformerFactory
+from argosy.sdk.server_warnings import ApiWarning
+from argosy.testing import Cluster
+from tests.bench import peers
+from tests.scene import Body, scene
+
+GROUP = "client.example.com"
+
+
+@dataclass
+class Server:
+    """An API server, the transport to reach it with, and the namespace that the tests work in."""
+
+    kubeconfig: Path
+    transport: Any
+    namespace: str
+
+    def connect(self, **options: Any) -> Client:
+        options = {"transport": self.transport, "namespace": self.namespace, "patience_s": 60, **options}
+        return Client.connect(self.kubeconfig, **options)
+
+    def run(self, body: Body) -> None:
+        async def main() -> None:
+            async with self.connect() as client, asyncio.timeout(120):
+                await body(client)
+
+        asyncio.run(main())
+
+
+def upstream_programs(directory: Path) -> Path:
+    if (named := peers.programs_dir()) is not None:
+        return named
+    apiserver, etcd = shutil.which("kube-apiserver"), shutil.which("etcd")
+    if not apiserver or not etcd:
+        pytest.skip("kube-apiserver and etcd are not installed")
+    (directory / "kube-apiserver").symlink_to(apiserver)
+    (directory / "etcdx").write_text(f'#!/bin/sh\nexec {shlex.quote(etcd)} --config-file "$1"\n')
+    (directory / "etcdx").chmod(0o755)
+    return directory
+
+
+def crd(kind: str, scope: str) -> JsonObject:
+    plural = f"{kind.lower()}s"
+    schema = {"type": "object", "x-kubernetes-preserve-unknown-fields": True}
+    version = {"name": "v1", "served": True, "storage": True, "subresources": {"status": {}}}
+    old = {"name": "v1beta1", "served": True, "storage": False, "deprecated": True, "deprecationWarning": 'use "v1"'}
+    versions = [{**each, "schema": {"openAPIV3Schema": schema}} for each in (version, old)]
+    spec = {"group": GROUP, "scope": scope, "names": {"kind": kind, "plural": plural}, "versions": versions}
+    return manifest("apiextensions.k8s.io/v1", "CustomResourceDefinition", f"{plural}.{GROUP}", spec=spec)
+
+
+def manifest(api_version: str, kind: str, name: str, label: str = "", **fields: Any) -> JsonObject:
+    metadata = {"name": name, **({"labels": {"test": label}} if label else {})}
+    return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
+
+
+def config_map(name: str, label: str = "", **data: str) -> JsonObject:
+    return manifest("v1", "ConfigMap", name, label, data=data)
+
+
+@pytest.fixture(scope="module", params=["grpc", "rest", "upstream"])
+def server(
+    request: pytest.FixtureRequest, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
+) -> Iterator[Server]:
+    definitions = [crd("Gadget", "Namespaced"), crd("Planet", "Cluster")]
+
+    async def set_up(client: Client) -> None:
+        await client.namespaces.create(manifest("v1", "Namespace", client.namespace))
+        for definition in definitions:
+            await client.customresourcedefinitions.create(definition)
+            await client.customresourcedefinitions.wait(meta.name(definition), condition="Established")
+
+    async def tear_down(client: Client) -> None:
+        await client.namespaces.delete(client.namespace)
+        for definition in definitions:
+            await client.customresourcedefinitions.delete(meta.name(definition))
+            await client.customresourcedefinitions.wait(meta.name(definition), deleted=True)
+
+    with contextlib.ExitStack() as stack:
+        found = Server(cluster.kubeconfig, request.param, f"client-{request.param}-{os.getpid()}")
+        if request.param == "upstream":
+            directory = tmp_path_factory.mktemp("upstream")
+            upstream, _ = stack.enter_context(peers.kube_apiserver(upstream_programs(directory), directory / "files"))
+            found = Server(upstream.kubeconfig, "auto", "client")
+        found.run(set_up)
+        yield found
+        found.run(tear_down)
+
+
+async def failure(call: Any) -> tuple[int, str]:
+    with pytest.raises(ApiError) as caught:
+        await call
+    return caught.value.code, caught.value.reason
+
+
+@scene("server.run")
+async def test_objects_are_written_and_read_in_the_default_namespace(client: Client) -> None:
+    maps = client.configmaps
+    created = await maps.create(config_map("a", key="é ü"))
+    assert (meta.namespace(created), created["kind"]) == (client.namespace, "ConfigMap")
+    assert await maps.get("a") == created
+    assert (await maps.update(config_map("a", key="2")))["data"] == {"key": "2"}
+    assert (await maps.patch("a", {"data": {"b": "3"}}))["data"] == {"key": "2", "b": "3"}
+    assert (await maps.patch("a", [{"op": "remove", "path": "/data/b"}], type=PatchType.JSON))["data"] == {"key": "2"}
+    assert (await maps.patch("a", {"data": {"key": "4"}}, type=PatchType.STRATEGIC))["data"] == {"key": "4"}
+    await maps.patch("a", {"data": {"key": "5"}}, dry_run=True)
+    assert await failure(maps.apply(config_map("a", key="6"), field_manager="other")) == (409, "Conflict")
+    assert (await maps.get("a"))["data"] == {"key": "4"}
+    assert (await maps.apply(config_map("a", key="6"), field_manager="other", force=True))["data"] == {"key": "6"}
+    assert await failure(maps.delete("a", uid="another")) == (409, "Conflict")
+    await maps.delete("a", uid=meta.uid(created))
+    assert await maps.wait("a", deleted=True) == {}
+
+
+@scene("server.run")
+async def test_errors_have_the_same_code_and_reason(client: Client) -> None:
+    maps = client.configmaps
+    first = await maps.create(config_map("taken"))
+    await maps.patch("taken", {"data": {"a": "b"}})
+    assert await failure(maps.create(config_map("taken"))) == (409, "AlreadyExists")
+    assert await failure(maps.update(first)) == (409, "Conflict")
+    assert await failure(maps.get("absent")) == (404, "NotFound")
+    assert await failure(maps.get("what? #1")) == (404, "NotFound")
+    assert await failure(maps.create(config_map("Not_A_Name"))) == (422, "Invalid")
+    assert await failure(maps.list(labels="a b c")) == (400, "BadRequest")
+    assert await failure(anext(maps.watch(labels="a b c"))) == (400, "BadRequest")
+    assert await failure(client.resource("absent.example.com", "v1", "things").get("a")) == (404, "NotFound")
+    for name in ("", "..", "taken/status"):
+        assert await failure(maps.get(name)) == await failure(maps.delete(name)) == (400, "BadRequest")
+
+
+@scene("server.run")
+async def test_lists_have_typed_items_pages_and_reduced_forms(client: Client) -> None:
+    maps, selected = client.configmaps, {"namespace": client.namespace, "labels": "test in (list, other)"}
+    created = [await maps.create(config_map(f"list-{number}", "list", a="b")) for number in range(3)]
+    assert (await maps.list(**selected)).items == (await maps.list(labels="test=list")).items == created
+    first = await maps.list(**selected, limit=2)
+    rest = await maps.list(**selected, limit=2, continue_=first.continue_)
+    assert (first.items, rest.items) == (created[:2], created[2:])
+    assert (await maps.list(**selected, fields="metadata.name=list-1")).items == [created[1]]
+    assert (await maps.lean().list(**selected)).items == [meta.without_managed_fields(obj) for obj in created]
+    assert (await maps.outlines().list(**selected)).items == [meta.outline(obj) for obj in created]
+    await maps.delete_collection(labels="test=list")
+    assert (await maps.list(**selected)).items == []
+
+
+@scene("server.run")
+async def test_watches_report_every_change_in_order(client: Client) -> None:
+    maps, selected = client.configmaps, {"namespace": client.namespace, "labels": "test=watch"}
+    version = (await maps.list(**selected)).resource_version
+    created = await maps.create(config_map("watched", "watch", large="x" * 300_000))
+    changed = await maps.patch("watched", {"data": {"large": "line\nbreak"}})
+    async with contextlib.aclosing(maps.watch(**selected, initial_events=True)) as events:
+        assert [(await anext(events)).type for _ in range(2)] == [EventType.ADDED, EventType.BOOKMARK]
+    await maps.delete("watched")
+    for handle, reduce in ((maps, dict), (maps.lean(), meta.without_managed_fields), (maps.outlines(), meta.outline)):
+        async with contextlib.aclosing(handle.watch(**selected, resource_version=version)) as events:
+            seen = [await anext(events) for _ in range(3)]
+        assert [event.type.name for event in seen] == ["ADDED", "MODIFIED", "DELETED"]
+        assert [event.object for event in seen[:2]] == [reduce(created), reduce(changed)]
+
+
+@scene("server.run")
+async def test_custom_resources_of_both_scopes(client: Client) -> None:
+    for kind, namespace in (("Gadget", client.namespace), ("Planet", "")):
+        handle = client.resource(GROUP, "v1", f"{kind.lower()}s")
+        created = await handle.apply(manifest(f"{GROUP}/v1", kind, "one", spec={"size": 1}))
+        assert meta.namespace(created) == namespace
+        await handle.update_status({**created, "status": {"conditions": [{"type": "Ready", "status": "True"}]}})
+        ready = await handle.wait("one", condition="Ready")
+        assert await handle.get("one", namespace=client.namespace) == ready
+        assert (await client.find(kind)).plural == (await client.resource_of(ready)).plural == handle.plural
+
+
+@scene("server.run")
+async def test_discovery_and_raw_paths(client: Client) -> None:
+    assert (await client.get_raw("/version"))["major"] == "1"
+    assert (await client.get_raw("/api/v1/namespaces?limit=1"))["kind"] == "NamespaceList"
+    assert await failure(client.get_raw("/api/v1/namespaces/absent")) == (404, "NotFound")
+    scopes = {(each.group, each.plural): each.namespaced for each in (await discover(client)).resources}
+    assert (scopes["apps", "deployments"], scopes["", "nodes"]) == (True, False)
+
+
+@scene("server.run")
+async def test_server_warnings_become_python_warnings(client: Client) -> None:
+    with pytest.warns(ApiWarning, match='unknown field "dta"') as caught:
+        await client.configmaps.create({**config_map("warned"), "dta": {}})
+    assert [warning.filename for warning in caught] == [__file__]
+    with pytest.warns(ApiWarning, match='^use "v1"$'):
+        await client.resource(GROUP, "v1beta1", "gadgets").list()
+
+
+@scene("server.run")
+async def test_impersonation(client: Client, *, server: Server) -> None:
+    review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
+    async with server.connect(as_user="jane", as_groups=["one", "two"]) as jane:
+        user = (await jane.selfsubjectreviews.create(review))["status"]["userInfo"]
+        assert (user["username"], user["groups"]) == ("jane", ["one", "two", "system:authenticated"])
+        assert await failure(jane.secrets.list()) == await failure(anext(jane.secrets.watch())) == (403, "Forbidden")
+
+
+@scene("server.run")
+async def test_informers_and_leader_election(client: Client) -> None:
+    await client.configmaps.create(config_map("before"))
+    informers = InformerFactory(client, real_host())
+    informer = informers.of(client.configmaps, fields=f"metadata.namespace={client.namespace}")
+    added: asyncio.Queue[str] = asyncio.Queue()
+    informer.add_handler(added=lambda obj: added.put_nowait(meta.name(obj)))
+    informers.start()
+
+    async def lead() -> None:
+        assert (await client.leases.get("lock"))["spec"]["holderIdentity"] == "me"
+        await client.configmaps.create(config_map("after"))
+
+    try:
+        await informers.wait_synced()
+        await LeaderElector(client, real_host(), LeaseConfig("lock", "me", client.namespace)).run(lead)
+        names = []
+        while "after" not in names:
+            names.append(await added.get())
+    finally:
+        await informers.stop()
+    assert "before" in names
+    assert not (await client.leases.get("lock"))["spec"].get("holderIdentity")
+
+
+@scene("server.run")
+async def test_closing_the_client_ends_its_watches(client: Client, *, server: Server) -> None:
+    other = server.connect()
+    events = other.namespaces.follow(fields=f"metadata.name={client.namespace}")
+    await anext(events)
+    waiting = asyncio.ensure_future(anext(events))
+    await other.namespaces.get(client.namespace)
+    await other.close()
+    assert await failure(waiting) == await failure(other.namespaces.list()) == (503, "ServiceUnavailable")

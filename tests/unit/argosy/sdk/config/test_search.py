@@ -1,0 +1,111 @@
+"""Test that the server and user are found by kubectl's rules, and that unusable settings are named."""
+
+import os
+from pathlib import Path
+
+import pytest
+
+from argosy.sdk.config import search
+from argosy.sdk.config.search import find_server
+from argosy.sdk.config.server import Impersonation, UserConfig
+from tests.unit.argosy.sdk.kubeconfigs import encoded, kubeconfig, write
+
+PLUGIN = {"apiVersion": "client.authentication.k8s.io/v1", "command": "bin/login"}
+
+
+def test_the_first_file_to_define_a_name_wins_and_paths_are_relative_to_it(tmp_path: Path) -> None:
+    first = {"current-context": "x", "users": [{"name": "u", "user": {"tokenFile": "token"}}]}
+    second = kubeconfig({"certificate-authority": "ca"}, {"token": "loses"}, namespace="team")
+    paths = [write(tmp_path / "a", first), "", "absent", write(tmp_path / "b", {**second, "current-context": "y"})]
+    (tmp_path / "a" / "token").write_text("t")
+    (tmp_path / "b" / "ca").write_text("authority")
+    (tmp_path / "empty").touch()
+    found = find_server("", "", {"KUBECONFIG": os.pathsep.join([str(tmp_path / "empty"), *paths])})
+    assert (found.url, found.ca, found.namespace) == ("https://api.test:6443", b"authority", "team")
+    assert found.user == UserConfig(token_file=str(tmp_path / "a" / "token"))
+
+
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16"])
+def test_a_file_written_on_windows_is_read(tmp_path: Path, encoding: str) -> None:
+    path = Path(write(tmp_path, kubeconfig()))
+    path.write_bytes((path.read_text() + "\r\n").encode(encoding))
+    assert find_server(str(path), "", {}).port == 6443
+
+
+@pytest.mark.parametrize(
+    ("cluster", "url", "token"),
+    [
+        ({"server": "https://[fd00::1]/k8s/one/"}, "https://[fd00::1]/k8s/one", "t"),
+        ({"server": "api.test:443", "insecure-skip-tls-verify": True}, "https://api.test:443", "t"),
+        ({"server": "localhost:8001"}, "http://localhost:8001", ""),
+    ],
+)
+def test_credentials_are_used_only_with_tls(tmp_path: Path, cluster: dict, url: str, token: str) -> None:
+    user = {"token": "t", "as": "jane", "as-groups": ["g"], "as-user-extra": {"a/b": ["c"]}}
+    found = find_server(write(tmp_path, kubeconfig(cluster, user)), "", {})
+    assert (found.url, found.user.token) == (url, token)
+    assert found.impersonation == Impersonation("jane", "", ["g"], {"a/b": ["c"]})
+
+
+def test_a_plugin_is_found_beside_the_file_and_yields_to_other_credentials(tmp_path: Path) -> None:
+    def plugin_of(user: dict):
+        return find_server(write(tmp_path, kubeconfig(user=user)), "", {}).user.exec
+
+    assert plugin_of({"exec": PLUGIN}).command == str(tmp_path / "bin/login")
+    assert plugin_of({"exec": {**PLUGIN, "command": "aws"}}).command == "aws"
+    assert plugin_of({"exec": PLUGIN, "token": "t"}) is None
+
+
+def test_a_pod_uses_its_service_account_unless_it_has_a_kubeconfig(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(search, "SERVICE_ACCOUNT_DIR", str(tmp_path))
+    with pytest.raises(ValueError, match=r"no cluster is configured.*this is not a pod"):
+        find_server("", "", {"HOME": str(tmp_path)})
+    pod = {"HOME": str(tmp_path), "KUBERNETES_SERVICE_HOST": "fd00::1", "KUBERNETES_SERVICE_PORT": "443"}
+    with pytest.raises(ValueError, match="automountServiceAccountToken"):
+        find_server("", "", pod)
+    for name in ("token", "ca.crt", "namespace"):
+        (tmp_path / name).write_text(name)
+    found = find_server("", "", pod)
+    assert (found.url, found.ca, found.namespace) == ("https://[fd00::1]:443", b"ca.crt", "namespace")
+    assert found.user.token_file == str(tmp_path / "token")
+    assert find_server("", "", {**pod, "KUBECONFIG": write(tmp_path, kubeconfig())}).host == "api.test"
+
+
+@pytest.mark.parametrize(
+    ("content", "message"),
+    [
+        ([], "is not a kubeconfig file"),
+        ({}, "no current context"),
+        ({**kubeconfig(), "current-context": "z"}, r"context 'z' not found \(defined: x\)"),
+        ({**kubeconfig(), "clusters": None}, "cluster 'c' not found"),
+        ({**kubeconfig(), "users": []}, "user 'u' not found"),
+        ({**kubeconfig(), "users": "u"}, "users must be a list"),
+        (kubeconfig({"server": "https://api.test:port"}), "is not an https URL"),
+        (kubeconfig({"server": ""}), "is not an https URL"),
+        (kubeconfig({"insecure-skip-tls-verify": "false"}), "must be true or false"),
+        (kubeconfig({"insecure-skip-tls-verify": True, "certificate-authority-data": encoded(b"a")}), "combined"),
+        (kubeconfig(user={"client-certificate-data": "%"}), "client-certificate-data is not valid base64"),
+        (kubeconfig(user={"client-certificate": "absent"}), "client-certificate: "),
+        (kubeconfig(user={"client-certificate-data": encoded(b"c")}), "needs client-key"),
+        (kubeconfig(user={"tokenFile": "absent"}), "tokenFile: "),
+        (kubeconfig(user={"token": "t", "username": "u"}), "cannot be combined"),
+        (kubeconfig(user={"as-groups": ["g"]}), "the user to impersonate"),
+        (kubeconfig(user={"auth-provider": {"name": "gcp"}}), "auth-provider 'gcp' is not supported"),
+        (kubeconfig(user={"exec": {"command": "x"}}), "apiVersion '' is not supported"),
+        (kubeconfig(user={"exec": {**PLUGIN, "args": "a b"}}), "args must be a list"),
+    ],
+)
+def test_unusable_settings_are_rejected_with_their_file(tmp_path: Path, content: object, message: str) -> None:
+    path = write(tmp_path, content)
+    with pytest.raises(ValueError, match=message) as caught:
+        find_server(path, "", {})
+    assert path in str(caught.value)
+
+
+def test_a_missing_or_malformed_file_is_rejected(tmp_path: Path) -> None:
+    (tmp_path / "torn").write_text("a: [")
+    for name in ("absent", "torn"):
+        with pytest.raises(ValueError, match="cannot read"):
+            find_server(str(tmp_path / name), "", {})

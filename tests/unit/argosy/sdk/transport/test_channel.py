@@ -1,0 +1,165 @@
+"""Test what the client presents to a server: credentials that change, TLS settings, proxies and the transport."""
+
+import asyncio
+import json
+import sys
+
+import pytest
+from aiohttp import web
+
+from argosy import ApiError
+from argosy.sdk.config import credentials
+from argosy.streaming.pipe import StreamPipe, relay
+from tests.scene import scene
+from tests.unit.argosy.sdk.kubeconfigs import encoded
+from tests.unit.argosy.sdk.transport.scripted_server import ScriptedServer
+
+VERSION = "client.authentication.k8s.io/v1"
+PRINT_NEXT = """
+import os, sys
+directory = os.environ["DIRECTORY"]
+with open(directory + "/runs", "a+") as runs:
+    runs.write(os.environ["KUBERNETES_EXEC_INFO"] + "\\n")
+    runs.seek(0)
+    print(sys.argv[len(runs.readlines())])
+"""
+
+
+def plugin(server: ScriptedServer, *statuses: dict, **settings: object) -> dict:
+    """Return a kubeconfig user whose plugin prints one of the statuses each time it runs."""
+    outputs = [json.dumps({"apiVersion": VERSION, "kind": "ExecCredential", "status": each}) for each in statuses]
+    command = {"command": sys.executable, "args": ["-S", "-c", PRINT_NEXT, *outputs]}
+    environment = [{"name": "DIRECTORY", "value": str(server.directory)}]
+    return {"exec": {"apiVersion": VERSION, "interactiveMode": "Never", "env": environment, **command, **settings}}
+
+
+@scene("server.run")
+async def test_a_plugin_runs_once_until_its_token_expires_or_is_rejected(server: ScriptedServer) -> None:
+    expired = {"token": "a", "expirationTimestamp": "2001-01-01T00:00:00Z"}
+    valid = {"token": "b", "expirationTimestamp": "2999-01-01T00:00:00Z"}
+    user = plugin(server, expired, valid, {"token": "c"}, {"token": "d"}, provideClusterInfo=True)
+    client = server.connect(user=user)
+    await client.pods.get("x")
+    await asyncio.gather(*(client.pods.get("x") for _ in range(3)))
+    server.queued.append(web.Response(status=401))
+    await client.pods.delete("x")
+    server.queued += [web.Response(status=401), web.Response()]
+    assert [event async for event in client.pods.watch()] == []
+    assert server.authorizations() == [f"Bearer {token}" for token in "abbbbccd"]
+    runs = [json.loads(line)["spec"] for line in (server.directory / "runs").read_text().splitlines()]
+    assert [(run["interactive"], run["cluster"]["server"][:8]) for run in runs] == [(False, "https://")] * 4
+
+
+@scene("server.run")
+async def test_a_new_certificate_from_a_plugin_gets_a_new_connection(server: ScriptedServer) -> None:
+    pairs = [server.ca.issue(name) for name in ("first", "second")]
+    statuses = [
+        {"clientCertificateData": pair.certificate.decode(), "clientKeyData": pair.key.decode()} for pair in pairs
+    ]
+    server.queued.append(web.Response(status=401))
+    await server.connect(user=plugin(server, *statuses)).pods.get("x")
+    assert [request.common_name for request in server.seen] == ["first", "second"]
+
+
+@pytest.mark.parametrize(
+    ("status", "settings", "message"),
+    [
+        ({}, {}, "neither a token nor a certificate"),
+        ({"token": "secret\nline"}, {}, "contains a line break"),
+        ({"token": "secret", "expirationTimestamp": "soon"}, {}, "not an RFC 3339 time"),
+        ({"token": "secret"}, {"apiVersion": VERSION + "beta1"}, "printed apiVersion"),
+        ({}, {"args": ["-S", "-c", "print('secret')"]}, "did not print an ExecCredential"),
+        ({}, {"args": ["-S", "-c", "raise SystemExit(3)"]}, "exit code 3"),
+        ({}, {"command": "./absent", "installHint": "see the wiki"}, "was not found; see the wiki"),
+    ],
+)
+@scene("server.run")
+async def test_a_failed_plugin_is_explained(
+    server: ScriptedServer, *, status: dict, settings: dict, message: str
+) -> None:
+    with pytest.raises(ApiError, match=message) as caught:
+        await server.connect(user=plugin(server, status, **settings)).pods.get("x")
+    assert (caught.value.code, "secret" in caught.value.message, server.seen) == (401, False, [])
+
+
+@scene("server.run")
+async def test_a_token_file_is_read_again(server: ScriptedServer, *, monkeypatch: pytest.MonkeyPatch) -> None:
+    token = server.directory / "token"
+    token.write_text("a\r\n")
+    client = server.connect(user={"tokenFile": "token"})
+    await client.pods.get("x")
+    token.write_text("b")
+    monkeypatch.setattr(credentials, "REREAD_S", 0)
+    server.queued.append(web.Response(status=401))
+    await client.pods.get("x")
+    token.write_text("c")
+    await client.pods.get("x")
+    token.unlink()
+    server.queued.append(web.Response(status=401))
+    with pytest.raises(ApiError) as caught:
+        await client.pods.get("x")
+    assert caught.value.reason == "Unauthorized"
+    assert server.authorizations()[-4:] == ["Bearer a", "Bearer b", "Bearer c", "Bearer c"]
+
+
+@pytest.mark.parametrize("transport", ["auto", "rest"])
+@scene("server.run")
+async def test_the_servers_certificate_is_verified(server: ScriptedServer, *, transport: str) -> None:
+    for cluster in ({"tls-server-name": "other.test"}, {"certificate-authority-data": ""}):
+        with pytest.raises(ApiError, match="cannot verify the certificate"):
+            await server.connect(cluster, transport=transport, patience_s=1000).pods.get("x")
+    assert server.seen == []
+    commented = encoded("# Zürich\r\n".encode() + server.ca.certificate.replace(b"\n", b"\r\n"))
+    for cluster in (
+        {"tls-server-name": "api.test", "certificate-authority-data": commented},
+        {"certificate-authority-data": "", "insecure-skip-tls-verify": True},
+    ):
+        client = server.connect(cluster, transport=transport)
+        assert (await client.pods.get("x"), client.transport) == ({}, "rest")
+
+
+@scene("server.run")
+async def test_rest_is_used_if_grpc_is_announced_but_does_not_get_through(server: ScriptedServer) -> None:
+    server.queued.append(web.Response(headers={"Argosy-Grpc": "argosy.v1"}))
+    client = server.connect(transport="auto")
+    assert (await client.pods.get("x"), client.transport) == ({}, "rest")
+
+
+def test_an_impossible_transport_is_rejected(server: ScriptedServer, monkeypatch: pytest.MonkeyPatch) -> None:
+    server.port = 1
+    with pytest.raises(ValueError, match="does not work with a proxy"):
+        server.connect({"proxy-url": "http://127.0.0.1:1"}, transport="grpc")
+    monkeypatch.setenv("ARGOSY_TRANSPORT", "pigeon")
+    with pytest.raises(ValueError, match="unknown transport 'pigeon'"):
+        server.connect(transport="")
+
+
+@scene("server.run", is_tls=False)
+async def test_plain_http_has_a_path_prefix_and_impersonation_but_no_credentials(server: ScriptedServer) -> None:
+    user = {"token": "t", "as": "jane", "as-uid": "7", "as-user-extra": {"a/b": ["c", "d"]}}
+    await server.connect({"server": f"http://127.0.0.1:{server.port}/prefix/"}, user, transport="auto").nodes.get("x")
+    (request,) = server.seen
+    assert (request.path, server.authorizations()) == ("/prefix/api/v1/nodes/x", [""])
+    assert (request.headers["Impersonate-User"], request.headers["Impersonate-Uid"]) == ("jane", "7")
+    assert request.headers.getall("Impersonate-Extra-a%2Fb") == ["c", "d"]
+
+
+@pytest.mark.parametrize("scheme", ["http", "socks5"])
+@scene("server.run")
+async def test_requests_go_through_the_proxy(server: ScriptedServer, *, scheme: str) -> None:
+    asked: list[bytes] = []
+
+    async def tunnel(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        if scheme == "socks5":
+            await reader.readexactly(3)
+            writer.write(b"\5\0")
+        asked.append(await reader.read(4096))
+        writer.write(b"HTTP/1.1 200 OK\r\n\r\n" if scheme == "http" else b"\5\0\0\1" + bytes(6))
+        await relay(StreamPipe(reader, writer), StreamPipe(*await asyncio.open_connection("127.0.0.1", server.port)))
+
+    async with await asyncio.start_server(tunnel, "127.0.0.1", 0) as proxy:
+        url = f"{scheme}://127.0.0.1:{proxy.sockets[0].getsockname()[1]}"
+        async with server.connect({"server": "https://api.test", "proxy-url": url}, {"token": "secret"}) as client:
+            await client.pods.get("x")
+    assert (b"api.test" in asked[0], b"secret" in asked[0]) == (True, False)
+    assert server.authorizations() == ["Bearer secret"]

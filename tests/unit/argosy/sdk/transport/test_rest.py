@@ -1,0 +1,104 @@
+"""Test that the REST transport survives what servers and networks do: lost responses, throttling, broken watches."""
+
+import asyncio
+import contextlib
+import json
+
+import pytest
+from aiohttp import web
+
+from argosy import ApiError
+from argosy.objects import errors
+from tests.scene import scene
+from tests.unit.argosy.sdk.transport.scripted_server import Script, ScriptedServer, disconnect
+
+
+def pod(name: str, version: int) -> dict:
+    return {"metadata": {"name": name, "uid": name, "resourceVersion": str(version)}}
+
+
+def pod_list(version: int, *pods: dict) -> web.Response:
+    return web.json_response({"kind": "PodList", "metadata": {"resourceVersion": str(version)}, "items": pods})
+
+
+def line(kind: str, obj: dict) -> bytes:
+    return json.dumps({"type": kind, "object": obj}).encode() + b"\n"
+
+
+def broken_after(*chunks: bytes) -> Script:
+    async def respond(request: web.BaseRequest) -> web.StreamResponse:
+        response = web.StreamResponse()
+        await response.prepare(request)
+        for chunk in chunks:
+            await response.write(chunk)
+        request.transport.close()
+        return response
+
+    return respond
+
+
+@scene("server.run")
+async def test_a_lost_response_repeats_a_read_but_never_a_write(server: ScriptedServer) -> None:
+    pods = server.connect().pods
+    for write in (pods.create(pod("a", 1)), pods.update(pod("a", 1)), pods.patch("a", {}), pods.delete("a")):
+        server.queued += [disconnect, broken_after(b"{"), web.json_response({}), disconnect]
+        server.seen.clear()
+        await pods.get("a")
+        with pytest.raises(ApiError) as caught:
+            await write
+        assert (caught.value.code, len(server.seen)) == (503, 4)
+
+
+@scene("server.run")
+async def test_throttled_writes_and_watches_are_sent_again(server: ScriptedServer) -> None:
+    pods = server.connect().pods
+    server.queued += [web.Response(status=429, headers={"Retry-After": "1"}) for _ in range(2)]
+    server.queued += [web.Response(body=line("ADDED", pod("a", 1))) for _ in range(2)]
+    await asyncio.gather(pods.create(pod("a", 1)), anext(pods.watch()))
+    assert sorted(request.method for request in server.seen) == ["GET", "GET", "POST", "POST"]
+
+
+@scene("server.run")
+async def test_follow_resumes_a_dropped_watch_and_lists_after_an_expired_one(server: ScriptedServer) -> None:
+    added = line("ADDED", pod("b", 2))
+    server.queued += [
+        pod_list(1, pod("a", 1)),
+        web.Response(body=added + added[:9]),
+        broken_after(added[:9]),
+        web.Response(status=500),
+        web.Response(body=line("ERROR", errors.expired("too old").status)),
+        pod_list(9, pod("b", 8)),
+    ]
+    async with contextlib.aclosing(server.connect().pods.follow()) as events:
+        seen = [await anext(events) for _ in range(4)]
+    changes = [f"{event.type.name} {event.object['metadata']['name']}" for event in seen]
+    assert changes == ["ADDED a", "ADDED b", "DELETED a", "MODIFIED b"]
+    assert all("resourceVersion=2" in request.path for request in server.seen[2:5])
+
+
+@scene("server.run")
+async def test_responses_from_something_else_than_an_api_server(server: ScriptedServer) -> None:
+    pods = server.connect().pods
+    for response, code, message in (
+        (web.Response(status=502, text="<h1>Bad Gateway</h1>"), 502, "Bad Gateway"),
+        (web.Response(status=302, headers={"Location": "/login"}), 302, "responded with status 302"),
+        (web.Response(text="<html>Log in"), 500, "not a JSON object"),
+    ):
+        server.queued.append(response)
+        with pytest.raises(ApiError, match=message) as caught:
+            await pods.get("a")
+        assert caught.value.code == code
+
+
+@scene("server.run")
+async def test_a_failed_discovery_is_not_mistaken_for_a_missing_object(server: ScriptedServer) -> None:
+    planets = server.connect().resource("example.com", "v1", "planets")
+    server.queued += [
+        web.Response(status=500),
+        web.json_response({"resources": [{"name": "planets", "namespaced": False}]}),
+    ]
+    with pytest.raises(ApiError, match="status 500"):
+        await planets.get("a")
+    await planets.get("a")
+    await planets.get("b", namespace="ignored")
+    assert [request.path for request in server.seen[2:]] == [f"/apis/example.com/v1/planets/{name}" for name in "ab"]
