@@ -76,6 +76,7 @@ class Config:
     recording_part: str = option(
         "", "DIRECTORY/NAME that this server writes to while the recording in DIRECTORY is on"
     )
+    fault_injection: bool = option(False, "serve chaos.argosy.dev, whose objects inject faults, for tests")
     event_ttl_s: float = option(3600.0, "seconds to keep Events")
     max_requests_inflight: int = option(
         400, "added to --max-mutating-requests-inflight to give the concurrency limit that priority levels share"

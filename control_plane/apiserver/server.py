@@ -22,12 +22,14 @@ from argosy.control_plane.apiserver.background.recorder import ChangeRecorder
 from argosy.control_plane.apiserver.bootstrap import kubernetes_service, objects, rbac_objects, service_addresses
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rpc.api import GrpcApi
+from argosy.control_plane.apiserver.pipeline.faults.injector import FaultInjector
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.storage import compactor
 from argosy.control_plane.apiserver.state.storage.store import RevisionConflict
 from argosy.host import Host
 from argosy.kinds.admission.admission_rules import GROUP
 from argosy.kinds.admission.validating_admission_policy import VALIDATING_POLICIES_PLURAL
+from argosy.kinds.chaos import FAULT_KINDS
 from argosy.kinds.flowcontrol import flow_defaults
 from argosy.kinds.kind import Kind
 from argosy.objects.errors import ApiError
@@ -73,6 +75,8 @@ class ApiServer:
         self._network = network
         self._tls = tls
         listed = argosy_kinds.BUILTIN_KINDS if kinds is None else kinds
+        if config.fault_injection:
+            listed = (*listed, *FAULT_KINDS)
         self.components = assembly.build_components(config, host, network, http or PooledHttpClient(), listed)
         self.pipeline = self.components.pipeline
         self._stopping = asyncio.Event()
@@ -80,6 +84,7 @@ class ApiServer:
         part = part or (PartWriter(config.recording_part) if config.recording_part else None)
         is_encrypted = bool(config.encryption_provider_config)
         self._recorder = None if part is None else ChangeRecorder(self.pipeline, part, is_encrypted=is_encrypted)
+        self._faults = self._build_fault_injector(part) if config.fault_injection else None
         self._switch: asyncio.Server | None = None
         self.ready = asyncio.Event()
         self._servers: list[Server] = []
@@ -87,6 +92,13 @@ class ApiServer:
         self._endpoint_reconciler: kubernetes_service.EndpointReconciler | None = None
         self.rest_addresses: list[tuple[str, int]] = []
         """The addresses on which REST listens, with the actual port numbers."""
+
+    def _build_fault_injector(self, part: PartWriter | None) -> FaultInjector:
+        config = self.config
+        name = f"{config.advertise_address}:{config.advertise_port}"
+        if not config.advertise_address:
+            name = next(iter((*config.listen, *config.listen_grpc)), name)
+        return FaultInjector(self.pipeline.context, name, part)
 
     @property
     def grpc_addresses(self) -> list[str]:
@@ -119,6 +131,8 @@ class ApiServer:
             await self._until_stopped(self._bootstrap(), tasks)
             await self._until_stopped(self.components.crd_controller.wait_synced(), tasks)
             await self._set_up_recording()
+            if self._faults is not None:
+                tasks.append(background.spawn(self._faults.run(), "api-faults"))
             await self._listen()
             if self.config.compaction_interval_s > 0:
                 client = self.components.store.client
@@ -185,6 +199,8 @@ class ApiServer:
                 await service_addresses.repair_service_addresses(self.components)
                 if self.config.advertise_address:
                     await kubernetes_service.ensure_service(self.components, self.config)
+                if self._faults is not None:
+                    await self._faults.start()
                 await self.components.feeder.wait_until_consistent()
                 return
             except ApiError as error:
@@ -220,6 +236,9 @@ class ApiServer:
         if self._endpoint_reconciler is not None:
             with contextlib.suppress(ApiError, TimeoutError, RevisionConflict):
                 await asyncio.wait_for(self._endpoint_reconciler.remove_own_endpoint(), SHUTDOWN_GRACE_S)
+        if self._faults is not None:
+            with contextlib.suppress(ApiError, TimeoutError):
+                await asyncio.wait_for(self._faults.stop(), SHUTDOWN_GRACE_S)
         if self._rest is not None:
             await self._rest.stop()
         await asyncio.gather(*(server.stop(SHUTDOWN_GRACE_S) for server in self._servers))

@@ -73,6 +73,7 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
         default_not_ready_toleration_seconds=flags.get_int("default-not-ready-toleration-seconds", 300),
         default_unreachable_toleration_seconds=flags.get_int("default-unreachable-toleration-seconds", 300),
         local_path_storage=False,
+        fault_injection=True,
         audit_policy_file=flags.get_string("audit-policy-file"),
         audit_log_path=flags.get_string("audit-log-path"),
         audit_log_format=flags.get_string("audit-log-format", defaults.audit_log_format),

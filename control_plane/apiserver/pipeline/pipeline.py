@@ -117,6 +117,10 @@ class RequestPipeline:
             await offload.run_offloaded(
                 request.size_bytes, partial(request.audit_record.set_request_patch, request.body)
             )
+        interceptor = self.context.faults.interceptor
+        return await (self._run(request) if interceptor is None else interceptor.handle(request, self._run))
+
+    async def _run(self, request: ApiRequest) -> PipelineResult:
         served = request.resource
         if served.kind.deprecation_warning:
             request.warn(served.kind.deprecation_warning)

@@ -36,6 +36,7 @@ from argosy.control_plane.apiserver.edges.rest.non_resource_urls import NonResou
 from argosy.control_plane.apiserver.edges.rest.proxying.aggregated_requests import AggregatedApiProxy
 from argosy.control_plane.apiserver.edges.rest.routes import CachedRoute, RouteCache
 from argosy.control_plane.apiserver.edges.streaming.request_state import FLOW_KEY, audit_and_flow_headers
+from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import STREAMING_SUBRESOURCES
 from argosy.control_plane.apiserver.state import api_paths
@@ -228,6 +229,10 @@ class RestServer:
             if record is not None:
                 record.set_error(failure)
             return responses.error_response(http, failure, request.warnings)
+        except ConnectionDropped:
+            if http.transport is not None:
+                http.transport.abort()
+            raise
 
     async def _call_within(self, request: ApiRequest, limit_s: float) -> PipelineResult:
         """Call the pipeline with a time limit.

@@ -3,13 +3,14 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Iterable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 from argosy.control_plane.apiserver.access.auth.attributes import attributes_for_request
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionChain
 from argosy.control_plane.apiserver.pipeline.allocate.services import ServiceAllocator
+from argosy.control_plane.apiserver.pipeline.faults.hooks import FaultHooks
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
@@ -33,6 +34,7 @@ class HandlerContext:
     admission: AdmissionChain
     allocator: ServiceAllocator
     authorization: AuthorizerChain
+    faults: FaultHooks = field(default_factory=FaultHooks)
 
     def authorize_create(self, request: ApiRequest) -> None:
         """Authorize "create" for an update or apply that creates its object. Raises ApiError 403 if it is denied."""

@@ -22,6 +22,7 @@ from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.control_plane.apiserver.state.storage.store import AllocationConflict, RevisionConflict
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
+from argosy.kinds.chaos.api_fault import API_FAULT
 from argosy.kinds.pod.pod import POD
 from argosy.kinds.pod.strategy import drop_disabled_fields
 from argosy.objects import errors, meta
@@ -77,6 +78,8 @@ async def create_object(
             status = errors.already_exists(served.group, served.plural, name).status
             status["details"]["retryAfterSeconds"] = 1
             raise errors.ApiError(status) from None
+        if request.resource.kind is API_FAULT and context.faults.wait_until_ready is not None:
+            entry = await context.faults.wait_until_ready(request, entry)
         return await build_object_result(request.resource, entry, 201)
     raise AssertionError("unreachable")
 

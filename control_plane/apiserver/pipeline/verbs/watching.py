@@ -52,6 +52,13 @@ async def watch(context: HandlerContext, request: ApiRequest) -> WatchResult:
         return WatchResult(request.resource, _error_event(error))
     mark = bool(options.send_initial_events)
     start = max(revision, context.feeder.revision)
+    watcher.request = request
+    if context.faults.interceptor is not None:
+        try:
+            await context.faults.interceptor.watch_opened(watcher)
+        except BaseException:
+            request.resource.cache.remove_watcher(watcher)
+            raise
     return WatchResult(request.resource, _batches(context, request, selection, watcher, start, mark))
 
 
@@ -81,7 +88,7 @@ async def _error_event(error: errors.ApiError) -> AsyncIterator[Sequence[WatchIt
     yield [WatchItem(error=error.status)]
 
 
-def _bookmark(request: ApiRequest, revision: int, *, initial_end: bool = False) -> WatchItem:
+def build_bookmark(request: ApiRequest, revision: int, *, initial_end: bool = False) -> WatchItem:
     metadata: JsonObject = {"resourceVersion": str(revision), "creationTimestamp": None}
     if initial_end:
         metadata["annotations"] = {INITIAL_EVENTS_END_ANNOTATION: "true"}
@@ -105,7 +112,7 @@ async def _batches(
     last = start
     try:
         takes_turns = watcher.pending_count > MAX_UNTHROTTLED_EVENTS
-        for batch in _in_batches(watcher.take_initial_events()):
+        for batch in split_into_batches(watcher.take_initial_events()):
             if takes_turns:
                 await offload.wait_for_turn(request.user.name)
             seen, failed = await _client_view(request, selection, batch)
@@ -114,13 +121,14 @@ async def _batches(
             if failed:
                 return
         if send_initial_bookmark:
-            yield [_bookmark(request, start, initial_end=True)]
+            yield [build_bookmark(request, start, initial_end=True)]
         while True:
             now = clock.monotonic()
             if now >= ends:
                 return
             wait_s = min(ends, bookmark_at) - now if options.allow_bookmarks else ends - now
-            items = await watcher.next_events(wait_s)
+            tap = watcher.tap
+            items = await (tap or watcher).next_events(wait_s)
             if items and request.resource.custom_codec is None:
                 yield list(map(WatchItem, items))
                 last = _revision(items[-1])
@@ -131,18 +139,22 @@ async def _batches(
                 if failed:
                     return
                 last = _revision(items[-1])
-            elif watcher.closed:
+            elif watcher.closed and tap is None:
+                return
+            if tap is not None and tap.has_ended:
+                if tap.error is not None:
+                    yield [WatchItem(error=tap.error)]
                 return
             if options.allow_bookmarks and clock.monotonic() >= bookmark_at:
-                current = _safe_revision(context, watcher, last)
-                yield [_bookmark(request, current)]
-                last = current
+                if watcher.tap is None or not (watcher.tap.is_holding or watcher.pending_count):
+                    last = _safe_revision(context, watcher, last)
+                    yield [build_bookmark(request, last)]
                 bookmark_at = _next_bookmark(clock.monotonic(), ends)
     finally:
         request.resource.cache.remove_watcher(watcher)
 
 
-def _in_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[CachedEvent]]:
+def split_into_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[CachedEvent]]:
     following: list[CachedEvent] = []
     while following := [*following, *islice(items, MAX_BATCH_ITEMS - len(following))]:
         count = count_within((len(item.entry.raw) for item in following), MAX_BATCH_BYTES)

@@ -131,9 +131,12 @@ class ResourceCache:
 
     def close_watchers(self) -> None:
         """Close all watchers. The objects stay, for requests that are in flight when another cache takes over."""
-        for bucket in list(self._watchers.values()):
-            for watcher in list(bucket.values()):
-                watcher.close()
+        for watcher in list(self.iter_watchers()):
+            watcher.close()
+
+    def iter_watchers(self) -> Iterator[CacheWatcher]:
+        for bucket in self._watchers.values():
+            yield from bucket.values()
 
     def apply_change(self, key: str, entry: CacheEntry | None, revision: int) -> None:
         """Apply one change from etcd and notify the watchers. `entry` is the new state, or None for a deletion."""

@@ -9,11 +9,14 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable, Iterator
 from itertools import chain
-from typing import Final
+from typing import TYPE_CHECKING, Final, Protocol
 
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType, ObjectChange
 from argosy.objects.types import JsonObject
+
+if TYPE_CHECKING:
+    from argosy.control_plane.apiserver.state.request import ApiRequest
 
 MAX_BUFFERED_EVENTS: Final = 10_000
 MAX_BUFFERED_BYTES: Final = 32 << 20
@@ -21,6 +24,20 @@ MAX_BUFFERED_BYTES: Final = 32 << 20
 TIMER_TOLERANCE_S: Final = 0.01
 
 ObjectPredicate = Callable[[JsonObject], bool]
+
+
+class WatchTap(Protocol):
+    """Takes a watcher's events in place of its connection, so that a fault can hold them back or end the watch."""
+
+    has_ended: bool
+    error: JsonObject | None
+    """The Status to send as the last event once the watch has ended, if any."""
+
+    @property
+    def is_holding(self) -> bool:
+        """Whether events may be held back, in which case a bookmark would skip them."""
+
+    async def next_events(self, timeout_s: float) -> list[CachedEvent]: ...
 
 
 class CacheWatcher:
@@ -45,6 +62,9 @@ class CacheWatcher:
         self.closed = False
         self.bucket: tuple[str, str] = ("", "")
         """The (index, value) pair under which the cache has registered this watcher."""
+        self.request: ApiRequest | None = None
+        """The client's request, or None if the server itself is watching."""
+        self.tap: WatchTap | None = None
 
     def matches(self, entry: CacheEntry) -> bool:
         if self._namespace and entry.obj["metadata"].get("namespace") != self._namespace:
@@ -90,9 +110,13 @@ class CacheWatcher:
         return len(self._initial) + len(self._pending)
 
     def take_initial_events(self) -> Iterator[CachedEvent]:
-        """Take the initial state, as lazily created ADDED events, followed by the buffered events."""
+        """Take the initial state, as lazily created ADDED events, followed by the buffered events.
+
+        If there is a tap, the buffered events are left for it.
+        """
         entries, self._initial = self._initial, []
-        return chain((CachedEvent(EventType.ADDED, entry) for entry in entries), self.take_events())
+        buffered = self.take_events() if self.tap is None else []
+        return chain((CachedEvent(EventType.ADDED, entry) for entry in entries), buffered)
 
     def take_events(self) -> list[CachedEvent]:
         """Return the buffered events and empty the buffer."""

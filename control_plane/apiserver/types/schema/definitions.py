@@ -15,6 +15,8 @@ from argosy.api_types import messages
 from argosy.api_types.messages import FieldEncoding, ProtoField
 from argosy.control_plane.apiserver.types.schema import merge_markers
 from argosy.control_plane.apiserver.types.schema.models import ModelField, ModelReader
+from argosy.kinds import chaos
+from argosy.kinds.chaos import group as chaos_group
 from argosy.objects.types import JsonObject
 
 META_V1_PREFIX: Final = "io.k8s.apimachinery.pkg.apis.meta.v1."
@@ -109,8 +111,10 @@ class DefinitionBuilder:
         self.models = ModelReader(descriptions=descriptions)
 
     def definition_name(self, group: str, version: str, kind: str) -> str | None:
-        """Return the name of a kind's definition, or None if upstream has no such kind."""
+        """Return the name of a kind's definition, or None if there is no such built-in kind."""
         api_version = f"{group}/{version}".lstrip("/")
+        if api_version == chaos_group.API_VERSION and chaos_group.PREFIX + kind in chaos.DEFINITIONS:
+            return chaos_group.PREFIX + kind
         if api_version not in _API_VERSIONS:
             return None
         module = _module_of(api_version)
@@ -125,6 +129,8 @@ class DefinitionBuilder:
         """Return a definition. Raise KeyError if there is none of that name."""
         if name in _WITHOUT_FIELDS:
             return self._described(*_WITHOUT_FIELDS[name])
+        if name in chaos.DEFINITIONS:
+            return chaos.DEFINITIONS[name] if self._descriptions else _without_descriptions(chaos.DEFINITIONS[name])
         package, _, short = name.rpartition(".")
         module = _MODULES.get(f"{package}.") or package.removeprefix("io.k8s.api.").replace(".", "_")
         model = self.models.get(module, short)
@@ -152,6 +158,13 @@ class DefinitionBuilder:
 
     def _described(self, schema: JsonObject, description: str) -> JsonObject:
         return {"description": description, **schema} if self._descriptions and description else schema
+
+
+def _without_descriptions(schema: JsonObject) -> JsonObject:
+    bare = {key: value for key, value in schema.items() if key != "description"}
+    if "properties" in bare:
+        bare["properties"] = {name: _without_descriptions(field) for name, field in bare["properties"].items()}
+    return bare
 
 
 def _module_of(api_version: str) -> str:

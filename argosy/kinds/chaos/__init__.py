@@ -1,0 +1,15 @@
+"""The kinds of the group chaos.argosy.dev, which an API server serves only with `--fault-injection`.
+
+They are not part of Kubernetes, so they are not in `BUILTIN_KINDS` and have their own OpenAPI definitions.
+"""
+
+from __future__ import annotations
+
+from argosy.kinds.chaos import api_fault, api_fault_schema
+from argosy.kinds.kind import Kind
+from argosy.objects.types import JsonObject
+
+FAULT_KINDS: tuple[Kind, ...] = (api_fault.API_FAULT,)
+
+DEFINITIONS: dict[str, JsonObject] = {**api_fault_schema.DEFINITIONS}
+"""The OpenAPI definitions of `FAULT_KINDS` and their parts, by full name."""

@@ -1,0 +1,1 @@
+"""Applies ApiFault objects to the requests and watches of an API server that runs with `--fault-injection`."""

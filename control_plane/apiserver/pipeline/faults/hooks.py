@@ -1,0 +1,43 @@
+"""The points at which fault injection enters the pipeline, which imports nothing else of this package."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+from typing import Protocol
+
+from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
+from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
+from argosy.wire.rpc import Code, RpcError
+
+Result = ObjectResult | ListResult | WatchResult
+Handler = Callable[[ApiRequest], Awaitable[Result]]
+
+
+class ConnectionDropped(RpcError):
+    """A fault ends the request without a response.
+
+    REST closes the connection or resets the stream. gRPC ends the call as a broken connection does: with
+    UNAVAILABLE and no Kubernetes Status.
+    """
+
+    def __init__(self, fault: str) -> None:
+        super().__init__(Code.UNAVAILABLE, f"connection lost (injected by ApiFault {fault})")
+
+
+class Interceptor(Protocol):
+    async def handle(self, request: ApiRequest, run: Handler) -> Result:
+        """Handle an authorized request, which `run` would serve if there were no faults."""
+
+    async def watch_opened(self, watcher: CacheWatcher) -> None:
+        """Apply faults to a watch that has just been registered and has not sent anything."""
+
+
+class FaultHooks:
+    """The hooks of one API server."""
+
+    def __init__(self) -> None:
+        self.interceptor: Interceptor | None = None
+        """Set only while a fault is active, so that requests otherwise pay for nothing but reading it."""
+        self.wait_until_ready: Callable[[ApiRequest, CacheEntry], Awaitable[CacheEntry]] | None = None
+        """Waits until every API server applies a new ApiFault, and returns the fault as it is then."""

@@ -1,0 +1,74 @@
+"""Decides whether a request or watch event matches the `spec.match` of an ApiFault."""
+
+from __future__ import annotations
+
+from fnmatch import fnmatchcase
+from typing import Final
+
+from argosy.control_plane.apiserver.state.cache.events import CachedEvent
+from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.kinds.chaos import api_fault_rules as rules
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+SERVICE_ACCOUNT_PREFIX: Final = "system:serviceaccount:"
+
+
+class FaultSelector:
+    """A fault's `spec.match`, parsed once."""
+
+    def __init__(self, spec: JsonObject) -> None:
+        match = spec.get("match") or {}
+        effect, options = rules.effect_of(spec)
+        accounts = (SERVICE_ACCOUNT_PREFIX + name.replace("/", ":") for name in match.get("serviceAccounts") or ())
+        self._users = frozenset((*(match.get("users") or ()), *accounts))
+        self._user_agent = (match.get("userAgent") or "").lower()
+        self._verbs = frozenset(match.get("verbs") or rules.verbs_of(effect, options))
+        parsed = (rules.RESOURCE.fullmatch(item.lower()) for item in match.get("resources") or ())
+        self._resources = [parts.groups("") for parts in parsed if parts is not None]
+        self._namespaces = frozenset(match.get("namespaces") or ())
+        self._includes_all_namespaces = effect in (*rules.WATCH_EFFECTS, "staleRead")
+        self._names: list[str] = match.get("names") or []
+        self._events = frozenset(match.get("events") or ())
+        self.counts_events = rules.counts_events(spec)
+
+    def selects_client(self, request: ApiRequest) -> bool:
+        """Return whether the fault applies to the request's client. The cluster's components must be named."""
+        user = request.user.name
+        if self._user_agent not in request.user_agent.lower():
+            return False
+        if self._users:
+            return user in self._users
+        if user.startswith(SERVICE_ACCOUNT_PREFIX):
+            return bool(self._user_agent) or not user.startswith(f"{SERVICE_ACCOUNT_PREFIX}kube-system:")
+        return not user.startswith("system:") or user == "system:anonymous"
+
+    def selects_request(self, request: ApiRequest) -> bool:
+        """Return whether the request's verb, resource and namespace match."""
+        if request.verb not in self._verbs:
+            return False
+        if self._resources and not any(_is_resource(request, *wanted) for wanted in self._resources):
+            return False
+        if not self._namespaces or request.namespace in self._namespaces:
+            return True
+        return self._includes_all_namespaces and not request.namespace and request.resource.kind.namespaced
+
+    def selects_name(self, name: str) -> bool:
+        return not self._names or (bool(name) and any(fnmatchcase(name, pattern) for pattern in self._names))
+
+    def selects_event(self, event: CachedEvent) -> bool:
+        obj = event.entry.obj
+        return (
+            (not self._events or event.type.value in self._events)
+            and (not self._namespaces or meta.namespace(obj) in self._namespaces)
+            and self.selects_name(meta.name(obj))
+        )
+
+
+def _is_resource(request: ApiRequest, name: str, group: str, subresource: str) -> bool:
+    kind = request.resource.kind
+    return (
+        name in ("*", kind.plural, kind.singular, kind.kind.lower(), *kind.short_names)
+        and group in ("", request.resource.group)
+        and subresource in ("*", request.subresource)
+    )

@@ -1,0 +1,68 @@
+"""Computes an ApiFault's next status from its trigger. It is pure, so every API server reaches the same result."""
+
+from __future__ import annotations
+
+import hashlib
+import math
+from typing import Final
+
+from argosy.kinds.chaos import api_fault_rules as rules
+from argosy.objects import conditions, durations
+from argosy.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
+from argosy.objects.types import JsonObject
+
+MAX_FIRINGS: Final = 10
+
+
+def duration_of(options: JsonObject) -> float:
+    """Return the field `duration` in seconds, or infinity if it is not set."""
+    return durations.parse_go_duration(options["duration"]) if options.get("duration") else math.inf
+
+
+def is_exhausted(spec: JsonObject, status: JsonObject) -> bool:
+    """Return whether the fault has fired as often as it may."""
+    return bool(status.get("fired", 0) >= ((spec.get("trigger") or {}).get("count") or math.inf))
+
+
+def end_time(spec: JsonObject, status: JsonObject) -> float:
+    """Return the Unix time at which the fault and its effects end, or infinity if that is not known yet."""
+    if status.get("phase") == "Finished":
+        return 0.0
+    effect, options = rules.effect_of(spec)
+    end_s = _after(status.get("startedAt"), duration_of(spec.get("trigger") or {}))
+    if effect in ("cutOff", "staleRead"):
+        return min(end_s, _after(status.get("firstFiredAt"), duration_of(options)))
+    if not is_exhausted(spec, status) or (effect == "watchLag" and not rules.counts_events(spec)):
+        return end_s
+    lasts_s = duration_of(options) if effect in ("delay", "watchLag", "watchStall") else 0.0
+    return min(end_s, _after(status.get("lastFiredAt"), lasts_s))
+
+
+def _after(timestamp: str | None, seconds: float) -> float:
+    return parse_rfc3339(timestamp) + seconds if timestamp else math.inf
+
+
+def count_match(spec: JsonObject, status: JsonObject, firing: JsonObject, now_s: float) -> JsonObject:
+    """Return the status after one more match, which `firing` describes. If it fires, `fired` is one higher."""
+    trigger, matched = spec.get("trigger") or {}, status.get("matched", 0) + 1
+    status = {**status, "matched": matched}
+    if matched < (trigger.get("nth") or 1) or _draw(trigger.get("seed") or 0, matched) >= trigger.get(
+        "probability", 1
+    ):
+        return status
+    time = rfc3339_micro(now_s)
+    if not status.get("fired"):
+        status = with_condition({**status, "firstFiredAt": time}, "Fired", "Triggered", "", now_s)
+    firings = [*status.get("firings", ()), {"time": time, **firing}][:MAX_FIRINGS]
+    return {**status, "fired": status.get("fired", 0) + 1, "lastFiredAt": time, "firings": firings}
+
+
+def _draw(seed: int, match: int) -> float:
+    """Return a number in [0, 1) that depends only on the seed and the number of the match."""
+    return int.from_bytes(hashlib.sha256(f"{seed}/{match}".encode()).digest()[:6]) / (1 << 48)
+
+
+def with_condition(status: JsonObject, type_: str, reason: str, message: str, now_s: float) -> JsonObject:
+    """Return the status with a true condition."""
+    condition = {**conditions.new_condition(type_, True, rfc3339(now_s), reason), "message": message}
+    return {**status, "conditions": conditions.with_condition(status.get("conditions", ()), condition)}
