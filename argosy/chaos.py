@@ -1,4 +1,4 @@
-"""Fault injection for clusters on this machine. It needs root.
+"""Fault injection for clusters on this machine. All faults but those of `Chaos.api` need root.
 
     from argosy.chaos import Chaos
 
@@ -14,13 +14,16 @@ TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.deploy.chaos.api import Chaos, Injected
     from argosy.deploy.chaos.fault import Fault, FaultError
+    from argosy.deploy.chaos.injected_api_fault import FaultNeverFired, InjectedApiFault
     from argosy.deploy.chaos.schedule import Step
 
 __all__ = [
     "Chaos",
     "Fault",
     "FaultError",
+    "FaultNeverFired",
     "Injected",
+    "InjectedApiFault",
     "Step",
 ]
 
@@ -31,6 +34,8 @@ _lazy_names.install_lazy_attributes(
         "Injected": "argosy.deploy.chaos.api",
         "Fault": "argosy.deploy.chaos.fault",
         "FaultError": "argosy.deploy.chaos.fault",
+        "FaultNeverFired": "argosy.deploy.chaos.injected_api_fault",
+        "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
         "Step": "argosy.deploy.chaos.schedule",
     },
 )

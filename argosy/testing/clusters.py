@@ -25,7 +25,7 @@ from argosy.base.errors import UserError
 from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.testing import leftovers
+from argosy.testing import leftovers, service_accounts
 from argosy.testing.blocking import BlockingClient
 from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
 from argosy.testing.failures import CommandFailed, NoContainers, NotSo, should_hide_traceback
@@ -34,6 +34,7 @@ from argosy.testing.steps import record_as_step
 if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.deploy.chaos.api import Chaos
+    from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
     from argosy.objects.types import JsonObject
     from argosy.testing.kubectl_delete import DeletedObject
     from argosy.testing.kubectl_get import GetQuery, WatchPoint
@@ -55,6 +56,8 @@ _ANY: Any = object()
 """The default for `equals`, which accepts any truthy value."""
 harmed: set[str] = set()
 """The clusters whose `chaos` was used since the last test ended."""
+api_faults: list[InjectedApiFault] = []
+"""The API faults that were injected since the last test ended."""
 used: dict[str, Cluster] = {}
 """The clusters that were used since the last test ended."""
 __tracebackhide__ = should_hide_traceback
@@ -248,14 +251,18 @@ class Cluster:
         self.argosy("image load", *images, timeout_s=600.0)
 
     @record_as_step("spawn")
-    def spawn(self, *command: Word, environment: dict[str, str] | None = None) -> Spawned:
+    def spawn(self, *command: Word, environment: dict[str, str] | None = None, service_account: str = "") -> Spawned:
         """Start a program, such as an operator, on this machine with `KUBECONFIG` set to this cluster.
 
+        It runs as administrator, or with the permissions and namespace of `service_account` (`NAMESPACE/NAME`).
         It is stopped at the end of its `with` block, or with the cluster. A failing test's report shows its exit code
         and last lines of output. Raises CommandFailed if it cannot start.
         """
         used[self.name] = self
-        variables = {"KUBECONFIG": str(self.kubeconfig), **(environment or {})}
+        kubeconfig = (
+            service_accounts.kubeconfig_for(self, service_account) if service_account else str(self.kubeconfig)
+        )
+        variables = {"KUBECONFIG": kubeconfig, **(environment or {})}
         self.spawned.append(Spawned(_texts(command), variables))
         return self.spawned[-1]
 
@@ -405,7 +412,7 @@ class Cluster:
     def need_containers(self) -> None:
         """Raise NoContainers on an API-only cluster, or skip the test with `--argosy-containers=skip`."""
         if self.api_only:
-            reason = "this cluster is API-only, so it cannot run containers or inject faults"
+            reason = "this cluster is API-only, so it cannot run containers or inject faults other than API faults"
             if self.skips:
                 pytest.skip(reason)
             raise NoContainers(reason)
@@ -469,13 +476,15 @@ class Cluster:
     def chaos(self) -> Chaos:
         """The fault injector, as in `with cluster.chaos.partition("node-1"): …`.
 
-        Faults that are still active when the test ends are healed.
+        Faults that are still active when the test ends are healed. An API-only cluster supports only `chaos.api`.
         """
         from argosy.deploy.chaos.api import Chaos
 
-        self.need_containers()
+        used[self.name] = self
         harmed.add(self.name)
-        return Chaos(self.name)
+        chaos = Chaos(self.name)
+        chaos.api_faults, chaos.before_component_fault = api_faults, self.need_containers
+        return chaos
 
     # ---- waiting
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import warnings
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -24,15 +25,25 @@ __tracebackhide__ = should_hide_traceback
 
 @pytest.fixture(autouse=True)
 def heal_faults() -> Iterator[None]:
-    """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test."""
+    """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test.
+
+    It warns about API faults that never fired.
+    """
     yield
+    api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
     while clusters.harmed:
         from argosy.deploy.chaos.api import Chaos
         from argosy.deploy.spec.layout import Layout
 
         name = clusters.harmed.pop()
         if os.path.isdir(Layout(name).run_dir):
-            Chaos(name).heal()
+            chaos = Chaos(name)
+            chaos.api_faults = api_faults
+            chaos.heal()
+    for fault in api_faults:
+        with contextlib.suppress(UserError):  # The test may have stopped or removed the cluster.
+            if problem := fault.finish():
+                warnings.warn(pytest.PytestWarning(problem), stacklevel=1)
 
 
 @pytest.fixture(autouse=True)

@@ -2,17 +2,23 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+import warnings
+from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from types import TracebackType
-from typing import Any
+from typing import Any, Unpack
 
 from argosy.deploy.chaos import inject, runner, schedule
+from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
+from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.chaos.healing import heal_all_kinds
+from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
 from argosy.deploy.chaos.kinds import get_fault_kind
 from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.spec.layout import Layout
+from argosy.objects import meta
 
 
 class Injected:
@@ -45,7 +51,7 @@ class Injected:
 
 
 class Chaos:
-    """Injects faults into the named cluster on this machine. It needs root.
+    """Injects faults into the named cluster on this machine. All but `api` need root and a full cluster.
 
     Targets are named as in `argosy status`, such as `etcd-1`, `apiserver-1` or `node-1`. Each method injects its
     fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. `one_way`
@@ -56,6 +62,28 @@ class Chaos:
 
     def __init__(self, cluster: str) -> None:
         self._layout = Layout(cluster)
+        self._objects = FaultObjects.of_cluster(cluster)
+        self.api_faults: list[InjectedApiFault] = []
+        """The faults that `api` has injected."""
+        self.before_component_fault: Callable[[], None] = lambda: None
+        """Called first by the methods that need a full cluster. The pytest plugin skips or fails a test there."""
+
+    def api(self, *, must_fire: bool = True, **options: Unpack[ApiFaultOptions]) -> InjectedApiFault:
+        """Disturb the API requests of selected clients. The fault is active on every API server when this returns.
+
+        Select with `user`, `service_account` (`NAMESPACE/NAME`), `user_agent`, `verb`, `resource`, `namespace`,
+        `name` and `event`. All but `user_agent` also take a list. Limit it with `nth`, `count`, `probability`, `seed`
+        and `for_s`. `id` names the ApiFault object.
+
+        Choose one effect: `status` (a code, optionally with `retry_after_s`), `delay_s`, `watch_lag_s`, or one of the
+        switches `lose_response`, `watch_stall` (with `then`), `watch_drop`, `watch_expire`, `stale_read` (with
+        `resource_version`) and `cut_off`. `lasting_s` limits a stall, a stale view or a cut-off.
+
+        A `with` block raises `FaultNeverFired` if the fault never fired, unless `must_fire` is false.
+        """
+        fault, _ = self._objects.inject(build_api_fault(options))
+        self.api_faults.append(InjectedApiFault(self._objects, fault, must_fire=must_fire))
+        return self.api_faults[-1]
 
     def kill(self, *names: str, hold: bool = False, for_s: float = 0.0) -> Injected:
         """Kill processes with SIGKILL, or cut a node's power. With `hold` or `for_s`, they stay down until healed."""
@@ -117,6 +145,7 @@ class Chaos:
         The options are `faults` (how many; by default one per six seconds), `kinds` (which kinds of fault), `exclude`
         (targets to leave alone) and `keep_quorum` (true by default).
         """
+        self.before_component_fault()
         cluster = self._cluster()
         cluster.check_supports_faults()
         return schedule.plan_schedule(seed, list(cluster.components.values()), ScheduleOptions(duration_s, **options))
@@ -133,15 +162,22 @@ class Chaos:
             yield steps
 
     def active(self) -> list[Fault]:
-        """Return the faults that are currently active."""
+        """Return the faults of the cluster's components that are currently active."""
         return inject.list_active_faults(self._layout)
 
     def heal(self, *ids: str) -> None:
         """Heal the faults with these IDs or targets, or all faults if none is given."""
-        inject.heal_faults(self._cluster(), ids)
+        healed = heal_all_kinds(self._cluster(), self._objects, ids)
+        for fault in self.api_faults:
+            for final in healed.objects:
+                if meta.uid(final) == fault.uid:
+                    fault.note_healed(final)
+        if healed.warning:
+            warnings.warn(healed.warning, stacklevel=2)
 
     def _cluster(self) -> LocalCluster:
         return inject.load_cluster(self._layout)
 
     def _inject(self, kind: str, names: Sequence[str], for_s: float, **settings: Any) -> Injected:
+        self.before_component_fault()
         return Injected(self, inject.inject_fault(self._cluster(), Fault(kind, tuple(names), settings), for_s))

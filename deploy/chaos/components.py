@@ -58,12 +58,13 @@ class LocalCluster:
     def from_config(layout: Layout, config: ClusterConfig) -> LocalCluster:
         return LocalCluster(layout, config, {item.name: item for item in _components(layout, config)})
 
-    def check_supports_faults(self) -> None:
-        """Raise FaultError for an API-only cluster, which is one process that reads no fault controls."""
+    def check_supports_faults(self, kind: str = "random") -> None:
+        """Raise FaultError, naming the fault, for an API-only cluster: one process that reads no fault controls."""
         if self.config.api_only:
             raise FaultError(
-                f"cluster {self.config.name!r} was started with --api-only, so it has no separate processes, disks "
-                "or links to break; start a full cluster with `sudo argosy up`"
+                f"{kind} is not possible in cluster {self.config.name!r}: it was started with --api-only, so it has "
+                "no separate processes, disks or links to break; use `argosy chaos api`, or start a full cluster "
+                "with `sudo argosy up`"
             )
 
     def check_running(self) -> None:

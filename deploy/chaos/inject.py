@@ -31,10 +31,11 @@ log = logs.get("deploy.chaos.inject")
 
 
 def load_cluster(layout: Layout) -> LocalCluster:
-    """Load the cluster. Raises FaultError without root, and ConfigError if it does not exist."""
-    if os.geteuid() != 0:
+    """Load the cluster. Raises ConfigError if it does not exist, and FaultError if it needs root."""
+    config = require_config(layout)
+    if os.geteuid() != 0 and not config.api_only:
         raise FaultError("fault injection needs root; run the command with sudo")
-    return LocalCluster.from_config(layout, require_config(layout))
+    return LocalCluster.from_config(layout, config)
 
 
 def validate_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) -> Fault:
@@ -42,7 +43,7 @@ def validate_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY
     if for_s < 0 or for_s > MAX_DURATION_S:
         raise FaultError(f"invalid duration of {for_s:g} s: must be between 0 and one week")
     until_s = real_host().clock.monotonic() + for_s if for_s else NO_EXPIRY
-    cluster.check_supports_faults()
+    cluster.check_supports_faults(fault.kind)
     fault = get_fault_kind(fault.kind).validate(cluster, replace(fault, until_s=until_s))
     cluster.check_running()
     return replace(fault, begun_s=real_host().clock.now())

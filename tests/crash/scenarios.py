@@ -43,6 +43,7 @@ READ_ONLY = {
 NOT_SWEPT = {
     "addons enable": "It is another name for `addons add`.",
     "addons disable": "It is another name for `addons remove`.",
+    "chaos api": "It makes one API request, which creates an object or does not.",
     "envtest-assets": "It writes programs into a directory, and no cluster is involved.",
     "examples": "It copies files into a directory, and no cluster is involved.",
     "setup": "It installs packages, and no cluster is involved.",

@@ -4,14 +4,23 @@ from __future__ import annotations
 
 import json
 import re
+import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated, Any
 
 import typer
 
 from argosy.base.well_known import cluster_name_flag
-from argosy.cli.faults.report import fault_to_json, print_faults
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
+from argosy.cli.faults import api, target
+from argosy.cli.faults.report import fault_to_json, object_to_json, print_faults
+from argosy.cli.options import (
+    DEFAULT_NAME,
+    NameOption,
+    OutputOption,
+    command_from_dataclass,
+    is_json_output,
+    parse_duration_flag,
+)
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.schedule import Step
@@ -34,6 +43,7 @@ _FACTORS = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000}
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Inject faults into a running cluster and heal them.", no_args_is_help=True)
     commands: dict[str, Callable[..., None]] = {
+        "api": command_from_dataclass(api.Options, api.inject_api_fault),
         "kill": kill,
         "pause": pause,
         "restart": restart,
@@ -271,41 +281,57 @@ def _step(step: Step) -> dict[str, Any]:
     }
 
 
-def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> None:
-    """List the active faults."""
+def status(
+    name: target.NameOption = "",
+    output: OutputOption = "text",
+    kubeconfig: target.KubeconfigOption = "",
+    context: target.ContextOption = "",
+) -> None:
+    """List the active faults, and how often each API fault has fired."""
     from argosy.deploy.chaos import inject, journal
     from argosy.deploy.spec.layout import Layout
 
     as_json = is_json_output(output)
-    found = inject.list_active_faults(inject.load_cluster(Layout(name)).layout)
+    chosen = target.choose_target(name, kubeconfig, context)
+    found = inject.list_active_faults(inject.load_cluster(Layout(chosen.cluster)).layout) if chosen.cluster else []
+    objects = chosen.list_objects()
     if as_json:
-        print(json.dumps({"faults": [fault_to_json(fault) for fault in found]}, indent=1))
-    elif found:
-        print_faults(found, name)
+        print(json.dumps({"faults": [*map(fault_to_json, found), *map(object_to_json, objects)]}, indent=1))
+    elif found or objects:
+        print_faults(found, chosen.cluster, objects, chosen.flags)
     else:
         print("No active faults.")
-    journal.check_no_incomplete_faults(Layout(name))
+    if chosen.cluster:
+        journal.check_no_incomplete_faults(Layout(chosen.cluster))
 
 
 def heal(
     ids: Annotated[
         list[str] | None,
         typer.Argument(
-            help="Fault numbers from `argosy chaos status`, or components. Defaults to all faults.",
-            metavar="[FAULT…]",
+            help="Faults from `argosy chaos status`, or components. Defaults to all faults.", metavar="[FAULT…]"
         ),
     ] = None,
-    name: NameOption = DEFAULT_NAME,
+    name: target.NameOption = "",
+    kubeconfig: target.KubeconfigOption = "",
+    context: target.ContextOption = "",
 ) -> None:
     """Heal some or all of the active faults."""
     from argosy.deploy.chaos import inject
+    from argosy.deploy.chaos.healing import heal_all_kinds
     from argosy.deploy.chaos.kinds import get_fault_kind
     from argosy.deploy.spec.layout import Layout
 
-    healed = inject.heal_faults(inject.load_cluster(Layout(name)), ids or ())
-    for fault in healed:
+    chosen = target.choose_target(name, kubeconfig, context)
+    cluster = inject.load_cluster(Layout(chosen.cluster)) if chosen.cluster else None
+    healed = heal_all_kinds(cluster, chosen.objects, ids or ())
+    for fault in healed.faults:
         print(f"Healed: {get_fault_kind(fault.kind).describe(fault)}.")
-    if not healed:
+    for obj in healed.objects:
+        print(f"Healed: {object_to_json(obj)['what']}.")
+    if healed.warning:
+        print(f"Warning: {healed.warning}.", file=sys.stderr)
+    elif not healed.faults and not healed.objects:
         print("No active faults.")
 
 

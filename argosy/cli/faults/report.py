@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any
 
 from argosy.base.well_known import cluster_name_flag
@@ -9,6 +10,7 @@ from argosy.cli.table import print_table
 
 if TYPE_CHECKING:
     from argosy.deploy.chaos.fault import Fault
+    from argosy.objects.types import JsonObject
 
 
 def fault_to_json(fault: Fault) -> dict[str, Any]:
@@ -27,14 +29,36 @@ def fault_to_json(fault: Fault) -> dict[str, Any]:
     }
 
 
-def print_faults(faults: list[Fault], cluster: str) -> None:
+def object_to_json(fault: JsonObject) -> dict[str, Any]:
+    """Convert a fault that is an API object to its entry in the `-o json` output."""
+    from argosy.host import RealClock
+    from argosy.kinds.chaos import api_fault
+    from argosy.objects.durations import parse_go_duration
+    from argosy.objects.times import parse_rfc3339
+
+    status, since = fault["status"], fault["metadata"]["creationTimestamp"]
+    left_s = 0.0 if status["phase"] == "Finished" else None
+    if left_s is None and (duration := (fault["spec"].get("trigger") or {}).get("duration")):
+        end_s = parse_rfc3339(status.get("startedAt", since)) + parse_go_duration(duration)
+        left_s = round(max(0.0, end_s - RealClock().now()), 1)
+    return {
+        "id": fault["metadata"]["name"],
+        "kind": "api",
+        "what": f"{api_fault.describe(fault)}; {api_fault.describe_outcome(fault)}",
+        "since": since,
+        "heals_in_s": left_s,
+        **{key: status[key] for key in ("phase", "matched", "fired")},
+    }
+
+
+def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject] = (), flags: str = "") -> None:
+    """Print a table of faults. `flags` select the cluster in suggested commands if it has no name."""
+    flags = cluster_name_flag(cluster) if cluster else flags
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
-    for item in map(fault_to_json, faults):
+    for item in (*map(fault_to_json, faults), *map(object_to_json, objects)):
         left_s = item["heals_in_s"]
-        heals = (
-            f"`argosy chaos heal {item['id']}{cluster_name_flag(cluster)}`"
-            if left_s is None
-            else f"in {left_s:.0f} s"
-        )
+        heals = f"`argosy chaos heal {item['id']}{flags}`" if left_s is None else f"in {left_s:.0f} s"
+        if item.get("phase") == "Finished":
+            heals = "finished"
         lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))
     print_table(lines)

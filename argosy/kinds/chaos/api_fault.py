@@ -6,6 +6,7 @@ from argosy.kinds import columns
 from argosy.kinds.chaos.api_fault_rules import effect_of, validate
 from argosy.kinds.chaos.group import GROUP, VERSION
 from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status
+from argosy.objects import conditions, meta
 from argosy.objects.errors import FieldError, forbidden_field
 from argosy.objects.types import JsonObject
 
@@ -49,6 +50,25 @@ def describe_requests(obj: JsonObject) -> str:
     words = [",".join(match[field]) for field in ("verbs", "events", "resources", "names") if match.get(field)]
     where = f" in {','.join(match['namespaces'])}" if match.get("namespaces") else ""
     return (" ".join(words) or "*") + where
+
+
+def describe(obj: JsonObject) -> str:
+    """Describe a fault in one line, such as `status 500 on get pods by default/operator, nth 2, count 1`."""
+    requests, clients = describe_requests(obj), describe_clients(obj)
+    where = "all requests" if requests == "*" else requests
+    trigger = meta.spec(obj).get("trigger") or {}
+    when = "".join(f", {key} {trigger[key]}" for key in ("nth", "count", "probability", "seed") if key in trigger)
+    return f"{describe_effect(obj)} on {where} by {'all clients' if clients == '*' else clients}{when}"
+
+
+def describe_outcome(obj: JsonObject) -> str:
+    """Say how often a fault has fired, or what is known about why it has not."""
+    status = meta.status(obj)
+    fired, matched = status.get("fired", 0), status.get("matched", 0)
+    if fired:
+        return "fired once" if fired == 1 else f"fired {fired} times"
+    hints = (status.get("message"), (conditions.get(obj, "Ready") or {}).get("message"))
+    return "never fired: " + "; ".join(filter(None, (f"{matched or 'nothing'} matched", *hints)))
 
 
 API_FAULT = Kind(

@@ -98,6 +98,8 @@ class ApiRequest:
     delete_options: JsonObject | None = None
     """DeleteOptions from the query string. Those in the body override them."""
     user_agent: str = ""
+    grpc_user_agent: str = ""
+    """The user agent of a gRPC call. Faults select by it, but unlike REST's it never names the field manager."""
     warnings: list[str] = field(default_factory=list)
     """Warnings for the client, which REST sends as `Warning` headers."""
     audit_record: AuditRecord | None = None

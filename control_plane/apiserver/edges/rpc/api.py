@@ -9,6 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
+from contextvars import ContextVar
 from dataclasses import replace
 from typing import Any, Final
 
@@ -56,6 +57,7 @@ from argosy.wire.rpc import Call, Methods, RpcError, Unary, count_within, parse_
 METHOD_PREFIX: Final = "/argosy.v1.Api/"
 TARGET_MESSAGE_BYTES: Final = 8 << 20
 """The target size of a message with many objects, far below the transport's limit."""
+_user_agent: ContextVar[str] = ContextVar("user agent of the current call", default="")
 log = logs.get("apiserver.edges.rpc.api")
 
 UnaryHandler = Callable[[bytes, User, AuditRecord | None], Awaitable[bytes]]
@@ -172,6 +174,7 @@ class GrpcApi:
 
         async def guarded(request: bytes, call: Call, record: AuditRecord | None = None) -> bytes:
             started, code = clock.monotonic(), 500
+            _user_agent.set(str(call.metadata.get("user-agent", "")))
             try:
                 response = await handler(request, self.callers.effective_user(call, request, record), record)
                 code = 201 if name == "Create" else 200
@@ -208,7 +211,9 @@ class GrpcApi:
                 self._pipeline.unserved_hook(action, "", error)
             raise error
         namespace = target.namespace if served.kind.namespaced else ""
-        return ApiRequest(user, verb, served, namespace, target.name, target.subresource, **rest)
+        return ApiRequest(
+            user, verb, served, namespace, target.name, target.subresource, grpc_user_agent=_user_agent.get(), **rest
+        )
 
     async def _handle(self, request: ApiRequest) -> PipelineResult:
         try:
@@ -356,6 +361,7 @@ class GrpcApi:
         try:
             body = await anext(requests, b"")
             user = self.callers.effective_user(call, body, record)
+            _user_agent.set(str(call.metadata.get("user-agent", "")))
             message = parse_request(pb.WatchRequest, body)
             options = ListOptions(
                 label_selector=message.label_selector,

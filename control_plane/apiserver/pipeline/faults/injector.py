@@ -134,7 +134,7 @@ class FaultInjector:
                 if self._server not in expected:
                     await servers.register(store, self._server)
                 is_late = clock.monotonic() >= deadline_s
-                await fault.update_status(partial(self._with_confirmation, expected, is_late))
+                await fault.update_status(partial(self._with_confirmation, fault, expected, is_late))
                 if conditions.is_true(fault.entry.obj, "Ready"):
                     for silent in expected - {*fault.status["servers"]} if is_late else ():
                         await servers.unregister(store, silent)
@@ -143,15 +143,22 @@ class FaultInjector:
                 pass  # etcd is unavailable, so try again.
             await self._wait_for_change(RETRY_S)
 
-    def _with_confirmation(self, expected: set[str], is_late: bool, status: JsonObject) -> JsonObject:
+    def _with_confirmation(
+        self, fault: ActiveFault, expected: set[str], is_late: bool, status: JsonObject
+    ) -> JsonObject:
         confirmed = {*status.get("servers", ()), self._server}
         status, silent = {**status, "servers": sorted(confirmed)}, ", ".join(sorted(expected - confirmed))
         if status["phase"] != "Pending" or (silent and not is_late):
             return status
         reason = "ServersUnresponsive" if silent else "Injected"
-        message = f"these API servers did not respond and will apply the fault when they are back: {silent}"
+        unknown = fault.selector.unknown_resources(self._context.resources)
+        warnings = [f"the API server does not serve {', '.join(unknown)} at present"] if unknown else []
+        if silent:
+            warnings.append(
+                f"these API servers did not respond and will apply the fault when they are back: {silent}"
+            )
         now_s = self._context.host.clock.now()
-        return with_condition({**status, "phase": "Active"}, "Ready", reason, message if silent else "", now_s)
+        return with_condition({**status, "phase": "Active"}, "Ready", reason, "; ".join(warnings), now_s)
 
     async def _wait_until_ready(self, request: ApiRequest, created: CacheEntry) -> CacheEntry:
         if request.write_options.dry_run:

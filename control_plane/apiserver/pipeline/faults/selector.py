@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from fnmatch import fnmatchcase
 from typing import Final
 
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
 from argosy.kinds.chaos import api_fault_rules as rules
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -25,7 +27,7 @@ class FaultSelector:
         self._user_agent = (match.get("userAgent") or "").lower()
         self._verbs = frozenset(match.get("verbs") or rules.verbs_of(effect, options))
         parsed = (rules.RESOURCE.fullmatch(item.lower()) for item in match.get("resources") or ())
-        self._resources = [parts.groups("") for parts in parsed if parts is not None]
+        self._resources = [parts for parts in parsed if parts is not None]
         self._namespaces = frozenset(match.get("namespaces") or ())
         self._includes_all_namespaces = effect in (*rules.WATCH_EFFECTS, "staleRead")
         self._names: list[str] = match.get("names") or []
@@ -35,7 +37,7 @@ class FaultSelector:
     def selects_client(self, request: ApiRequest) -> bool:
         """Return whether the fault applies to the request's client. The cluster's components must be named."""
         user = request.user.name
-        if self._user_agent not in request.user_agent.lower():
+        if self._user_agent not in (request.user_agent or request.grpc_user_agent).lower():
             return False
         if self._users:
             return user in self._users
@@ -47,11 +49,22 @@ class FaultSelector:
         """Return whether the request's verb, resource and namespace match."""
         if request.verb not in self._verbs:
             return False
-        if self._resources and not any(_is_resource(request, *wanted) for wanted in self._resources):
+        if self._resources and not any(
+            _is_resource(wanted, request.resource, request.subresource) for wanted in self._resources
+        ):
             return False
         if not self._namespaces or request.namespace in self._namespaces:
             return True
         return self._includes_all_namespaces and not request.namespace and request.resource.kind.namespaced
+
+    def unknown_resources(self, resources: ResourceRegistry) -> list[str]:
+        """Return the selected resources that the server does not serve, which may be typos."""
+        served = [
+            (resource, subresource)
+            for resource in resources.all()
+            for subresource in ("", *(item.name for item in resource.kind.subresources))
+        ]
+        return [wanted[0] for wanted in self._resources if not any(_is_resource(wanted, *each) for each in served)]
 
     def selects_name(self, name: str) -> bool:
         return not self._names or (bool(name) and any(fnmatchcase(name, pattern) for pattern in self._names))
@@ -65,10 +78,10 @@ class FaultSelector:
         )
 
 
-def _is_resource(request: ApiRequest, name: str, group: str, subresource: str) -> bool:
-    kind = request.resource.kind
+def _is_resource(wanted: re.Match[str], resource: ServedResource, requested_subresource: str) -> bool:
+    (name, group, subresource), kind = wanted.groups(""), resource.kind
     return (
         name in ("*", kind.plural, kind.singular, kind.kind.lower(), *kind.short_names)
-        and group in ("", request.resource.group)
-        and subresource in ("*", request.subresource)
+        and group in ("", resource.group)
+        and subresource in ("*", requested_subresource)
     )

@@ -1,0 +1,82 @@
+"""Chooses the cluster that `argosy chaos api`, `status` and `heal` act on: one on this machine, or a kubeconfig's."""
+
+from __future__ import annotations
+
+import shlex
+import sys
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR, cluster_name_flag
+from argosy.cli.options import DEFAULT_NAME, complete_cluster_names
+
+if TYPE_CHECKING:
+    from argosy.deploy.chaos.fault_objects import FaultObjects
+    from argosy.objects.types import JsonObject
+
+LOCAL_TIMEOUT_S: Final = 3.0
+
+NameOption = Annotated[
+    str,
+    typer.Option(
+        "--name",
+        envvar=CLUSTER_NAME_ENV_VAR,
+        autocompletion=complete_cluster_names,
+        help=f"Name of the cluster. [default: {DEFAULT_NAME} if it exists, otherwise kubectl's current context]",
+    ),
+]
+KubeconfigOption = Annotated[str, typer.Option("--kubeconfig", help="Kubeconfig file to use. Overrides --name.")]
+ContextOption = Annotated[str, typer.Option("--context", help="Kubeconfig context to use. Overrides --name.")]
+
+
+@dataclass(frozen=True)
+class Target:
+    objects: FaultObjects
+    cluster: str
+    """The name of the cluster on this machine, or empty if it is reached through a kubeconfig."""
+    flags: str
+    """The flags that select the same cluster in a suggested command, with a leading space."""
+
+    def list_objects(self) -> Sequence[JsonObject]:
+        """Return the fault objects. A local cluster's API being down must not hide its other faults."""
+        from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultsDisabled
+
+        if not self.cluster:
+            return self.objects.list()
+        try:
+            return self.objects.list(LOCAL_TIMEOUT_S)
+        except ApiUnavailable as error:
+            print(f"Warning: faults that are API objects are not listed: {error}.", file=sys.stderr)
+        except FaultsDisabled:
+            pass
+        return []
+
+
+def choose_target(name: str, kubeconfig: str, context: str) -> Target:
+    """Return the cluster that the flags select. Raises ConfigError or ValueError if there is none."""
+    from argosy.deploy.chaos.fault_objects import FaultObjects
+    from argosy.deploy.spec.cluster import load_config, require_config
+    from argosy.deploy.spec.layout import Layout
+
+    if not (kubeconfig or context) and (name or load_config(Layout(DEFAULT_NAME)) or not _has_current_context()):
+        name = name or DEFAULT_NAME
+        require_config(Layout(name))
+        return Target(FaultObjects.of_cluster(name), name, cluster_name_flag(name))
+    from argosy.client import Client
+
+    given = {"--kubeconfig": kubeconfig, "--context": context}
+    flags = "".join(f" {flag} {shlex.quote(value)}" for flag, value in given.items() if value)
+    return Target(FaultObjects(lambda: Client.connect(kubeconfig, context=context)), "", flags)
+
+
+def _has_current_context() -> bool:
+    from argosy.sdk import connection
+
+    try:
+        connection.server_config("", "", "", "", ())
+    except ValueError:
+        return False
+    return True

@@ -1,0 +1,120 @@
+"""Creates, lists and deletes the faults that are API objects, such as ApiFault. This needs no root."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Awaitable, Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from typing import TYPE_CHECKING, Final, TypeVar
+
+from argosy.base import well_known
+from argosy.deploy.chaos.fault import FaultError
+from argosy.kinds.chaos import FAULT_KINDS
+from argosy.kinds.chaos.group import DISABLED, GROUP, VERSION
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+if TYPE_CHECKING:
+    from argosy.client import Client
+    from argosy.sdk.resource import Resource
+
+T = TypeVar("T")
+TIMEOUT_S: Final = 30.0
+
+
+class ApiUnavailable(FaultError):
+    """The API server did not respond."""
+
+
+class FaultsDisabled(FaultError):
+    """The cluster does not serve the kinds of fault."""
+
+
+class FaultObjects:
+    """Blocking access to a cluster's fault objects. Its methods raise FaultError.
+
+    `connect` returns a client. It is called in a thread of its own, so the caller may be running an event loop.
+    """
+
+    def __init__(self, connect: Callable[[], Client], is_running: Callable[[], bool] = lambda: True) -> None:
+        self._connect, self._is_running = connect, is_running
+
+    @staticmethod
+    def of_cluster(name: str) -> FaultObjects:
+        """Return the fault objects of a cluster on this machine."""
+
+        def connect() -> Client:
+            from argosy.client import Client
+
+            return Client.from_cluster(name)
+
+        return FaultObjects(connect, lambda: bool(well_known.api_sockets(name)))
+
+    def create(self, fault: JsonObject, *, dry_run: bool = False) -> JsonObject:
+        """Create a fault and return it as stored."""
+        return self._call(lambda client: _resource(client, fault["kind"]).create(fault, dry_run=dry_run))
+
+    def inject(self, manifest: JsonObject) -> tuple[JsonObject, str]:
+        """Create an ApiFault, which is active on every API server when this returns. Return it and any warning."""
+        fault = self.create(manifest)
+        ready = conditions.get(fault, "Ready")
+        if ready is None:
+            self.delete(fault)
+            raise ApiUnavailable("the API servers did not confirm the fault in time, so it was deleted; try again")
+        return fault, ready["message"]
+
+    def get(self, fault: JsonObject) -> JsonObject | None:
+        """Return the current state of a fault, or None if it has been deleted."""
+
+        async def get(client: Client) -> JsonObject | None:
+            found = await _resource(client, fault["kind"]).list(fields=f"metadata.name={meta.name(fault)}")
+            return next((item for item in found.items if meta.uid(item) == meta.uid(fault)), None)
+
+        return self._call(get)
+
+    def list(self, timeout_s: float = TIMEOUT_S) -> Sequence[JsonObject]:
+        """Return the faults of all kinds, oldest first. There are none if this machine runs no API server.
+
+        They come from the API server's cache, so that this works while another fault keeps etcd down.
+        """
+
+        async def list_all(client: Client) -> Sequence[JsonObject]:
+            found = [await _resource(client, kind.kind).list(resource_version="0") for kind in FAULT_KINDS]
+            faults = [fault for listed in found for fault in listed.items]
+            return sorted(faults, key=lambda fault: fault["metadata"]["creationTimestamp"])
+
+        return self._call(list_all, timeout_s) if self._is_running() else []
+
+    def delete(self, fault: JsonObject) -> JsonObject | None:
+        """Delete a fault and return its final state, or None if it was already gone."""
+
+        async def delete(client: Client) -> JsonObject | None:
+            try:
+                final = await _resource(client, fault["kind"]).delete(meta.name(fault), uid=meta.uid(fault))
+            except ApiError as error:
+                if error.code in (404, 409):
+                    return None
+                raise
+            return final if final["kind"] == fault["kind"] else fault
+
+        return self._call(delete)
+
+    def _call(self, work: Callable[[Client], Awaitable[T]], timeout_s: float = TIMEOUT_S) -> T:
+        async def call() -> T:
+            async with self._connect() as client, asyncio.timeout(timeout_s):
+                return await work(client)
+
+        try:
+            with ThreadPoolExecutor(1, thread_name_prefix="chaos") as pool:
+                return pool.submit(asyncio.run, call()).result()
+        except TimeoutError:
+            raise ApiUnavailable(f"the API server did not respond within {timeout_s:g} s") from None
+        except ApiError as error:
+            if error.code == 404:
+                raise FaultsDisabled(DISABLED) from None
+            raise (ApiUnavailable if error.code in (503, 504) else FaultError)(error.message) from None
+
+
+def _resource(client: Client, kind: str) -> Resource:
+    return client.resource(GROUP, VERSION, next(each.plural for each in FAULT_KINDS if each.kind == kind))

@@ -1,0 +1,55 @@
+"""Heals faults of both sorts: those of a cluster's components, and those that are API objects."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import NamedTuple
+
+from argosy.deploy.chaos import inject, journal
+from argosy.deploy.chaos.components import LocalCluster
+from argosy.deploy.chaos.fault import Fault, FaultError
+from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultObjects, FaultsDisabled
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+
+class Healed(NamedTuple):
+    faults: Sequence[Fault]
+    objects: Sequence[JsonObject] = ()
+    """The final states of the deleted fault objects."""
+    warning: str = ""
+
+
+def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Sequence[str]) -> Healed:
+    """Heal the faults with these IDs, names or targets, or all if `ids` is empty. Raises FaultError.
+
+    `cluster` is None if it is not on this machine. Components come first, because their faults may keep the API down.
+    """
+    recorded = journal.list_faults(cluster.layout) if cluster else []
+    local = [id_ for id_ in ids if any(id_ in (fault.id, *fault.targets) for fault in recorded)]
+    names = [id_ for id_ in ids if id_ not in local]
+    if names:
+        existing = _list_objects(cluster, objects)
+        if unknown := [name for name in names if name not in map(meta.name, existing)]:
+            active = ", ".join((*(fault.id for fault in recorded), *map(meta.name, existing))) or "none"
+            raise FaultError(f"fault {unknown[0]} is not active; active faults: {active}")
+    faults = inject.heal_faults(cluster, local) if cluster and (local or not ids) else []
+    if ids and not names:
+        return Healed(faults)
+    try:
+        found = _list_objects(cluster, objects)
+    except ApiUnavailable as error:
+        if names or cluster is None:
+            raise
+        return Healed(faults, warning=f"faults that are API objects, if there are any, were not healed: {error}")
+    deleted = [objects.delete(fault) for fault in found if not ids or meta.name(fault) in names]
+    return Healed(faults, [fault for fault in deleted if fault is not None])
+
+
+def _list_objects(cluster: LocalCluster | None, objects: FaultObjects) -> Sequence[JsonObject]:
+    try:
+        return objects.list()
+    except FaultsDisabled:
+        if cluster is None:
+            raise
+        return []
