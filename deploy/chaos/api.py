@@ -22,7 +22,7 @@ from argosy.objects import meta
 
 
 class Injected:
-    """An injected fault. Use it as a context manager to heal it on exit, or call `heal_faults`."""
+    """An injected fault. Use it as a context manager to heal it on exit, or call `heal`."""
 
     def __init__(self, chaos: Chaos, fault: Fault) -> None:
         self._chaos = chaos
@@ -154,7 +154,7 @@ class Chaos:
     def random(self, *, seed: int, duration_s: float = 60.0, **options: Any) -> Iterator[list[Step]]:
         """Inject random faults in the background during a `with` block, and heal the remaining ones on exit.
 
-        The schedule is printed, and the same seed gives the same schedule. The options are those of `plan_schedule`.
+        The schedule is printed, and the same seed gives the same schedule. The options are those of `plan`.
         """
         steps = self.plan(seed=seed, duration_s=duration_s, **options)
         print(f"chaos seed {seed}:", *(runner.format_step(step) for step in steps), sep="\n")
