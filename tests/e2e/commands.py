@@ -30,7 +30,7 @@ for line in lines:
         sys.stdout.flush()
         sys.stderr.flush()
         texts = [file.seek(0) or file.read() for file in (printed, said)]
-    print(json.dumps([code, *texts, cleanup.exists(Layout(name))]), file=answers, flush=True)
+    print(json.dumps([code, *texts, cleanup.has_any_remains(Layout(name))]), file=answers, flush=True)
 """
 
 

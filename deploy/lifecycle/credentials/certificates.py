@@ -194,7 +194,7 @@ def _ensure_ca(layout: Layout, name: str, common_name: str, host: Host) -> pki.C
 
 
 def _ensure_certificate(
-    host: Host, life_s: float, path: str, make: Callable[..., pki.KeyPair], hosts: Sequence[str] = ()
+    host: Host, lifetime_s: float, path: str, make: Callable[..., pki.KeyPair], hosts: Sequence[str] = ()
 ) -> None:
     """Reissue the certificate at `path` with `make` if it is missing, due for renewal or lacks any of `hosts`."""
     key = b""
@@ -208,4 +208,4 @@ def _ensure_certificate(
         key = found.key
     except (FileNotFoundError, ValueError):
         pass
-    make(key=key, lifetime_s=life_s).write(path)
+    make(key=key, lifetime_s=lifetime_s).write(path)

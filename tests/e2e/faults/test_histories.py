@@ -13,7 +13,7 @@ from tests.history.play import run_seed
 SOAK_SEEDS = [pytest.param(seed, marks=pytest.mark.soak) for seed in range(2, 201)]
 ACK_BEFORE_FSYNC_PATCH = """
 from argosy.etcd.storage.wal import Wal
-Wal.durable = property(lambda self: self.last_index, lambda self, value: None)
+Wal.durable_index = property(lambda self: self.last_index, lambda self, value: None)
 """
 """Members that acknowledge what is not on their disks yet."""
 

@@ -18,7 +18,9 @@ class GuardHarness:
 
     def __init__(self, *, leads: bool) -> None:
         self.terms = {1: 1, 2: 1, 3: 2, 4: 3}
-        self.wal: Any = SimpleNamespace(failed=None, durable=4, last_index=4, last_term=3, term_at=self.terms.get)
+        self.wal: Any = SimpleNamespace(
+            failure=None, durable_index=4, last_index=4, last_term=3, term_at=self.terms.get
+        )
         self.counted: list[int] = []
         self.taken: list[dict[str, Any]] = []
         self.followed: list[int] = []
@@ -31,11 +33,11 @@ class GuardHarness:
             is_voter=lambda node: node == OTHER,
             match_index=lambda node: 0 if node == OTHER else None,
             acknowledge=lambda _node, index: self.counted.append(index),
-            follow=lambda _node, index, _entries: self.followed.append(index) or True,
+            append_from_leader=lambda _node, index, _entries: self.followed.append(index) or True,
             receive=lambda _node, message: self.taken.append(message),
         )
         clock: Any = SimpleNamespace(monotonic=lambda: 0.0)
-        links: Any = SimpleNamespace(send=self._send, hold=self._send)
+        links: Any = SimpleNamespace(send=self._send, send_deferred=self._send)
         self.guard = RaftGuard(self.wal, links, clock, 1.0)
         self.guard.engine = self.engine
 

@@ -147,11 +147,11 @@ class Finalized:
     def __del__(self):
         signal.raise_signal(signal.SIGINT)
 
-def current(_):
+def require_config(_):
     {code}
     time.sleep(60)
 
-launch.current = current
+launch.require_config = require_config
 runpy.run_module("argosy.cli", run_name="__main__")
 """
 

@@ -21,7 +21,9 @@ def test_cli_reference_is_up_to_date() -> None:
     assert spec is not None and spec.loader is not None
     commands = importlib.util.module_from_spec(spec)
     spec.loader.exec_module(commands)
-    assert commands.PAGE.read_text(encoding="utf-8") == commands.page(), "`make docs` makes the page anew"
+    assert commands.OUTPUT_PATH.read_text(encoding="utf-8") == commands.render_page(), (
+        "`make docs` regenerates the page"
+    )
 
 
 @pytest.mark.parametrize("name", COMMANDS)

@@ -4,8 +4,8 @@ import subprocess
 import sys
 
 PROGRAM = """
-from argosy.daemon.fork import be_known_as
-be_known_as("other")
+from argosy.daemon.fork import set_process_name
+set_process_name("other")
 print(open("/proc/self/comm").read().strip(), open("/proc/self/cmdline").read().split("\\0")[:2])
 """
 

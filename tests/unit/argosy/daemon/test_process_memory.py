@@ -37,7 +37,7 @@ async def check_memory_released() -> None:
 
 def test_freed_memory_is_returned_to_the_os() -> None:
     """Use a fresh process, because the blocks could fit into memory that other tests freed."""
-    script = f"from {__name__} import *; asyncio.run(give_back())"
+    script = f"from {__name__} import *; asyncio.run(check_memory_released())"
     subprocess.run([sys.executable, "-c", script], check=True, cwd=ROOT)
 
 

@@ -221,7 +221,7 @@ def test_job_status_index_validation() -> None:
 
 
 def table_cells(obj: JsonObject, kind: Any = JOB) -> list[object]:
-    return [column.value(obj, EPOCH_S) for column in kind.table if not column.priority]
+    return [column.value(obj, EPOCH_S) for column in kind.table_columns if not column.priority]
 
 
 def test_columns() -> None:

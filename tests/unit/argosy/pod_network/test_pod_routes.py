@@ -32,7 +32,9 @@ def site() -> Iterator[RoutedNetwork]:
 def connect(*nodes: Machine, versions: tuple[int, ...] = (4, 6), always: bool = False) -> None:
     peers = [node.peer(versions) for node in nodes]
     for node in nodes:
-        node.run_inside(lambda node=node: PodRoutes(node.own(versions), always_tunnel=always).sync_routes(peers))
+        node.run_inside(
+            lambda node=node: PodRoutes(node.addresses(versions), always_tunnel=always).sync_routes(peers)
+        )
 
 
 def is_tunnelled(node: NetworkNamespace, address: str) -> bool:

@@ -37,11 +37,11 @@ def faked():
     # Clusters that run are a folder here, and faults only a line.
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(api, "Chaos", Chaos)
-        patch.setattr(Layout, "run", property(lambda self: str(HERE / "run" / self.name)))
+        patch.setattr(Layout, "run_dir", property(lambda self: str(HERE / "run" / self.name)))
         yield
 
 def running(name):
-    os.makedirs(Layout(name).run, exist_ok=True)
+    os.makedirs(Layout(name).run_dir, exist_ok=True)
     return Cluster(name, HERE / "kubeconfig", "kubectl")
 
 @pytest.fixture

@@ -5,10 +5,10 @@ import pytest
 pytest_plugins = ["pytester"]
 
 TEST = """
-from argosy.testing.options import OPTIONS
+from argosy.testing.options import OPTIONS_STASH_KEY
 
 def test_it(pytestconfig):
-    ours = pytestconfig.stash[OPTIONS]
+    ours = pytestconfig.stash[OPTIONS_STASH_KEY]
     print("seen:", ours.keep_cluster, ours.cluster_name or None, pytestconfig.getoption("cluster_name", None))
 """
 

@@ -41,7 +41,7 @@ async def install_policies(api, *objects):
     for obj in objects:
         plural = f"{obj['kind'].lower()}s".replace("policys", "policies")
         made.append(await client.resource(GROUP, "v1", plural).create(obj))
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     return made
 
 

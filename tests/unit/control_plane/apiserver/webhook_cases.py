@@ -34,7 +34,7 @@ async def install_webhooks(api, kind, *hooks, name="hooks"):
             "webhooks": list(hooks),
         }
     )
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     return made
 
 

@@ -18,11 +18,11 @@ def test_each_api_server_gets_the_policy_and_a_log_of_its_own(layout, config, tm
     made = audit.install_policy(str(file), layout, type(config)(layout.name, apiservers=2, flags=own))
     assert set(made.flags) == {"apiserver", "apiserver-1", "apiserver-2"}
     first, second = made.flags["apiserver-1"], made.flags["apiserver-2"]
-    assert f"--audit-log-path={layout.logs}/apiserver-1-audit.log" in first
-    assert f"--audit-log-path={layout.logs}/apiserver-2-audit.log" in second
+    assert f"--audit-log-path={layout.log_dir}/apiserver-1-audit.log" in first
+    assert f"--audit-log-path={layout.log_dir}/apiserver-2-audit.log" in second
     # What somebody asked for comes last, so that it holds.
     assert first[-1] == "--audit-log-maxsize=7"
-    copy = f"{layout.state}/audit-policy.yaml"
+    copy = f"{layout.state_dir}/audit-policy.yaml"
     assert f"--audit-policy-file={copy}" in first and os.stat(copy).st_mode & 0o777 == 0o600
     audit.check_policy_unchanged(str(file), layout)
     audit.check_policy_unchanged("", layout)
@@ -42,6 +42,6 @@ def test_a_bad_policy_is_refused_by_its_field(layout, config, tmp_path):
     with pytest.raises(ValueError) as caught:
         audit.install_policy(str(file), layout, config)
     assert "--audit-policy: " in str(caught.value) and "rules[0].level: Required value" in str(caught.value)
-    assert not os.path.exists(f"{layout.state}/audit-policy.yaml")
+    assert not os.path.exists(f"{layout.state_dir}/audit-policy.yaml")
     with pytest.raises(ValueError, match="or none"):
         audit.check_policy_unchanged(str(file), layout)

@@ -130,7 +130,7 @@ def test_every_changed_byte_and_every_truncation_is_refused(tmp_path: Path) -> N
 def test_a_killed_backup_leaves_no_backup_and_the_next_one_cleans_up(tmp_path: Path) -> None:
     program = f"""
 import os, sys
-from argosy.deploy.lifecycle.backup.archive import About, create
+from argosy.deploy.lifecycle.backup.archive import BackupMetadata, create
 with create(sys.argv[1], {ABOUT!r}):
     os.kill(os.getpid(), 9)
 """

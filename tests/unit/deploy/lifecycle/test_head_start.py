@@ -17,8 +17,8 @@ from argosy.deploy.spec.layout import Layout
 
 DIES = """
 import os, sys
-from argosy.deploy.lifecycle.head_start import HeadStart
-begun = HeadStart(["notes"])
+from argosy.deploy.lifecycle.head_start import PrestartedSupervisor
+begun = PrestartedSupervisor(["notes"])
 print(begun.process.pid, flush=True)
 sys.stdin.read()
 os._exit(0)

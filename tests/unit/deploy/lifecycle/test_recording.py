@@ -43,7 +43,7 @@ def test_a_cluster_that_does_not_run_is_not_recorded(layout: Layout) -> None:
 
 
 def test_node_crash_and_unrecordable_sources_are_recorded(layout: Layout, config: ClusterConfig) -> None:
-    node = SimpleNamespace(name="node-1", pid=1 << 23, exit="")
+    node = SimpleNamespace(name="node-1", pid=1 << 23, last_exit="")
     configs = [config]
 
     async def supervise() -> None:

@@ -27,7 +27,7 @@ for disk in spec["disks"]:
     os.makedirs(disk, exist_ok=True)
     boot.mount("tmpfs", disk, "tmpfs")
 open(disk + "/machines", "w").write("x")
-root = boot.lay_root(spec)
+root = boot.build_root(spec)
 """
 
 

@@ -141,7 +141,7 @@ async def test_node_group_scales_up_and_down_over_grpc(
     found = await provider.list_instances("small")
     assert [item.state for item in found] == [InstanceState.CREATING, InstanceState.CREATING]
     for item in made:
-        site.units[item.name] = SimpleNamespace(state=UnitState.RUNNING, restarts=0, exit="")
+        site.units[item.name] = SimpleNamespace(state=UnitState.RUNNING, restarts=0, last_exit="")
     offer = await read_provider_snapshot(provider)
     assert offer.groups["small"].target_size == 2
     assert [item.state for item in offer.instances["small"]] == [InstanceState.RUNNING, InstanceState.RUNNING]
@@ -168,7 +168,7 @@ async def test_size_limits_and_node_names_are_enforced(
         await provider.decrease_target_size("small", 1)
     await provider.increase_size("small", 1)
     name = site.nodes()[-1].name
-    site.units[name] = SimpleNamespace(state=UnitState.RUNNING, restarts=0, exit="")
+    site.units[name] = SimpleNamespace(state=UnitState.RUNNING, restarts=0, last_exit="")
     with pytest.raises(ProviderError, match="min size reached"):
         await provider.delete_nodes("small", [name])
     assert [item.leaving for item in site.nodes()] == [False, False]
@@ -180,7 +180,7 @@ async def test_node_that_fails_to_start_is_reported_and_can_be_deleted(
 ) -> None:
     await provider.increase_size("small", 1)
     name = site.nodes()[-1].name
-    site.units[name] = SimpleNamespace(state=UnitState.WAITING, restarts=3, exit="not started: no memory")
+    site.units[name] = SimpleNamespace(state=UnitState.WAITING, restarts=3, last_exit="not started: no memory")
     (found,) = await provider.list_instances("small")
     assert found.error_class is InstanceErrorClass.OTHER
     assert (found.error_code, found.error_message) == ("NotStarted", "not started: no memory")

@@ -39,10 +39,10 @@ def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pyte
         (tmp_path / f"{name}.log").write_text("2026-01-02 03:04:05,678 E etcd: refusing to start error=x\n")
     supervisor: Any = SimpleNamespace(
         config=SimpleNamespace(name="demo", nodes=()),
-        specs={},
+        process_specs={},
         units={
-            "etcd-1": SimpleNamespace(pid=0, state=UnitState.STOPPED, restarts=0, exit="code 0"),
-            "etcd-2": SimpleNamespace(pid=0, state=UnitState.WAITING, restarts=4, exit="code 5"),
+            "etcd-1": SimpleNamespace(pid=0, state=UnitState.STOPPED, restarts=0, last_exit="code 0"),
+            "etcd-2": SimpleNamespace(pid=0, state=UnitState.WAITING, restarts=4, last_exit="code 5"),
         },
         layout=SimpleNamespace(log=lambda name: f"{tmp_path}/{name}.log"),
     )
@@ -81,8 +81,8 @@ def test_startup_health_check_stops_at_the_first_unhealthy_process(monkeypatch: 
     names = ("apiserver-1", "scheduler-1", "dns-1")
     supervisor: Any = SimpleNamespace(
         config=SimpleNamespace(name="demo", nodes=()),
-        specs={name: SimpleNamespace(namespace="", probe=name) for name in names},
-        units={name: SimpleNamespace(pid=1, state=UnitState.RUNNING, restarts=0, exit="") for name in names[:2]},
+        process_specs={name: SimpleNamespace(namespace="", probe=name) for name in names},
+        units={name: SimpleNamespace(pid=1, state=UnitState.RUNNING, restarts=0, last_exit="") for name in names[:2]},
     )
 
     def healthy() -> dict[str, bool]:
@@ -91,7 +91,7 @@ def test_startup_health_check_stops_at_the_first_unhealthy_process(monkeypatch: 
         }
 
     assert healthy() == {"dns-1": False}
-    supervisor.units["dns-1"] = SimpleNamespace(pid=1, state=UnitState.RUNNING, restarts=0, exit="")
+    supervisor.units["dns-1"] = SimpleNamespace(pid=1, state=UnitState.RUNNING, restarts=0, last_exit="")
     assert healthy() == {"dns-1": False}
     assert asked == ["dns-1"]
     well.update(names)

@@ -129,7 +129,7 @@ def test_processes_run_in_their_namespaces_whatever_becomes_of_others(layout: La
     found = processes(layout)
     assert found["dns-1"]["exit"] == "code 3"
     assert found["apiserver-1"]["restarts"] == 0
-    with pytest.raises(launch.LaunchError, match=r"dns-1 does not run \(code 3\)"):
+    with pytest.raises(launch.LaunchError, match=r"dns-1 is not running \(code 3\)"):
         launch.wait_until_healthy(layout)
 
 

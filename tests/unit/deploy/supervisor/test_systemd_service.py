@@ -23,9 +23,9 @@ MAIN = """
 import sys
 from argosy.deploy.lifecycle import systemd
 from argosy.deploy.supervisor import systemd_service as service
-name, systemd.FOLDER, notify, start = sys.argv[1:]
-service.START, service.RETRY_PAUSES_S = ("sh", "-c", start), (0.01, 0.01)
-sys.exit(service.Service(service.Layout(name), notify).run())
+name, systemd.UNIT_DIR, notify, start = sys.argv[1:]
+service.START_COMMAND, service.RETRY_DELAYS_S = ("sh", "-c", start), (0.01, 0.01)
+sys.exit(service.SystemdService(service.Layout(name), notify).run())
 """
 SUPERVISOR_PROGRAM = """
 import os, signal, sys

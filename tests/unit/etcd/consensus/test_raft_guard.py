@@ -31,30 +31,30 @@ def test_acks_count_only_from_members_and_for_the_current_term() -> None:
 
 def test_ack_counts_only_once_the_leader_has_synced_the_entry() -> None:
     leader = GuardHarness(leads=True)
-    leader.wal.durable = 3
+    leader.wal.durable_index = 3
     leader.receive(success_ack(5))
     assert leader.counted == []
-    leader.wal.durable = 4
+    leader.wal.durable_index = 4
     leader.guard.on_log_synced()
     assert leader.counted == [4]
 
 
 def test_deferred_ack_is_dropped_when_its_connection_is_lost() -> None:
     leader = GuardHarness(leads=True)
-    leader.wal.durable = 3
+    leader.wal.durable_index = 3
     leader.receive(success_ack(5))
     leader.guard.on_disconnected(OTHER.id)
-    leader.wal.durable = 4
+    leader.wal.durable_index = 4
     leader.guard.on_log_synced()
     assert leader.counted == []
 
 
 def test_pending_follower_responses_are_dropped_with_their_connection() -> None:
     follower = GuardHarness(leads=False)
-    follower.wal.durable = 3
+    follower.wal.durable_index = 3
     follower.acknowledge(5)
     follower.guard.on_disconnected(OTHER.id)
-    follower.wal.durable = 4
+    follower.wal.durable_index = 4
     follower.guard.on_log_synced()
     assert follower.sent == []
     follower.acknowledge(5)
@@ -65,7 +65,7 @@ def test_pending_follower_responses_are_dropped_with_their_connection() -> None:
 
 def test_follower_with_a_failed_wal_sends_no_ack() -> None:
     follower = GuardHarness(leads=False)
-    follower.wal.failed = OSError()
+    follower.wal.failure = OSError()
     assert not follower.acknowledge(5) and follower.sent == []
 
 

@@ -15,10 +15,10 @@ LEADER = RaftNode("leader")
 class Follower:
     def __init__(self) -> None:
         self.sent: list[tuple[int, bool]] = []
-        self.wal: Any = SimpleNamespace(failed=None, durable=0)
+        self.wal: Any = SimpleNamespace(failure=None, durable_index=0)
         self.now_s = 0.0
         clock: Any = SimpleNamespace(monotonic=lambda: self.now_s)
-        links: Any = SimpleNamespace(send=self._send, hold=self._send)
+        links: Any = SimpleNamespace(send=self._send, send_deferred=self._send)
         self.guard = RaftGuard(self.wal, links, clock, 1.0)
         self.engine: Any = SimpleNamespace(term=1, leader_commit_index=0)
         self.guard.engine = self.engine
@@ -33,7 +33,7 @@ class Follower:
         self.guard.send(LEADER, message)
 
     def sync(self, index: int) -> None:
-        self.wal.durable = index
+        self.wal.durable_index = index
         self.guard.on_log_synced()
 
 

@@ -123,7 +123,7 @@ def test_when_a_follower_read_index_request_alone_confirms_leadership(
     otherwise: dict[str, object], is_proof: bool
 ) -> None:
     usual = {"voters": "abc", "asked_in": 7, "what": READ_INDEX_REQUEST, "is_leader": True, "term_is_committed": True}
-    leader: Any = SimpleNamespace(name="a", term=7, commit_index=42, answers={}, **usual | otherwise)
+    leader: Any = SimpleNamespace(name="a", term=7, commit_index=42, handlers={}, **usual | otherwise)
     sent: list[messages.PeerMessage] = []
     reads = LinearizableReads(leader, leader, leader, lambda _, data: sent.append(messages.decode(data)) or True)
     assert reads.try_immediate_response("b", messages.PeerRequest(5, leader.what, leader.asked_in)) == is_proof

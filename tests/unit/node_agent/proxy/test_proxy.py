@@ -95,7 +95,7 @@ class FakeConntrack:
     def __init__(self) -> None:
         self.forgotten: list[DeleteArgs] = []
 
-    async def forget(self, entries: Sequence[DeleteArgs]) -> None:
+    async def delete_entries(self, entries: Sequence[DeleteArgs]) -> None:
         self.forgotten += entries
 
 

@@ -50,15 +50,15 @@ def up(monkeypatch: pytest.MonkeyPatch, existing: Callable[[ClusterConfig], None
     for module, name, value in (
         (os, "geteuid", lambda: 0),
         (shutil, "which", lambda name, **_: f"/usr/sbin/{name}"),
-        (preflight, "check", lambda **_: None),
-        (preflight, "check_server", lambda: None),
+        (preflight, "check_can_run_nodes", lambda **_: None),
+        (preflight, "check_can_run_control_plane", lambda: None),
         (preflight, "has_default_route", lambda: False),
-        (external_etcd, "check", lambda *_, **__: None),
-        (cleanup, "exists", lambda _layout: False),
-        (launch, "changing", lambda _layout: nullcontext()),
+        (external_etcd, "validate_external_etcd", lambda *_, **__: None),
+        (cleanup, "has_any_remains", lambda _layout: False),
+        (launch, "lock_cluster", lambda _layout: nullcontext()),
         (launch, "reserve_port", lambda config, _layout, port, default: replace(config, port=port or default)),
-        (processes, "start", lambda _layout, config, *_, **__: started.append(config)),
-        (processes, "wait", lambda *_: None),
+        (processes, "start_processes", lambda _layout, config, *_, **__: started.append(config)),
+        (processes, "wait_for_cluster", lambda *_: None),
         (store_members, "resize", lambda _layout, count, _: started.append(replace(started[-1], stores=count))),
     ):
         monkeypatch.setattr(module, name, value)

@@ -28,16 +28,16 @@ def test_node_config_combines_flags_and_cluster_info(monkeypatch: pytest.MonkeyP
     info = ClusterInfo("authority", "https://api", ("192.0.2.10:6444",), "10.1.0.0/16", "10.2.0.10", "example.local")
     for module, name, value in (
         (os, "geteuid", lambda: 0),
-        (preflight, "check", lambda **_: None),
+        (preflight, "check_can_run_nodes", lambda **_: None),
         (preflight, "check_node_network", lambda _ip: None),
-        (machine_network, "check_address", lambda address, _flag: address),
-        (cluster, "load", lambda _layout: None),
-        (cleanup, "exists", lambda _layout: False),
-        (launch, "changing", lambda _layout: nullcontext()),
+        (machine_network, "validate_host_address", lambda address, _flag: address),
+        (cluster, "load_config", lambda _layout: None),
+        (cleanup, "has_any_remains", lambda _layout: False),
+        (launch, "lock_cluster", lambda _layout: nullcontext()),
         (join, "_request_identity", lambda *_: NodeIdentity(info, b"", b"")),
-        (bootstrap, "write", lambda *_: None),
-        (processes, "start", lambda _layout, config, _progress: started.append(config)),
-        (processes, "wait", lambda *_: None),
+        (bootstrap, "write_identity", lambda *_: None),
+        (processes, "start_processes", lambda _layout, config, _progress: started.append(config)),
+        (processes, "wait_for_cluster", lambda *_: None),
     ):
         monkeypatch.setattr(module, name, value)
     flags = (

@@ -26,7 +26,7 @@ JUMP = "-j ARGOSY-NODE-FORWARD"
 
 @pytest.fixture(autouse=True)
 def network(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
-    for module, name in ((guard, "MIN_INTERVAL_S"), (guard, "GATHER_S"), (watch, "LEGACY_POLL_S")):
+    for module, name in ((guard, "MIN_INTERVAL_S"), (guard, "DEBOUNCE_S"), (watch, "LEGACY_POLL_S")):
         monkeypatch.setattr(module, name, 0.01)
     with private_network.enter_namespace():
         yield

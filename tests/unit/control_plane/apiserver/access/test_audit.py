@@ -366,7 +366,7 @@ def test_event_records_the_authorization_reason(with_api, log):
         ]
         written = {"apiVersion": f"{rbac}/v1", "kind": "RoleBinding", "metadata": metadata, "roleRef": reference}
         await api.client().resource(rbac, "v1", "rolebindings").create({**written, "subjects": subjects})
-        await api.server.parts.feeder.wait_until_consistent()
+        await api.server.components.feeder.wait_until_consistent()
         for who in (("jane", "people"), ("system:serviceaccount:kube-system:robot", "others")):
             await api.client(*who).resource("", "v1", "configmaps").list(namespace="default")
 

@@ -65,7 +65,7 @@ async def test_stored_objects_and_the_sizes_of_bodies_are_counted_by_resource(ap
     await http.call(
         "POST", "/api/v1/namespaces/default/secrets", data=body, headers={"Content-Type": "application/json"}
     )
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     _, text = await http.call("GET", "/metrics", headers={"Accept-Encoding": "identity"})
     values = dict(line.rsplit(" ", 1) for line in text.decode().splitlines())
     assert float(values['apiserver_storage_objects{resource="secrets"}']) == 1
@@ -104,8 +104,8 @@ async def test_filter_duration_histogram_has_buckets_up_to_30_seconds(api, http)
 @scene("with_api")
 async def test_etcd_progress_notifications_are_counted_as_bookmarks(api):
     before = metric_samples(api, "etcd_bookmark_total")[()]
-    feeder = api.server.parts.feeder
-    waiting = asyncio.create_task(feeder.wait_for(feeder.revision + 1000, 60.0))
+    feeder = api.server.components.feeder
+    waiting = asyncio.create_task(feeder.wait_for_revision(feeder.revision + 1000, 60.0))
     try:
         await wait_until(lambda: asyncio.sleep(0, metric_samples(api, "etcd_bookmark_total")[()] > before))
     finally:

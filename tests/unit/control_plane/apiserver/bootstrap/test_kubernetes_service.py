@@ -31,7 +31,7 @@ class FakeEtcd:
         self.items[key] = StoredValue(key, value, self.revision)
         return self.revision
 
-    async def pages(self, _prefix: str) -> AsyncIterator[Any]:
+    async def iter_pages(self, _prefix: str) -> AsyncIterator[Any]:
         yield SimpleNamespace(items=list(self.items.values()))
 
 
@@ -75,6 +75,6 @@ async def test_last_api_server_removes_its_endpoint_on_shutdown(api):
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     async for _ in slices.watch(namespace="default"):
         break
-    await api.server.parts.feeder.wait_until_consistent()
-    await api.server._endpoint_reconciler.leave()
+    await api.server.components.feeder.wait_until_consistent()
+    await api.server._endpoint_reconciler.remove_own_endpoint()
     assert not (await slices.get("kubernetes", namespace="default")).get("endpoints")

@@ -18,13 +18,13 @@ async def test_first_release_kubelets_keep_read_access_until_upgraded(api) -> No
     await assert_rejected(node.nodes.list())
     # Simulate that release's data: Nodes exist, but this role does not.
     await admin.clusterroles.delete(OLD_KUBELETS_ROLE)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await rbac_objects.ensure_default_rbac(api.server.pipeline)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     assert len((await node.nodes.list()).items) == 1
     for _ in range(2):
         assert await bring_up._delete_legacy_binding(admin, OLD_KUBELETS_ROLE)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await rbac_objects.ensure_default_rbac(api.server.pipeline)
     await assert_rejected(node.nodes.list())
 
@@ -39,7 +39,7 @@ def test_a_controller_that_may_list_may_watch() -> None:
 async def test_view_and_edit_roles_cover_events_in_both_api_groups(api) -> None:
     for role in ("view", "edit"):
         await bind_role(api, role, role, name=role)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     viewer, editor = (api.client(user).resource("events.k8s.io", "v1", "events") for user in ("view", "edit"))
     assert (await viewer.list(namespace="default")).items == []
     await assert_rejected(viewer.delete("e", namespace="default"))

@@ -10,18 +10,18 @@ from tests.unit.control_plane.apiserver.api_cases import service, services_clien
 @scene("with_api")
 async def test_missing_ipaddress_is_recreated_at_startup(api) -> None:
     made = await services_client(api).create(service())
-    name, store = made["spec"]["clusterIP"], api.server.parts.store
+    name, store = made["spec"]["clusterIP"], api.server.components.store
     key = f"/registry/networking.k8s.io/ipaddresses/{name}"
     stored = await store.read(key)
     await store.remove(key, stored.revision)
-    await api.server.parts.feeder.wait_until_consistent()
-    await service_addresses.repair_service_addresses(api.server.parts)
+    await api.server.components.feeder.wait_until_consistent()
+    await service_addresses.repair_service_addresses(api.server.components)
     assert (await api.client().ipaddresses.get(name))["spec"]["parentRef"]["name"] == "s"
 
 
 @scene("with_api")
 async def test_default_servicecidr_that_differs_from_the_flag_gets_an_event(api) -> None:
-    parts, key = api.server.parts, "/registry/networking.k8s.io/servicecidrs/kubernetes"
+    parts, key = api.server.components, "/registry/networking.k8s.io/servicecidrs/kubernetes"
     ranges = api.client().servicecidrs
     other = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.97.0.0/24"]}}
     await parts.store.remove(key, (await parts.store.read(key)).revision)
@@ -35,7 +35,7 @@ async def test_default_servicecidr_that_differs_from_the_flag_gets_an_event(api)
 
 @scene("with_api", service_cidr=("10.96.0.0/16", "fd00:10:96::/112"))
 async def test_default_servicecidr_gains_a_newly_configured_ip_family(api) -> None:
-    parts, key = api.server.parts, "/registry/networking.k8s.io/servicecidrs/kubernetes"
+    parts, key = api.server.components, "/registry/networking.k8s.io/servicecidrs/kubernetes"
     ranges = api.client().servicecidrs
     before = {**await ranges.get("kubernetes"), "spec": {"cidrs": ["10.96.0.0/16"]}}
     await parts.store.remove(key, (await parts.store.read(key)).revision)

@@ -43,7 +43,7 @@ async def test_body_limit_applies_over_grpc(api) -> None:
 
 @scene("with_api")
 async def test_grpc_messages_are_refused_by_their_size_before_they_are_read(api) -> None:
-    server = Http2Server(api.server.methods())
+    server = Http2Server(api.server.grpc_methods())
     await server.start("127.0.0.1:0", None)
     channel = GrpcNetwork().dial(server.address)
     for method, most in (("Get", grpc_api.MAX_OTHER_REQUEST_BYTES), ("Create", grpc_api.MAX_WRITE_REQUEST_BYTES)):

@@ -197,7 +197,7 @@ async def test_device_taint_time_added_is_defaulted(api) -> None:
 async def test_empty_objects_never_cause_a_server_error(api, http) -> None:
     await api.account()
     tried = 0
-    for served in api.server.parts.resources.all():
+    for served in api.server.components.resources.all():
         if "create" not in served.kind.verbs:
             continue
         place = "/namespaces/default" if served.kind.namespaced else ""

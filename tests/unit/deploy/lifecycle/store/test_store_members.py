@@ -40,15 +40,15 @@ class FakeClusterState:
 def written(monkeypatch: pytest.MonkeyPatch) -> FakeClusterState:
     found = FakeClusterState(1)
     for module, name, value in (
-        (launch, "current", lambda _layout: found.config),
-        (launch, "prepare", found.write),
-        (launch, "reload", found.write),
+        (launch, "require_config", lambda _layout: found.config),
+        (launch, "write_cluster_files", found.write),
+        (launch, "apply_config", found.write),
         (control_socket, "call", lambda *_: {}),
-        (disks, "release", lambda _folder: None),
+        (disks, "delete_disk", lambda _folder: None),
         (shutil, "rmtree", lambda *_, **__: None),
         (store_members, "topology_of", build_lan_topology),
-        (store_members, "_ask", found.ask),
-        (store_members, "_be_followed", lambda _layout: None),
+        (store_members, "_call_etcd", found.ask),
+        (store_members, "_wait_for_api_servers", lambda _layout: None),
     ):
         monkeypatch.setattr(module, name, value)
     return found

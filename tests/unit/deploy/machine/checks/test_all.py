@@ -25,7 +25,11 @@ def failed_check_report(check, plan: CheckScope | None = None) -> str:
 
 def test_kernel(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     config, modules = tmp_path / "config", tmp_path / "modules.dep"
-    for name, value in (("CONFIGS", (str(config),)), ("MODULES", str(modules)), ("LOADED", str(tmp_path))):
+    for name, value in (
+        ("KERNEL_CONFIG_PATHS", (str(config),)),
+        ("MODULE_INDEX_PATH", str(modules)),
+        ("LOADED_MODULES_DIR", str(tmp_path)),
+    ):
         monkeypatch.setattr(kernel, name, value)
     assert failed_check_report(kernel.check).startswith("not checked")
     whole = "".join(
@@ -91,12 +95,12 @@ def test_inotify(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def test_apparmor(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    for name in ("ENABLED", "PARSER", "SECURITYFS"):
+    for name in ("ENABLED_FILE", "PARSER_PATH", "SECURITYFS_DIR"):
         monkeypatch.setattr(apparmor, name, f"{tmp_path}/{name}")
-    for name, said in (("ENABLED", "no profile can be loaded"), ("PARSER", "securityfs is not mounted")):
+    for name, said in (("ENABLED_FILE", "no profile can be loaded"), ("PARSER_PATH", "securityfs is not mounted")):
         (tmp_path / name).write_text("Y\n")
         assert said in failed_check_report(apparmor.check)
-    (tmp_path / "SECURITYFS").mkdir()
+    (tmp_path / "SECURITYFS_DIR").mkdir()
     assert failed_check_report(apparmor.check) == ""
 
 

@@ -66,7 +66,7 @@ RULES = [
 @pytest.mark.parametrize(("rule", "matched"), RULES, ids=[str(rule) for rule, _ in RULES])
 def test_rule_matches_the_expected_requests(rule, matched):
     policy = parse_policy({"level": "Metadata", **rule})
-    assert [name for name, action in REQUESTS.items() if policy.rule(action)] == matched.split()
+    assert [name for name, action in REQUESTS.items() if policy.find_rule(action)] == matched.split()
 
 
 def test_first_matching_rule_wins_and_extends_omit_stages():
@@ -78,9 +78,9 @@ def test_first_matching_rule_wins_and_extends_omit_stages():
         omitManagedFields=True,
     )
     watch, pod, path = (
-        policy.rule(resource_action("watch")),
-        policy.rule(resource_action()),
-        policy.rule(REQUESTS["path"]),
+        policy.find_rule(resource_action("watch")),
+        policy.find_rule(resource_action()),
+        policy.find_rule(REQUESTS["path"]),
     )
     assert (watch.level, pod.level, path.level) == (AuditLevel.NONE, AuditLevel.REQUEST, AuditLevel.REQUEST_RESPONSE)
     assert pod.omitted_stages == {AuditStage.REQUEST_RECEIVED, AuditStage.PANIC} and not pod.omits_managed_fields

@@ -91,7 +91,7 @@ async def test_mirror_pod_grants_its_node_no_secret_access(api) -> None:
     for name, marks, allowed in (("own", {}, True), ("static", {MIRROR: "x"}, False)):
         made = pod(name, node="n1", volumes=volumes)
         made["metadata"] |= {"annotations": marks, "namespace": name}
-        pods.apply(f"{name}/{name}", CacheEntry(f"{name}/{name}", 10**6, made, b""), 10**6)
+        pods.apply_change(f"{name}/{name}", CacheEntry(f"{name}/{name}", 10**6, made, b""), 10**6)
         assert judge.authorize(AuthzAttributes(node, "get", "", "secrets", "", name, "s")).allowed is allowed
 
 
@@ -154,5 +154,5 @@ async def test_node_reads_the_secret_of_an_ephemeral_container_added_later(api) 
     debug = {"name": "d", "image": "a", "envFrom": [{"secretRef": {"name": "s"}}]}
     change = {"spec": {"ephemeralContainers": [debug]}}
     await api.pods.patch("p", change, namespace="default", subresource="ephemeralcontainers")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await assert_rejected(secrets.get("s", namespace="default"), 404)

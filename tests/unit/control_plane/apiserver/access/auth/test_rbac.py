@@ -69,13 +69,16 @@ async def test_cached_decisions_are_per_name_and_invalidated_by_role_changes(api
 @scene("with_api")
 async def test_decision_racing_a_binding_deletion_is_not_cached(api, *, monkeypatch) -> None:
     """The race is possible because policies call the authorizer from other threads."""
-    resources, action = api.server.parts.resources, AuthzAttributes(User("alice"), "list", "", "pods", "", "default")
+    resources, action = (
+        api.server.components.resources,
+        AuthzAttributes(User("alice"), "list", "", "pods", "", "default"),
+    )
     await bind_role(api, "view", "alice")
     rbac, bindings = RbacAuthorizer(resources), resources.require(RBAC, "rolebindings").cache
     rbac.rebuild_index(bindings)
 
     def allows_meanwhile(*_):
-        bindings.apply("default/b", None, bindings.changed_revision + 1)
+        bindings.apply_change("default/b", None, bindings.changed_revision + 1)
         return True
 
     with monkeypatch.context() as patched:

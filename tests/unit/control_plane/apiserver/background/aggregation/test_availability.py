@@ -75,7 +75,7 @@ async def test_apiservice_recovers_with_its_endpoints_and_is_unserved_once_delet
     response, _ = await http.call("GET", f"{PATH}/flavours")
     assert response.status == 200
     name = f"{VERSION}.{GROUP}"
-    figures = api.server.parts.metrics.text().decode()
+    figures = api.server.components.metrics.render().decode()
     assert f'aggregator_unavailable_apiservice_total{{name="{name}",reason="MissingEndpoints"}} 1\n' in figures
     labels = (
         f'component="aggregator",group="{GROUP}",resource="",scope="",subresource="",verb="LIST",version="{VERSION}"'

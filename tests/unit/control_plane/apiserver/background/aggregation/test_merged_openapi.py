@@ -31,8 +31,8 @@ async def test_openapi_includes_local_and_aggregated_apis(api, http, shelf) -> N
 
 
 def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> None:
-    remotes = {name: SimpleNamespace(backend=(name, "n", 443), path=f"/apis/{name}/v1") for name in "ab"}
-    services: Any = SimpleNamespace(remotes=remotes)
+    remotes = {name: SimpleNamespace(service_key=(name, "n", 443), path=f"/apis/{name}/v1") for name in "ab"}
+    services: Any = SimpleNamespace(aggregated_apis=remotes)
     documents = RemoteDocumentCache(services, services)
     for name, remote in remotes.items():
         paths = {f"/apis/{group}/v1/": name for group in "ab"}

@@ -26,7 +26,7 @@ async def test_built_in_groups_have_local_available_apiservices(api) -> None:
 @scene("with_api")
 async def test_crd_that_is_not_loaded_yet_keeps_its_apiservice(api) -> None:
     await establish_crd(api, make_crd())
-    parts, pipeline = api.server.parts, api.server.pipeline
+    parts, pipeline = api.server.components, api.server.pipeline
     await registration.sync_local_api_services(pipeline, starting=False)
     await parts.feeder.wait_until_consistent()
     services = api.client().resource("apiregistration.k8s.io", "v1", "apiservices")

@@ -233,7 +233,7 @@ def test_response_chunks_are_sized_to_the_available_buffer(monkeypatch) -> None:
     assert not pieces.is_exhausted
     assert pieces.next_chunk(9) == b"klmn" and pieces.is_exhausted
     empty = BodyChunker([])
-    assert empty.take(1) == b"" and empty.is_exhausted
+    assert empty.next_chunk(1) == b"" and empty.is_exhausted
 
 
 @pytest.mark.parametrize("method", ["GET", "HEAD"])

@@ -77,7 +77,7 @@ def test_unfinished_startup_checks_are_reported_as_failed(with_rest, monkeypatch
 
 @scene("with_rest")
 async def test_shutting_down_server_is_live_but_not_ready(api, http) -> None:
-    api.server.parts.healthy = False
+    api.server.components.healthy = False
     response, body = await http.call("GET", "/readyz")
     assert response.status == 500 and "[-]shutdown failed: reason withheld" in body.decode()
     assert (await http.call("GET", "/readyz/shutdown"))[0].status == 500
@@ -86,7 +86,7 @@ async def test_shutting_down_server_is_live_but_not_ready(api, http) -> None:
 
 @scene("with_rest")
 async def test_checks_that_were_run_are_counted(api, http) -> None:
-    api.server.parts.healthy = False
+    api.server.components.healthy = False
     for path in ("/readyz", "/readyz/shutdown", "/livez/ping", "/livez?exclude=ping"):
         await http.call("GET", path)
     lines = (await http.call("GET", "/metrics/slis"))[1].decode().splitlines()

@@ -8,7 +8,7 @@ from tests.scene import scene
 @scene("with_rest")
 async def test_version_and_schemas_are_of_one_release(api, http) -> None:
     _, version = await http.call("GET", "/version")
-    assert api.server.parts.catalog.version.startswith(f"{version['major']}.{version['minor']}.")
+    assert api.server.components.catalog.version.startswith(f"{version['major']}.{version['minor']}.")
 
 
 @scene("with_rest", event_ttl_s=60.0)

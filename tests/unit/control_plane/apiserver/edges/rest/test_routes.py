@@ -36,5 +36,5 @@ async def test_route_cache_distinguishes_request_headers(api, http) -> None:
 async def test_cached_route_of_a_removed_resource_returns_404(api, http) -> None:
     path = "/apis/apps/v1/deployments"
     assert (await http.call("GET", path))[0].status == 200
-    api.server.parts.resources.remove("apps", "deployments")
+    api.server.components.resources.remove("apps", "deployments")
     assert (await http.call("GET", path))[0].status == 404

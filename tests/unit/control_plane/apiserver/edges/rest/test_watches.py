@@ -29,8 +29,8 @@ async def test_watch_streams_lines_until_the_time_is_up(api, http) -> None:
         await http.call("POST", CONFIG_MAPS, json=config_map("b"))
         event = json.loads(await response.content.readline())
         assert event["object"]["kind"] == "Table"
-    cache = api.server.parts.resources.require("", "configmaps").cache
-    while cache.watchers:
+    cache = api.server.components.resources.require("", "configmaps").cache
+    while cache.watcher_count:
         await asyncio.sleep(0.01)
 
 
@@ -78,6 +78,6 @@ async def test_a_watch_from_a_future_version_gets_only_the_changes_after_it(api,
 
 
 def _expire_history(api, newest) -> None:
-    api.server.parts.resources.require("", "configmaps").cache.record_missed_change(
+    api.server.components.resources.require("", "configmaps").cache.record_missed_change(
         int(newest["metadata"]["resourceVersion"])
     )

@@ -72,7 +72,7 @@ async def test_paginated_list_restarts_when_its_continue_token_expires(api, *, m
         if method == "List" and not calls:
             calls.append(method)
             latest = await api.configmaps.create(config_map("cm-99"))
-            await api.server.parts.store.client.compact(int(latest["metadata"]["resourceVersion"]))
+            await api.server.components.store.client.compact(int(latest["metadata"]["resourceVersion"]))
         return answer
 
     api.client().call = forgetting

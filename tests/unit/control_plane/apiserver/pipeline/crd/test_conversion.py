@@ -284,7 +284,7 @@ async def test_webhook_may_change_only_labels_and_annotations_in_metadata(api, h
 @scene("with_hook")
 async def test_unavailable_webhook_fails_only_requests_that_need_conversion(api, hook) -> None:
     await cron_tab_client(api).create(cron_tab())
-    hook.http.stop("hook.test:443")
+    hook.http.remove_handler("hook.test:443")
     await assert_rejected(cron_tab_client(api, "v2").list(), 500)
 
     async def watched():
@@ -317,12 +317,12 @@ async def test_crd_with_a_placeholder_ca_bundle_is_not_established_until_replace
 
     waiting = await wait_until(lambda: said("InvalidCABundle"))
     assert (waiting["status"], waiting["message"]) == ("False", "The conversion webhook CABundle is invalid")
-    assert made["spec"]["group"] not in api.server.parts.resources.groups()
+    assert made["spec"]["group"] not in api.server.components.resources.versions_by_group()
     for bundle in bundles[1:]:
         change = {"spec": {"conversion": {"webhook": {"clientConfig": {"caBundle": bundle}}}}}
         await crd_client(api).patch(name, change)
     assert (await wait_until(lambda: said("InitialNamesAccepted")))["status"] == "True"
-    assert made["spec"]["group"] in api.server.parts.resources.groups()
+    assert made["spec"]["group"] in api.server.components.resources.versions_by_group()
     change["spec"]["conversion"]["webhook"]["clientConfig"]["caBundle"] = bundles[0]
     error = await assert_rejected(crd_client(api).patch(name, change), 422)
     assert error.message.endswith(

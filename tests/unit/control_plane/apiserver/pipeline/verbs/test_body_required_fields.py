@@ -69,8 +69,8 @@ async def test_required_fields_are_filled_in_for_objects_from_earlier_releases(a
     old = meta.copy(stored)
     old["metadata"]["name"] = "old"
     del old["metadata"]["resourceVersion"], value_at(old, path[:-1])[path[-1]]
-    served = api.server.parts.resources.require(OMITTED_FIELD_CASES[plural][0].rpartition("/")[0], plural)
-    await api.server.parts.store.create(served.etcd_key("default", "old"), json.dumps(old).encode())
+    served = api.server.components.resources.require(OMITTED_FIELD_CASES[plural][0].rpartition("/")[0], plural)
+    await api.server.components.store.create(served.etcd_key("default", "old"), json.dumps(old).encode())
     changes = resource(api, plural).watch(resource_version=meta.resource_version(stored))
     assert value_at((await anext(changes)).object, path) == empty
     read = await resource(api, plural).get("old", namespace="default")

@@ -33,7 +33,7 @@ async def test_compacted_continue_token_expires_with_a_replacement_token(api) ->
     first = await api.configmaps.list(namespace="default", limit=2)
     await api.configmaps.create(config_map("cm-11"))
     latest = await api.configmaps.create(config_map("cm-9"))
-    await api.server.parts.store.client.compact(int(latest["metadata"]["resourceVersion"]))
+    await api.server.components.store.client.compact(int(latest["metadata"]["resourceVersion"]))
     error = await assert_rejected(api.configmaps.list(namespace="default", limit=2, continue_=first.continue_), 410)
     assert error.reason == "Expired"
     onwards = error.status["metadata"]["continue"]
@@ -48,10 +48,10 @@ async def test_compacted_resource_version_expires_even_without_changes(api) -> N
     first = await api.configmaps.list(namespace="default", limit=2)
     later = await api.client().resource("", "v1", "namespaces").create({"metadata": {"name": "later"}})
     revision = int(later["metadata"]["resourceVersion"])
-    await api.server.parts.store.client.compact(int(first.resource_version))
+    await api.server.components.store.client.compact(int(first.resource_version))
     second = await api.configmaps.list(namespace="default", limit=1, continue_=first.continue_)
     assert names(second.items) == ["cm-2"]
-    await api.server.parts.store.client.compact(revision)
+    await api.server.components.store.client.compact(revision)
     error = await assert_rejected(api.configmaps.list(namespace="default", limit=1, continue_=first.continue_), 410)
     assert error.message.startswith("The provided continue parameter is too old to display a consistent list result.")
     rest = await api.configmaps.list(namespace="default", limit=1, continue_=error.status["metadata"]["continue"])
@@ -125,7 +125,7 @@ async def test_two_servers_on_one_store_see_each_others_writes_at_once(api, *, t
 async def test_consistent_read_completes_after_a_write_to_a_foreign_etcd_key(api) -> None:
     """etcd's latest revision may belong to an unwatched key, so the read must request watch progress or hang."""
     request = pb_txn(b"elsewhere")
-    await api.server.parts.store.client.txn(request)
+    await api.server.components.store.client.txn(request)
     assert (await api.configmaps.list()).items == []
 
 
@@ -145,9 +145,9 @@ async def test_waiting_for_a_future_version_does_not_restart_the_etcd_watch(api,
 
     monkeypatch.setattr(feeder, "STALL_TIMEOUT_S", 0.1)
     monkeypatch.setattr(reads, "FUTURE_REVISION_TIMEOUT_S", 0.5)
-    stream = api.server.parts.feeder._stream
+    stream = api.server.components.feeder._stream
     with pytest.raises(Exception, match="Too large resource version"):
         await api.configmaps.list(resource_version="999999")
-    assert api.server.parts.feeder._stream is stream
+    assert api.server.components.feeder._stream is stream
     assert not stream.done()
     await asyncio.sleep(0)

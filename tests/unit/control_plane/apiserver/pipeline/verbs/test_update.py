@@ -209,8 +209,8 @@ async def test_stored_invalid_object_can_be_updated_but_not_made_worse(api) -> N
     made = await api.pods.create(pod(finalizers=["a/b"]), namespace="default")
     version = int(made["metadata"].pop("resourceVersion"))
     made["metadata"]["annotations"] = {"controller.kubernetes.io/pod-deletion-cost": "high"}
-    await api.server.parts.store.replace("/registry/pods/default/p", codec.encode(made), version)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.store.replace("/registry/pods/default/p", codec.encode(made), version)
+    await api.server.components.feeder.wait_until_consistent()
     await api.pods.patch("p", {"metadata": {"finalizers": None}}, namespace="default")
     worse = {"metadata": {"annotations": {"controller.kubernetes.io/pod-deletion-cost": "low"}}}
     await assert_rejected(api.pods.patch("p", worse, namespace="default"), 422)

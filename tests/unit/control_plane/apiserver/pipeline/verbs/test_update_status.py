@@ -230,7 +230,7 @@ async def test_metadata_applied_via_status_is_owned_only_where_it_is_persisted(a
 
 @scene("with_api")
 async def test_pod_status_update_shares_the_spec_and_does_not_mutate_the_cache(api) -> None:
-    cache = api.server.parts.resources.require("", "pods").cache
+    cache = api.server.components.resources.require("", "pods").cache
     await api.account()
     await api.pods.create({"metadata": {"name": "p"}, "spec": POD}, namespace="default")
     await api.pods.list()
@@ -238,7 +238,7 @@ async def test_pod_status_update_shares_the_spec_and_does_not_mutate_the_cache(a
     request = ApiRequest(
         User("admin"),
         "patch",
-        api.server.parts.resources.require("", "pods"),
+        api.server.components.resources.require("", "pods"),
         *("default", "p", "status", b'{"status":{"podIP":"10.0.0.1"}}'),
         patch_type=ServedPatch.STRATEGIC,
     )

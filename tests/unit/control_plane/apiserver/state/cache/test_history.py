@@ -60,8 +60,8 @@ async def test_the_api_server_expires_history_by_age(api, *, monkeypatch) -> Non
 
     monkeypatch.setattr(history, "EXPIRY_INTERVAL_S", 0.0)
     monkeypatch.setattr(history, "MAX_CHANGE_AGE_S", 0.0)
-    cache = api.server.parts.resources.require("", "configmaps").cache
-    while cache.oldest <= int(version):
+    cache = api.server.components.resources.require("", "configmaps").cache
+    while cache.oldest_revision <= int(version):
         await api.configmaps.update(config_map(n=str(cache.changed_revision)))
     with pytest.raises(ApiError, match="too old resource version"):
         await anext(api.configmaps.watch(namespace="default", resource_version=version))

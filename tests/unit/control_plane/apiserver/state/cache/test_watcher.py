@@ -18,10 +18,10 @@ from tests.unit.control_plane.apiserver.api_cases import config_map
 async def test_a_watcher_that_falls_behind_is_cut_off_and_the_others_are_not(api, *, monkeypatch):
     from argosy.control_plane.apiserver.state.cache import watcher
 
-    cache = api.server.parts.resources.require("", "configmaps").cache
+    cache = api.server.components.resources.require("", "configmaps").cache
     slow, quick = watcher.CacheWatcher(None, capacity=3), watcher.CacheWatcher(None, capacity=100)
     for item in (slow, quick):
-        cache.watch(item, ("", ""), None)
+        cache.add_watcher(item, ("", ""), None)
     for number in range(6):
         await api.configmaps.create(config_map(f"cm-{number}"))
     await api.configmaps.list()
@@ -30,7 +30,7 @@ async def test_a_watcher_that_falls_behind_is_cut_off_and_the_others_are_not(api
     assert len(quick.take_events()) == 6
     for item in (slow, quick):
         cache.remove_watcher(item)
-    assert cache.watchers == 0
+    assert cache.watcher_count == 0
 
 
 @scene("with_api")
@@ -40,9 +40,9 @@ async def test_history_and_watcher_buffers_are_bounded_in_bytes(api, *, monkeypa
     monkeypatch.setattr(history, "MAX_TOTAL_BYTES", 50_000)
     monkeypatch.setattr(history, "TRIM_STEP_BYTES", 1)
     monkeypatch.setattr(watcher, "MAX_BUFFERED_BYTES", 50_000)
-    cache = api.server.parts.resources.require("", "configmaps").cache
+    cache = api.server.components.resources.require("", "configmaps").cache
     idle = watcher.CacheWatcher(None)
-    cache.watch(idle, ("", ""), None)
+    cache.add_watcher(idle, ("", ""), None)
     first = await api.configmaps.create(config_map(n="0"))
     for number in range(8):
         await api.configmaps.update(config_map(n=str(number), large="x" * 10_000))

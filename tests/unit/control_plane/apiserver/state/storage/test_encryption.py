@@ -60,7 +60,7 @@ def secret(name: str = "s") -> dict[str, Any]:
 
 
 async def read_etcd_value(api: Any, key: str) -> bytes:
-    found = await api.server.parts.store.client.range(pb.RangeRequest(key=key.encode()))
+    found = await api.server.components.store.client.range(pb.RangeRequest(key=key.encode()))
     return bytes(found.kvs[0].value)
 
 

@@ -89,7 +89,7 @@ async def test_admin_access_needs_a_label_of_the_namespace(api) -> None:
 
     assert await causes(allocate()) == {"status.allocation.devices.results[0].adminAccess": f"Forbidden: {ADMIN}"}
     await client.namespaces.patch("default", {"metadata": {"labels": LABELS}})
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await client.resourceclaims.create(claim)
     await client.resourceclaimtemplates.create(template)
     assert (await allocate())["status"] == status["status"]

@@ -69,7 +69,7 @@ async def test_limit_ranges_bound_containers_pods_and_claims(api) -> None:
         {"type": "Pod", "max": {"memory": "1Gi"}},
         {"type": "PersistentVolumeClaim", "min": {"storage": "1Gi"}, "max": {"storage": "2Gi"}},
     )
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     fine = {"requests": {"cpu": "500m"}, "limits": {"cpu": "1", "memory": "1Gi"}}
     await api.pods.create(sized_pod("fine", **fine))
     cases = [

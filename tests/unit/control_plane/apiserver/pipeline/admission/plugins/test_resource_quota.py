@@ -32,7 +32,7 @@ async def create_quota(api, name="q", used=None, scope=None, **hard):
     )
     status = {"hard": named, "used": used or dict.fromkeys(named, "0")}
     await quota_client(api).update_status({**made, "status": status})
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
 
 
 async def get_quota_usage(api, name="q"):
@@ -78,7 +78,7 @@ async def test_quota_without_status_is_ignored_and_partial_usage_rejects_creates
     metadata = {"name": "new", "namespace": "default"}
     spec = {"hard": {"configmaps": "0"}}
     await quota_client(api).create({"apiVersion": "v1", "kind": "ResourceQuota", "metadata": metadata, "spec": spec})
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await api.configmaps.create(config_map("a"))
     await create_quota(api, "half", used={"secrets": "0"}, configmaps="1")
     said = await rejection_message(api.configmaps.create(config_map("b")))

@@ -108,7 +108,7 @@ async def test_policies_see_earlier_mutations_and_are_reinvoked_if_needed(api):
 @scene("with_api")
 async def test_custom_resources_are_mutated(api) -> None:
     await api.client().customresourcedefinitions.create(crd_cases.make_crd())
-    await api.server.parts.custom.settle()
+    await api.server.components.crd_controller.catch_up()
     rule = {**WRITES, "apiGroups": [crd_cases.GROUP], "resources": ["crontabs"]}
     change = 'Object{spec: Object.spec{replicas: object.spec.replicas + 2, weights: {"a": 1.5}}}'
     await install_policies(api, policy(apply_mutation(change), rules=[rule]), binding())
@@ -143,7 +143,7 @@ async def test_failed_mutation_obeys_the_failure_policy(api) -> None:
         assert error.message.startswith("policy 'p' with binding 'b' denied request: ") and text in error.message
         assert error.reason == "Invalid" and error.status["details"]["causes"] == [{"message": error.message}]
         await api.client().mutatingadmissionpolicies.patch("p", {"spec": {"failurePolicy": "Ignore"}})
-        await api.server.parts.feeder.wait_until_consistent()
+        await api.server.components.feeder.wait_until_consistent()
         assert (await api.configmaps.create(config_map(a="1")))["data"] == {"a": "1"}
         await api.client().mutatingadmissionpolicybindings.delete("b")
         await api.client().mutatingadmissionpolicies.delete("p")

@@ -185,7 +185,7 @@ async def test_referencing_params_requires_permission_to_read_them(api) -> None:
             "subjects": [{"kind": "User", "name": "alice", "apiGroup": "rbac.authorization.k8s.io"}],
         }
     )
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     hers = api.client("alice", "authors")
     alice = "user &{alice  [authors system:authenticated] map[]}"
     with_params = policy("true", paramKind=LIMIT)
@@ -202,7 +202,7 @@ async def test_referencing_params_requires_permission_to_read_them(api) -> None:
     )
     reads = {"apiGroups": [""], "resources": ["configmaps"], "verbs": ["get"]}
     await client.clusterroles.patch("author", {"rules": [rule, reads]})
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await hers.validatingadmissionpolicybindings.create(binding(paramRef=reference))
     await hers.validatingadmissionpolicies.create(policy("true", name="q", paramKind=LIMIT))
 

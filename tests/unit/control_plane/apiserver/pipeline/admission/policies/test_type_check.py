@@ -52,7 +52,7 @@ async def test_type_check_warnings_are_written_to_the_status(api) -> None:
 async def test_types_of_custom_resources_are_checked(api) -> None:
     crd = make_crd()
     await api.client().customresourcedefinitions.create(crd)
-    await api.server.parts.custom.settle()
+    await api.server.components.crd_controller.catch_up()
     rule = {**RULE, "apiGroups": [crd["spec"]["group"]], "resources": ["crontabs"]}
     expressions = ["object.spec.replicas > 1 && 'a' in object.metadata.labels", "object.spec.absent == 1"]
     status = await type_check_status(api, policy(*expressions, rules=[rule]))

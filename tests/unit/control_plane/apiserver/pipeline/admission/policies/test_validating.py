@@ -112,12 +112,12 @@ async def test_expressions_see_the_request_variables(api) -> None:
     await install_policies(api, policy("oldObject.data.a == '1' && object == null", name="q"), binding("q", "q"))
     await assert_rejected(api.configmaps.create(config_map("two", a="1")))
     await api.client().validatingadmissionpolicybindings.delete("b")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await install_policies(api, policy("oldObject.data.a == '1' && object.data.a == ''", name="r"), binding("r", "r"))
     error = await assert_rejected(api.configmaps.delete("cm", namespace="default"))
     assert error.message.endswith(" resulted in error: no such key: data")
     await api.client().validatingadmissionpolicybindings.delete("r")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await api.configmaps.delete("cm", namespace="default")
 
 
@@ -227,7 +227,7 @@ async def test_warn_and_audit_actions_do_not_deny(api, http) -> None:
     response, made = await http.call("POST", path, json=binding(name="audit", actions=["Audit"]))
     assert response.headers.getall("Warning") == [f'299 - "spec.validationActions: Audit: {NO_AUDIT_LOG_WARNING}"']
     await api.client().validatingadmissionpolicybindings.delete("b")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     response, made = await http.call("POST", "/api/v1/namespaces/default/configmaps", json=config_map("two"))
     assert response.status == 201 and "Warning" not in response.headers
     path = f"/apis/{GROUP}/v1/validatingadmissionpolicies"
@@ -242,7 +242,7 @@ async def test_policies_do_not_apply_to_policy_resources(api) -> None:
     await install_policies(api, policy("false", rules=[everything]), binding())
     await assert_rejected(api.configmaps.create(config_map()))
     await api.client().validatingadmissionpolicybindings.delete("b")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await api.configmaps.create(config_map())
 
 
@@ -291,7 +291,7 @@ async def test_parameters_by_name_and_by_labels(api) -> None:
     selecting = {"selector": {"matchLabels": {"limits": "all"}}, "parameterNotFoundAction": "Allow"}
     bindings = api.client().validatingadmissionpolicybindings
     await bindings.patch("b", {"spec": {"paramRef": {"name": None, "namespace": "kube-public", **selecting}}})
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await secrets.create(secret("b", 3))
     for name, most in (("x", "9"), ("y", "3")):
         await api.configmaps.create(config_map(name, "kube-public", {"limits": "all"}, most=most))
@@ -336,7 +336,7 @@ async def test_custom_resources_work_as_params_and_are_validated(api):
         return {**kind, "metadata": {"name": name}, "spec": {"cronSpec": "* * * * *", "replicas": replicas}}
 
     await api.client().customresourcedefinitions.create(crd_cases.make_crd(scope="Cluster"))
-    await api.server.parts.custom.settle()
+    await api.server.components.crd_controller.catch_up()
     crontabs = api.client().resource(crd_cases.GROUP, "v1", "crontabs")
     await crontabs.create(crontab("limit", 2))
     rule = {**RULE, "apiGroups": [crd_cases.GROUP], "resources": ["crontabs"]}

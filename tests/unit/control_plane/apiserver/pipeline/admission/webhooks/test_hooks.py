@@ -38,7 +38,7 @@ async def create_configuration(api, kind, name, *hooks):
     metadata = {"name": name, "labels": {"special": "yes"}}
     made = {"apiVersion": f"{GROUP}/v1", "kind": f"{kind}WebhookConfiguration", "metadata": metadata}
     result = await configurations(api, kind).create({**made, "webhooks": list(hooks)})
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     return result
 
 
@@ -66,7 +66,7 @@ async def test_many_configurations_are_listed_called_and_deleted_as_a_collection
     assert len(listed.items) == 10
     assert await count_webhook_effects(api, kind) == (10 if kind == "Mutating" else 1)
     await configurations(api, kind).delete_collection(labels="special=yes")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     assert await count_webhook_effects(api, kind) == 0
 
 
@@ -78,11 +78,11 @@ async def test_updated_rules_change_which_requests_call_the_webhook(api, server,
     assert await count_webhook_effects(api, kind) == 1
     made["webhooks"][0]["rules"][0]["operations"] = ["UPDATE"]
     await configurations(api, kind).update(made)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     assert await count_webhook_effects(api, kind) == 0
     again = [{"op": "replace", "path": "/webhooks/0/rules/0/operations", "value": ["CREATE"]}]
     await configurations(api, kind).patch("c", again, type=PatchType.JSON)
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     assert await count_webhook_effects(api, kind) == 1
 
 

@@ -436,7 +436,7 @@ async def test_webhook_cannot_block_deletion_of_its_own_configuration(api, serve
     for kind in ("validating", "mutating"):
         resource = api.client().resource("admissionregistration.k8s.io", "v1", f"{kind}webhookconfigurations")
         await resource.delete("hooks")
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await api.configmaps.create(config_map())
 
 
@@ -486,7 +486,7 @@ async def test_match_conditions_can_use_the_authorizer(api, server) -> None:
             "subjects": [{"kind": "User", "name": "alice", "apiGroup": "rbac.authorization.k8s.io"}],
         }
     )
-    await api.server.parts.feeder.wait_until_consistent()
+    await api.server.components.feeder.wait_until_consistent()
     await editor.configmaps.create(config_map("hers"))
     assert [request["name"] for _, request in admission_requests(server)] == ["hers"]
 
