@@ -226,7 +226,7 @@ class Resource:
     ) -> AsyncIterator[Event]:
         """Yield the events after `resource_version`, or the current state and then changes if it is empty.
 
-        This is a single watch, which ends when the server closes it; `follow_resource` reconnects. Raises ApiError
+        This is a single watch, which ends when the server closes it; `follow` reconnects. Raises ApiError
         410 if the version is too old.
         """
         async for batch in self.watch_batches(

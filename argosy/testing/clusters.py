@@ -356,7 +356,7 @@ class Cluster:
         """Wait for a condition as `kubectl wait` does, even if the object does not exist yet.
 
         Pass kubectl's arguments, or use the short form `wait("deployment/web", "condition=Available")`. Conditions
-        are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create_builtin_objects` and `delete`. Flags other
+        are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`. Flags other
         than those of `get`, `--all` and `--timeout` make kubectl do the waiting.
 
         Raises `NotSo` with a diagnosis on timeout, and ValueError for an invalid condition or duration.

@@ -94,7 +94,7 @@ class GrpcReader:
 
 
 class HttpsReader:
-    """A `ApiReader` that uses the REST API. Creating it raises ValueError if the certificates are unusable."""
+    """An `ApiReader` that uses the REST API. Creating it raises ValueError if the certificates are unusable."""
 
     def __init__(self, server: str, tls: Tls, token: str) -> None:
         self._server, self._server_name = server.rstrip("/"), tls.server_name

@@ -54,7 +54,7 @@ class ProfileRunner:
     def schedule_pod(
         self, info: PodInfo, extender_results: ExtenderResults | None = None
     ) -> cycle.Placement | UnschedulableResult:
-        """Choose a node, or else look for victims. The extenders' `extender_results` is not used in the search for
+        """Choose a node, or else look for victims. `extender_results` is not used in the search for
         victims.
         """
         rules = self.profile

@@ -109,7 +109,9 @@ def _is_public(owner: str, node: ast.stmt) -> bool:
 
 
 def _signature(node: _Function) -> str:
-    decorators = [f"@{text}\n" for text in map(ast.unparse, node.decorator_list) if not text.startswith("step(")]
+    decorators = [
+        f"@{text}\n" for text in map(ast.unparse, node.decorator_list) if not text.startswith("record_as_step(")
+    ]
     head = f"{'async ' if isinstance(node, ast.AsyncFunctionDef) else ''}def {node.name}"
     returns = f" -> {ast.unparse(node.returns)}" if node.returns else ""
     return f"{''.join(decorators)}{head}({ast.unparse(node.args)}){returns}"

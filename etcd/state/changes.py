@@ -26,7 +26,7 @@ COMPRESSION_SAMPLE_BYTES = 4 << 10
 MAX_COMPRESSION_RATIO = 0.7
 """A block is compressed only if a sample shrinks below this fraction of its size."""
 ITEM_OVERHEAD_BYTES = 250
-"""The approximate memory overhead of an `KeyVersion` beyond its encoded bytes."""
+"""The approximate memory overhead of a `KeyVersion` beyond its encoded bytes."""
 
 
 class ChangeBlock:

@@ -49,7 +49,7 @@ log = logs.get("apiserver.background.definitions")
 
 
 class CrdController:
-    """The CRD controller. `run_offloaded` watches CRDs until cancelled, and `catch_up` waits until earlier writes are
+    """The CRD controller. `run` watches CRDs until cancelled, and `catch_up` waits until earlier writes are
     served.
     """
 

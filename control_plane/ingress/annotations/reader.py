@@ -1,6 +1,6 @@
 """Reads an Ingress's annotations as typed values, following ingress-nginx's names and validation.
 
-Each topic's module, such as cors.py, reads its annotations through a `AnnotationReader`. The reader collects two
+Each topic's module, such as cors.py, reads its annotations through an `AnnotationReader`. The reader collects two
 kinds of problem: warnings, which leave the route served, and rejections, which make the route respond with 503.
 """
 

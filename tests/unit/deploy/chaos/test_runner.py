@@ -1,4 +1,4 @@
-"""Schedules from Python: `plan_schedule`, `random`, and `run_in_background`, whose faults end with the block however
+"""Schedules from Python: `plan`, `random`, and `run_in_background`, whose faults end with the block however
 it ends.
 """
 
