@@ -17,7 +17,11 @@ from argosy.host import RealClock
 from argosy.node_agent import init
 from tests.unit.small_disk import small_disk
 
-RUN = ("import sys; from argosy.node_agent import init; n = init.load_services(sys.argv[1]); n.status_file = " "{status!r}; n.run()")
+RUN = (
+    "import sys; from argosy.node_agent import init; "
+    "n = init.load_services(sys.argv[1]); n.status_file = "
+    "{status!r}; n.run()"
+)
 FOREVER = ["/bin/sh", "-c", "exec sleep 1000"]
 
 
@@ -259,7 +263,11 @@ def test_a_python_service_is_forked_first_and_executed_later(tmp_path: Path) -> 
     service = {"name": "s", "arguments": [sys.executable, "-m", "served", "a"], "log": str(tmp_path / "log")}
     environment = {"PATH": os.environ["PATH"], "PYTHONPATH": str(tmp_path), "WHO": "service"}
     (tmp_path / "services.json").write_text(json.dumps({"services": [service], "environment": environment}))
-    code = ("import sys, loaded; from argosy.node_agent import init; n = init.load_services(sys.argv[1]); " "n.fork_services = True; ")
+    code = (
+        "import sys, loaded; from argosy.node_agent import init; "
+        "n = init.load_services(sys.argv[1]); "
+        "n.fork_services = True; "
+    )
     code += f"n.status_file = {str(tmp_path / 'status')!r}; init.supervise(n)"
     process = subprocess.Popen(
         [sys.executable, "-c", code, str(tmp_path / "services.json")],
@@ -283,7 +291,11 @@ def test_node_services_get_oom_score_minus_999(tmp_path: Path) -> None:
     init.lower_oom_score(str(tmp_path / "score"))
     assert (tmp_path / "score").read_text() == "-999"
     shown = "grep CapEff /proc/self/status; cat /proc/self/oom_score_adj"
-    code = ("import os; from argosy.node_agent import init; init.lower_oom_score(); os.execl('/bin/sh', 'sh', " f"'-c', {shown!r})")
+    code = (
+        "import os; from argosy.node_agent import init; "
+        "init.lower_oom_score(); os.execl('/bin/sh', 'sh', "
+        f"'-c', {shown!r})"
+    )
     environment = {"PATH": os.environ["PATH"], "PYTHONPATH": IMPORT_ROOT}
     done = subprocess.run([sys.executable, "-c", code], env=environment, capture_output=True, text=True, check=True)
     _, capabilities, score = done.stdout.split()

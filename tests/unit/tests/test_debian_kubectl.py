@@ -36,7 +36,9 @@ def calls(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 def test_concurrent_runs_share_one_download(calls: Path) -> None:
     code = (
-        "import pathlib; from tests.e2e import clients; clients.CACHE_DIR = " f"pathlib.Path({str(clients.CACHE_DIR)!r}); "
+        "import pathlib; from tests.e2e import clients; "
+        "clients.CACHE_DIR = "
+        f"pathlib.Path({str(clients.CACHE_DIR)!r}); "
         "print(flush=True); input(); print(open(clients.debian_kubectl()).read(), end='')"
     )
     pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE, "text": True}
