@@ -49,7 +49,7 @@ class Scaler:
         return self.look().instances[self.prefix + name]
 
     def increase(self, name: str, count: int) -> None:
-        asyncio.run(self.provider.increase(self.prefix + name, count))
+        asyncio.run(self.provider.increase_size(self.prefix + name, count))
 
     def decrease(self, name: str, count: int) -> None:
         asyncio.run(self.provider.decrease_target_size(self.prefix + name, count))

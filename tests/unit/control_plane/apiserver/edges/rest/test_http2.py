@@ -94,7 +94,7 @@ async def test_request_body_larger_than_the_flow_control_window_is_received(api,
     sent, window = frames.DEFAULT_FRAME_BYTES, frames.DEFAULT_WINDOW_BYTES - frames.DEFAULT_FRAME_BYTES
     while sent < len(body):
         while window <= 0:
-            window += int.from_bytes((await client.until(frames.WINDOW_UPDATE, 1)).payload, "big")
+            window += int.from_bytes((await client.read_until(frames.WINDOW_UPDATE, 1)).payload, "big")
         piece = body[sent : sent + min(window, frames.DEFAULT_FRAME_BYTES)]
         sent, window = sent + len(piece), window - len(piece)
         client.data(1, piece, end=sent == len(body))
@@ -107,7 +107,7 @@ async def test_unauthorized_request_is_rejected_before_its_body_arrives(api, con
     client = await connect(admin=False)
     client.ask(1, CONFIG_MAPS, ("content-length", "3000000"), method="POST", body=b"{", end=False)
     assert (await client.status(1))[0] == 403
-    reset = await client.until(frames.RST_STREAM, 1)
+    reset = await client.read_until(frames.RST_STREAM, 1)
     assert int.from_bytes(reset.payload, "big") == frames.NO_ERROR
     client.ask(3, "/livez")
     assert await client.status(3) == (200, b"ok")
@@ -117,7 +117,7 @@ async def test_unauthorized_request_is_rejected_before_its_body_arrives(api, con
 async def test_expect_100_continue_is_honored(api, connect) -> None:
     client = await connect()
     client.ask(1, CONFIG_MAPS, ("expect", "100-continue"), method="POST", end=False)
-    assert client.fields(await client.until(frames.HEADERS, 1)) == {":status": "100"}
+    assert client.fields(await client.read_until(frames.HEADERS, 1)) == {":status": "100"}
     client.data(1, json.dumps(config_map("late")).encode())
     assert (await client.status(1))[0] == 201
 
@@ -132,7 +132,7 @@ async def test_stalled_watch_does_not_block_other_streams(api, connect) -> None:
     client.send(frames.encode_window_update(1, 100_000))
     content = b""
     while b'"seen"' not in content:
-        content += (await client.until(frames.DATA, 1)).payload
+        content += (await client.read_until(frames.DATA, 1)).payload
 
 
 @scene("with_clients")
@@ -140,14 +140,14 @@ async def test_request_abandoned_by_the_client_is_cancelled(api, connect) -> Non
     edge = api.server._rest._http2
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}?watch=true")
-    await client.until(frames.HEADERS, 1)
+    await client.read_until(frames.HEADERS, 1)
     (one,) = edge.connections
     assert one.tasks == 1
     client.send(frames.encode_rst_stream(1, frames.CANCEL))
     while one.tasks:
         await asyncio.sleep(0)
     client.ask(3, f"{CONFIG_MAPS}?watch=true")
-    await client.until(frames.HEADERS, 3)
+    await client.read_until(frames.HEADERS, 3)
     client.close()
     while edge.connections or one.tasks:
         await asyncio.sleep(0)
@@ -171,7 +171,7 @@ async def test_malformed_request_gets_400_and_the_connection_stays_open(api, con
     client.send(
         frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, client.encoder.encode(fields))
     )
-    assert (await client.answer(1))[1][":status"] == "400"
+    assert (await client.read_response(1))[1][":status"] == "400"
     client.ask(3, "/livez")
     assert await client.status(3) == (200, b"ok")
 
@@ -203,7 +203,7 @@ async def test_overlong_url_gets_431_and_goaway(api, connect, *, letter) -> None
     length[0] |= 0x80
     block = client.encoder.encode([(":method", "GET"), (":scheme", "https")]) + b"\x04" + length + path
     client.send(frames.encode_header_block(1, frames.END_STREAM, block, frames.DEFAULT_FRAME_BYTES))
-    assert (await client.answer(1))[1][":status"] == "431"
+    assert (await client.read_response(1))[1][":status"] == "431"
     assert (await client.goaway())[0] == frames.ENHANCE_YOUR_CALM
 
 
@@ -228,7 +228,7 @@ async def test_response_failing_midway_resets_the_stream(api, connect, *, monkey
     monkeypatch.setattr(http2.ResponseWriter, "write", breaking)
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}?watch=true")
-    reset = await client.until(frames.RST_STREAM, 1)
+    reset = await client.read_until(frames.RST_STREAM, 1)
     assert int.from_bytes(reset.payload, "big") == frames.INTERNAL_ERROR
 
 
