@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import sys
+import warnings
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Annotated
 
@@ -80,10 +81,11 @@ def inject_api_fault(options: Options) -> None:
     Choose one effect. Without a client selector, it hits all clients except for the cluster's own components. This
     needs no root, and also works on API-only clusters and envtest.
     """
-    from argosy import yaml_io
+    from argosy import ApiWarning, yaml_io
     from argosy.deploy.chaos.api_fault_options import build_api_fault
     from argosy.kinds.chaos.api_fault import describe
 
+    warnings.simplefilter("ignore", ApiWarning)  # The same text is in the fault's status and is printed below.
     manifest = build_api_fault(_fault_options(options), as_flags=True)
     target = choose_target(options.name, options.kubeconfig, options.context)
     if options.dry_run:
@@ -98,7 +100,7 @@ def inject_api_fault(options: Options) -> None:
     print(
         f"It ends after {options.for_}."
         if options.for_
-        else f"Run `argosy chaos heal {name}{target.flags}` to heal it."
+        else f"Run `argosy chaos heal {name}{target.its_flag}` to heal it."
     )
 
 

@@ -298,7 +298,7 @@ def status(
     if as_json:
         print(json.dumps({"faults": [*map(fault_to_json, found), *map(object_to_json, objects)]}, indent=1))
     elif found or objects:
-        print_faults(found, chosen.cluster, objects, chosen.flags)
+        print_faults(found, chosen.cluster, objects, chosen.its_flag)
     else:
         print("No active faults.")
     if chosen.cluster:

@@ -51,13 +51,13 @@ def object_to_json(fault: JsonObject) -> dict[str, Any]:
     }
 
 
-def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject] = (), flags: str = "") -> None:
-    """Print a table of faults. `flags` select the cluster in suggested commands if it has no name."""
-    flags = cluster_name_flag(cluster) if cluster else flags
+def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject] = (), its_flag: str = "") -> None:
+    """Print a table of faults. `its_flag` selects the cluster in suggested commands if it has no name."""
+    its_flag = cluster_name_flag(cluster) if cluster else its_flag
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
     for item in (*map(fault_to_json, faults), *map(object_to_json, objects)):
         left_s = item["heals_in_s"]
-        heals = f"`argosy chaos heal {item['id']}{flags}`" if left_s is None else f"in {left_s:.0f} s"
+        heals = f"`argosy chaos heal {item['id']}{its_flag}`" if left_s is None else f"in {left_s:.0f} s"
         if item.get("phase") == "Finished":
             heals = "finished"
         lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))

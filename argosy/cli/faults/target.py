@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
-from argosy.base.well_known import CLUSTER_NAME_ENV_VAR, cluster_name_flag
+from argosy.base.well_known import CLUSTER_NAME_ENV_VAR, cluster_name_flag, cluster_name_from_context
 from argosy.cli.options import DEFAULT_NAME, complete_cluster_names
 
 if TYPE_CHECKING:
@@ -37,7 +37,7 @@ class Target:
     objects: FaultObjects
     cluster: str
     """The name of the cluster on this machine, or empty if it is reached through a kubeconfig."""
-    flags: str
+    its_flag: str
     """The flags that select the same cluster in a suggested command, with a leading space."""
 
     def list_objects(self) -> Sequence[JsonObject]:
@@ -58,25 +58,29 @@ class Target:
 def choose_target(name: str, kubeconfig: str, context: str) -> Target:
     """Return the cluster that the flags select. Raises ConfigError or ValueError if there is none."""
     from argosy.deploy.chaos.fault_objects import FaultObjects
-    from argosy.deploy.spec.cluster import load_config, require_config
+    from argosy.deploy.spec.cluster import require_config
     from argosy.deploy.spec.layout import Layout
 
-    if not (kubeconfig or context) and (name or load_config(Layout(DEFAULT_NAME)) or not _has_current_context()):
-        name = name or DEFAULT_NAME
+    if not (kubeconfig or context) and (name := name or _default_cluster()):
         require_config(Layout(name))
         return Target(FaultObjects.of_cluster(name), name, cluster_name_flag(name))
     from argosy.client import Client
 
     given = {"--kubeconfig": kubeconfig, "--context": context}
-    flags = "".join(f" {flag} {shlex.quote(value)}" for flag, value in given.items() if value)
-    return Target(FaultObjects(lambda: Client.connect(kubeconfig, context=context)), "", flags)
+    its_flag = "".join(f" {flag} {shlex.quote(value)}" for flag, value in given.items() if value)
+    return Target(FaultObjects(lambda: Client.connect(kubeconfig, context=context, transport="rest")), "", its_flag)
 
 
-def _has_current_context() -> bool:
+def _default_cluster() -> str:
+    """Return the name of the cluster on this machine to use, or an empty string to use kubectl's current context."""
+    from argosy.deploy.spec.cluster import list_clusters
     from argosy.sdk import connection
 
+    local = list_clusters()
+    if DEFAULT_NAME in local:
+        return DEFAULT_NAME
     try:
-        connection.server_config("", "", "", "", ())
+        current = cluster_name_from_context(connection.server_config("", "", "", "", ()).cluster_name)
     except ValueError:
-        return False
-    return True
+        return DEFAULT_NAME
+    return current if current in local else ""

@@ -138,7 +138,7 @@ _STATUS: Final = struct(
         "startRevision": string("The resourceVersion at which the fault was injected."),
         "firstFiredAt": reference(META + "MicroTime", "When the fault first fired."),
         "lastFiredAt": reference(META + "MicroTime", "When the fault last fired."),
-        "firings": array(reference("ApiFaultFiring"), "The first firings, up to ten."),
+        "firings": array(reference("ApiFaultFiring"), "The last ten firings, oldest first."),
         "servers": strings("The API servers that apply the fault."),
         "conditions": array(
             reference(META + "Condition"),

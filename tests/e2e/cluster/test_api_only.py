@@ -30,6 +30,8 @@ def cluster_kubectl():
 def test_a_workload(cluster):
     cluster.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
     cluster.wait("deployment/web", "condition=Available")
+    with cluster.chaos.api(resource="secrets", status=500), pytest.raises(AssertionError, match="injected"):
+        cluster.get("secrets")
 
 def test_a_container(cluster):
     cluster.exec("web-0", "true")

@@ -3,15 +3,18 @@
 import json
 import re
 import sys
+import warnings
 from collections.abc import Iterator
 
 import pytest
 
+from argosy import ApiWarning, Client
 from argosy.chaos import FaultError, FaultNeverFired
 from argosy.recording.file import read_recording
 from argosy.testing import Cluster, CommandFailed, clusters, fixtures, run
 from tests.e2e import clients
 from tests.root import ROOT
+from tests.unit.control_plane.apiserver.fault_cases import code_of
 
 ACCOUNT = "default/operator"
 
@@ -56,6 +59,7 @@ def test_a_lost_response_resets_the_http2_stream_and_is_recorded(api: Cluster, t
 
 def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(api: Cluster) -> None:
     with (
+        warnings.catch_warnings(action="ignore", category=ApiWarning),
         pytest.raises(FaultNeverFired, match="never fired: nothing matched; the API server does not serve podz"),
         api.chaos.api(resource="podz", status=500),
     ):
@@ -68,6 +72,15 @@ def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(ap
     with pytest.warns(pytest.PytestWarning, match="API fault left .* never fired") as caught:
         next(teardown, None)
     assert (len(caught), api.get("apifaults")["items"], clusters.api_faults) == (1, [], [])
+
+
+def test_a_grpc_client_is_selected_by_its_user_agent(api: Cluster) -> None:
+    async def list_pods(user_agent: str) -> int:
+        async with Client.connect(api.kubeconfig, transport="grpc", user_agent=user_agent) as client:
+            return await code_of(client.pods.list())
+
+    with api.chaos.api(user_agent="backup", status=403):
+        assert [api.ask(lambda _, agent=agent: list_pods(agent)) for agent in ("backup/v1", "other")] == [403, 200]
 
 
 def test_impossible_faults_are_rejected_by_name(api: Cluster) -> None:

@@ -53,7 +53,7 @@ def count_match(spec: JsonObject, status: JsonObject, firing: JsonObject, now_s:
     time = rfc3339_micro(now_s)
     if not status.get("fired"):
         status = with_condition({**status, "firstFiredAt": time}, "Fired", "Triggered", "", now_s)
-    firings = [*status.get("firings", ()), {"time": time, **firing}][:MAX_FIRINGS]
+    firings = [*status.get("firings", ()), {"time": time, **firing}][-MAX_FIRINGS:]
     return {**status, "fired": status.get("fired", 0) + 1, "lastFiredAt": time, "firings": firings}
 
 
