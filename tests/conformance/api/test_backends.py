@@ -114,7 +114,7 @@ async def test_list_does_not_hang_after_writes_to_unrelated_keys(api) -> None:
         request = pb.TxnRequest()
         put = request.success.add().request_put
         put.key, put.value = b"somebody/else", str(number).encode()
-        await api.server.parts.store.client.txn(request)
+        await api.server.components.store.client.txn(request)
         assert (await api.configmaps.list(namespace="default")).items == []
 
 
@@ -150,7 +150,7 @@ async def test_history_is_read_until_it_is_compacted(api) -> None:
     second = await api.configmaps.list(namespace="default", limit=2, continue_=first.continue_)
     assert [item["metadata"]["name"] for item in second.items] == ["cm-2", "cm-3"]
     assert second.remaining == 1
-    await api.server.parts.store.client.compact(int(last["metadata"]["resourceVersion"]))
+    await api.server.components.store.client.compact(int(last["metadata"]["resourceVersion"]))
     with pytest.raises(ApiError) as caught:
         await api.configmaps.list(namespace="default", limit=2, continue_=first.continue_)
     assert caught.value.code == 410
@@ -168,7 +168,7 @@ async def test_events_are_put_under_a_lease(api) -> None:
             "type": "Normal",
         }
     )
-    found = await api.server.parts.store.client.range(pb.RangeRequest(key=b"/registry/events/default/e"))
+    found = await api.server.components.store.client.range(pb.RangeRequest(key=b"/registry/events/default/e"))
     assert found.kvs[0].lease != 0
 
 

@@ -16,12 +16,12 @@ from tests.unit.stream_path import stream_path
 @scene(stream_path)
 async def test_only_the_api_server_and_administrators_reach_a_node(path: Any) -> None:
     host, port = path.kubelet.address
-    context = path.dialer.context
+    context = path.dialer.tls_context
     answer = await http1.send(Target(host, port, context), "GET", "/healthz")
     assert (answer.status, await answer.error_text()) == (200, "ok")
     answer.close()
     other = type(path.dialer)(path.pki.ca, *path.pki.issue("system:node:node-2", "system:nodes"))
-    answer = await http1.send(Target(host, port, other.context), "GET", "/pods")
+    answer = await http1.send(Target(host, port, other.tls_context), "GET", "/pods")
     assert answer.status == 403
     answer.close()
     answer = await http1.send(Target(host, port, path.context), "GET", "/healthz")

@@ -90,7 +90,7 @@ async def run(folder: Path, cluster: FakeCsrApi, done: object, *, registered: bo
 def test_a_serving_certificate_for_its_own_names(tmp_path: Path) -> None:
     CA.issue("system:node:node-a", organizations=["system:nodes"]).write(str(tmp_path / "agent"))
     cluster = FakeCsrApi()
-    asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.serving.is_set()))
+    asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.has_serving_certificate.is_set()))
     (made,) = cluster.made
     assert made["spec"]["signerName"] == requests.KUBELET_SERVING_SIGNER
     assert os.stat(tmp_path / "server.key").st_mode & 0o777 == 0o600
@@ -117,7 +117,7 @@ def test_a_certificate_near_its_end_is_renewed_with_its_key(tmp_path: Path, monk
     cluster = FakeCsrApi()
     cluster.failures.append(unavailable("later"))
     monkeypatch.setattr(certificates, "RETRY_DELAY_S", 0.01)
-    asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.serving.is_set() and cluster.made))
+    asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.has_serving_certificate.is_set() and cluster.made))
     asyncio.run(run(tmp_path, cluster, lambda _keeper: (tmp_path / "agent.crt").read_bytes() != before[1]))
     assert {item["spec"]["signerName"] for item in cluster.made} == {requests.KUBELET_CLIENT_SIGNER}
     assert (tmp_path / "agent.key").read_bytes() == before[0]
@@ -129,7 +129,7 @@ def test_valid_certificates_are_not_renewed(tmp_path: Path) -> None:
     for name in ("agent", "server"):
         CA.issue("system:node:node-a", server=True).write(str(tmp_path / name))
     cluster = FakeCsrApi()
-    asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.serving.is_set()))
+    asyncio.run(run(tmp_path, cluster, lambda keeper: keeper.has_serving_certificate.is_set()))
     assert not cluster.made
 
 

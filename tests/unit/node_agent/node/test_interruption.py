@@ -11,7 +11,7 @@ from tests.unit.control_plane.controllers.world import World, run
 class FakeMetadataService:
     said: str | None = None
 
-    async def notice(self) -> str:
+    async def termination_notice(self) -> str:
         if self.said is None:
             raise MetadataError("away")
         return self.said

@@ -22,7 +22,7 @@ def status(clock, metrics, node=None):
 
 
 def sync(metrics, *, all_of_it=True):
-    metrics.written(metrics.begin(), is_caught_up=all_of_it)
+    metrics.finish_sync(metrics.start_sync(), is_caught_up=all_of_it)
 
 
 @scene(real_time)
@@ -30,18 +30,18 @@ async def test_proxy_is_healthy_while_no_change_waits_too_long():
     clock = ManualClock()
     metrics = ProxyMetrics(clock, ("IPv4",))
     asked = status(clock, metrics)
-    assert (await asked.health(StatusRequest("/healthz"))).code == 503
+    assert (await asked.serve_health(StatusRequest("/healthz"))).code == 503
     sync(metrics)
     clock.time_s += 3600
-    assert (await asked.health(StatusRequest("/healthz"))).code == 200
+    assert (await asked.serve_health(StatusRequest("/healthz"))).code == 200
     metrics.record_pending_change()
     clock.time_s += 59
     metrics.record_pending_change()
-    assert (await asked.health(StatusRequest("/healthz"))).code == 200
+    assert (await asked.serve_health(StatusRequest("/healthz"))).code == 200
     clock.time_s += 2
-    assert (await asked.health(StatusRequest("/livez"))).code == 503
+    assert (await asked.serve_health(StatusRequest("/livez"))).code == 503
     sync(metrics, all_of_it=False)
-    assert (await asked.health(StatusRequest("/healthz"))).code == 200
+    assert (await asked.serve_health(StatusRequest("/healthz"))).code == 200
 
 
 @scene(real_time)
@@ -50,9 +50,9 @@ async def test_leaving_node_fails_healthz_but_not_livez():
     metrics = ProxyMetrics(clock, ("IPv4",))
     sync(metrics)
     asked = status(clock, metrics, {"metadata": {"name": "n"}, "spec": {"taints": [{"key": TO_BE_DELETED_TAINT}]}})
-    answer = await asked.health(StatusRequest("/healthz"))
+    answer = await asked.serve_health(StatusRequest("/healthz"))
     assert (answer.code, orjson.loads(answer.body)["nodeEligible"]) == (503, False)
-    assert (await asked.health(StatusRequest("/livez"))).code == 200
+    assert (await asked.serve_health(StatusRequest("/livez"))).code == 200
 
 
 @scene(real_time)
@@ -66,9 +66,9 @@ async def test_programming_latency_excludes_changes_from_before_the_start():
     clock.time_s += 3
     sync(metrics)
     asked = status(clock, metrics)
-    text = (await asked.metrics(StatusRequest("/metrics"))).body.decode()
+    text = (await asked.serve_metrics(StatusRequest("/metrics"))).body.decode()
     assert 'kubeproxy_network_programming_duration_seconds_count{ip_family="IPv4"} 1\n' in text
     assert 'kubeproxy_network_programming_duration_seconds_sum{ip_family="IPv4"} 3.0\n' in text
     assert 'kubeproxy_sync_proxy_rules_duration_seconds_count{ip_family="IPv4"} 1\n' in text
-    assert (await asked.metrics(StatusRequest("/proxyMode"))).body == b"nftables"
-    assert (await asked.metrics(StatusRequest("/secrets"))).code == 404
+    assert (await asked.serve_metrics(StatusRequest("/proxyMode"))).body == b"nftables"
+    assert (await asked.serve_metrics(StatusRequest("/secrets"))).code == 404

@@ -36,7 +36,7 @@ REFUSED = {
     "profiles: [{schedulerName: b}, {schedulerName: b}]": "profiles[1]: duplicate entry b",
     "percentageOfNodesToScore: 101": "percentageOfNodesToScore: 101: must be 0 to 100",
     "podMaxBackoffSeconds: 1\npodInitialBackoffSeconds: 2": "podMaxBackoffSeconds: 1 is less than",
-    "leaderElection: {renewDeadline: 20s}": "leaderElection: a lease needs",
+    "leaderElection: {renewDeadline: 20s}": "leaderElection: invalid leader election timings",
     "leaderElection: {resourceLock: endpoints}": "leaderElection.resourceLock: 'endpoints'",
     plugins(
         "score: {enabled: [{name: nodeaffinity}]}"

@@ -81,7 +81,9 @@ def test_crash_loop_backoff_shows_the_last_termination() -> None:
         container("b", ContainerState.EXITED, 4, attempt=1), container("a", ContainerState.EXITED, 3)
     )
     waits = {"main": WaitingState("CrashLoopBackOff", "back-off")}
-    (found,) = build_pod_status(make_pod(), inputs(shown, waiting=waits, messages={"b": "why"}))["containerStatuses"]
+    (found,) = build_pod_status(make_pod(), inputs(shown, waiting=waits, termination_messages={"b": "why"}))[
+        "containerStatuses"
+    ]
     assert found["state"] == {"waiting": {"reason": "CrashLoopBackOff", "message": "back-off"}}
     assert found["lastState"]["terminated"]["exitCode"] == 4 and found["lastState"]["terminated"]["message"] == "why"
 
