@@ -43,7 +43,7 @@ async def serve(directory: str, name: str, handler: NotificationHandler) -> asyn
             address = held.enter_context(_address(directory, name))
             server = await asyncio.start_unix_server(handle_connection, address, limit=MAX_NOTIFICATION_BYTES)
         except OSError as error:
-            log.error("cannot listen for recording commands", folder=directory, error=error)
+            log.error("cannot listen for recording commands", directory=directory, error=error)
             return None
         weakref.finalize(server, held.pop_all().close)  # On close, the server unlinks its socket by that address.
         return server

@@ -464,7 +464,7 @@ class Scheduler:
             self._writer.report_unschedulable(info, f"{outcome.fit_failure.message()} {given_back}")
             return
         message = outcome.fit_failure.message(reason)
-        log.info("pod is unschedulable", pod=info.key, evaluated=outcome.fit_failure.node_count, why=message)
+        log.info("pod is unschedulable", pod=info.key, evaluated=outcome.fit_failure.node_count, reason=message)
         if outcome.preemption_candidates:
             self._preempt(queued, message, outcome)
             return

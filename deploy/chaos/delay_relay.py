@@ -127,7 +127,7 @@ def main() -> int:
                 f"link set {config.port} master {config.bridge}",
             ]
         )
-        log.info("delays", cable=config.cable)
+        log.info("delays", interface=config.cable)
         DelayRelay(config, real_host(), port, cable).run(stop)
     except (OSError, netns.CommandError) as error:
         log.error("ended", error=error)

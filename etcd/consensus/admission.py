@@ -168,7 +168,7 @@ class PeerAdmission:
             log.warning(
                 "this member's data directory is new, so it waits for other members to admit it; members with data "
                 "do so once a majority is running without it",
-                folder=self._data_dir,
+                directory=self._data_dir,
                 linked=",".join(self._linked),
             )
 

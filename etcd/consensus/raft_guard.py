@@ -178,7 +178,7 @@ class RaftGuard:
             and message.term == engine.term
             and message.prevLogIdx == wal.last_index
             and message.prevLogTerm == wal.last_term
-            and engine.watch(node, message.commit_index, message.entries)
+            and engine.append_from_leader(node, message.commit_index, message.entries)
         )
 
     def strip_known_entries(self, message: dict[str, Any]) -> None:

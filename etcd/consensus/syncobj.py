@@ -413,7 +413,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
                 self._in_time[follower] = index
         self._SyncObj__lastResponseTime[follower] = self._monotonic()
 
-    def watch(self, leader: RaftNode, commit_index: int, entries: Sequence[LogEntry]) -> bool:
+    def append_from_leader(self, leader: RaftNode, commit_index: int, entries: Sequence[LogEntry]) -> bool:
         """Append a leader's entries at the end of the log, take its commit index and acknowledge them.
 
         Return False, having done nothing, unless this member follows that leader and no transfer is in progress.

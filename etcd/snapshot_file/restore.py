@@ -31,7 +31,7 @@ def restore_initial_snapshot(disk: Disk, config: Config, wal: Wal) -> None:
     if not path:
         return
     if len(wal):
-        log.info("the data directory already has data; ignoring the initial snapshot", folder=config.data_dir)
+        log.info("the data directory already has data; ignoring the initial snapshot", directory=config.data_dir)
         return
     file = disk.open(path)
     try:

@@ -160,7 +160,7 @@ class DevicePlugins:
             await client.close()
 
     def _mark_disconnected(self, resource: str, source: PluginResource, why: str) -> None:
-        log.warning("device plugin disconnected", resource=resource, why=why)
+        log.warning("device plugin disconnected", resource=resource, reason=why)
         source.client, source.disconnected_at = None, self._clock.monotonic()
         self._changed(resource)
 

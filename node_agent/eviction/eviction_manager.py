@@ -112,7 +112,7 @@ class EvictionManager:
         for pod in rank_pods_for_eviction([worker.pod for worker in active.values()], usage, short.signal):
             worker = active[meta.uid(pod)]
             message = eviction_message(pod, usage.get(worker.uid), short, level)
-            log.warning("evicting pod", pod=meta.key(pod), why=message)
+            log.warning("evicting pod", pod=meta.key(pod), reason=message)
             annotations = eviction_annotations(pod, usage.get(worker.uid), short)
             worker.evict(
                 PodFailure("Evicted", message, disruption_message=message), self._grace_s(pod, short), annotations

@@ -113,6 +113,6 @@ class StorageLimitEnforcer:
                 pod, StorageUsage(await self._context.volumes.usage_bytes(pod), containers)
             )
             if message:
-                log.info("evicting pod that exceeds its storage limit", pod=meta.key(pod), why=message)
+                log.info("evicting pod that exceeds its storage limit", pod=meta.key(pod), reason=message)
                 worker.evict(PodFailure("Evicted", message))
                 self._context.metrics.record_eviction(signal)

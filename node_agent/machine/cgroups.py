@@ -264,7 +264,9 @@ class NodeCgroups:
                 try:
                     _write(directory, "cgroup.subtree_control", f"+{controller}")
                 except OSError as error:
-                    log.debug("cannot enable cgroup controller", folder=directory, controller=controller, error=error)
+                    log.debug(
+                        "cannot enable cgroup controller", directory=directory, controller=controller, error=error
+                    )
 
 
 def _working_set(directory: str, usage: str, inactive: str) -> int:
@@ -301,7 +303,7 @@ def _write(directory: str, name: str, value: object) -> None:
 def _kill_tree(directory: str) -> None:
     for path, _, _ in os.walk(directory):
         for pid in _processes(path):
-            log.warning("killing a leftover process in a pod's cgroup", pid=pid, folder=path)
+            log.warning("killing a leftover process in a pod's cgroup", pid=pid, directory=path)
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
 

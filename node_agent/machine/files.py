@@ -193,7 +193,7 @@ class NodeFiles:
         except FileNotFoundError:
             return
         except OSError as error:
-            log.warning("cannot remove pod directory", folder=directory, error=error)
+            log.warning("cannot remove pod directory", directory=directory, error=error)
 
     def pod_uids(self) -> list[str]:
         uids = [name.rpartition("_")[2] for name in _names(self._logs) if name.count("_") >= 2]

@@ -135,7 +135,7 @@ class PolicyEnforcer:
                 await self._table.apply(self._compiler.desired_rules())
                 pause_s, self.problems = RETRY_MIN_S, []
             except CommandError as error:
-                log.error("cannot apply NetworkPolicy rules, retrying", error=error, pause_s=pause_s)
+                log.error("cannot apply NetworkPolicy rules, retrying", error=error, backoff_s=pause_s)
                 if pause_s >= REPORT_AFTER_BACKOFF_S:
                     self.problems = [restore_failure_message("the rules of NetworkPolicies", error)]
                 self._wake.set()

@@ -245,7 +245,7 @@ class NodeStatusManager:
     async def _update(self) -> None:
         present = await self._current_state()
         if present.ready != self.ready:
-            log.info("node readiness changed", ready=present.ready, why=present.not_ready_message)
+            log.info("node readiness changed", ready=present.ready, reason=present.not_ready_message)
             reason = "NodeReady" if present.ready else "NodeNotReady"
             message = f"Node {self._config.node_name} status is now: {reason}"
             self._recorder.event(self.node_reference(), "Normal", reason, message)

@@ -267,7 +267,7 @@ class ServiceProxy:
             try:
                 await self._sync()
             except CommandError as error:
-                log.error("cannot write Service rules, retrying", error=error, pause_s=pause_s)
+                log.error("cannot write Service rules, retrying", error=error, backoff_s=pause_s)
                 if pause_s >= REPORT_AFTER_BACKOFF_S:
                     self.problems = [restore_failure_message("the rules of Services", error)]
                 self._request_full_sync()

@@ -20,7 +20,7 @@ class BoundedCache(dict[K, V]):
         super().__init__()
         self._most = max_entries
 
-    def rotate_if_needed(self, key: K, value: V) -> V:
+    def put(self, key: K, value: V) -> V:
         """Store `value` under `key` and return it."""
         if len(self) >= self._most:
             self.clear()

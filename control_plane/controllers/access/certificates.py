@@ -100,7 +100,7 @@ class CertificateController(Controller):
         found = conditions.with_condition(meta.status(obj).get("conditions") or (), condition)
         approved = {**obj, "status": {**meta.status(obj), "conditions": found}}
         await self.writer(CERTIFICATE_SIGNING_REQUESTS).update(approved, subresource="approval")
-        log.info("approved", name=meta.name(obj), subject=request.common_name, asked_by=request.username)
+        log.info("approved", name=meta.name(obj), subject=request.common_name, client=request.username)
         return True
 
     async def _client_message(self, obj: JsonObject, request: CertificateRequest) -> str:

@@ -82,7 +82,7 @@ async def _run(provider: ProviderConfig, request: bytes) -> bytes:
         code = await asyncio.to_thread(process.wait)
     if code != 0:
         stderr_tail = complaints[-MAX_LOGGED_STDERR_BYTES:].decode(errors="replace").strip()
-        log.warning("a credential provider failed", provider=provider.name, code=code, said=stderr_tail)
+        log.warning("a credential provider failed", provider=provider.name, code=code, output=stderr_tail)
         raise ProviderError(f"it exited with status {code}; see the kubelet's log for its stderr")
     return printed
 

@@ -138,7 +138,7 @@ class RbacAuthorizer:
         if grants is None:
             grants = list(self._matching_grants(action))
             if len(repr(cache_key)) <= MAX_CACHE_KEY_CHARS:
-                known.rotate_if_needed(cache_key, grants)
+                known.put(cache_key, grants)
         for names, decision in grants:
             if not names or action.name in names:
                 return decision

@@ -268,6 +268,6 @@ class AggregationManager:
         listed = conditions.with_condition(status.get("conditions") or (), condition)
         new = {**obj, "status": {**status, "conditions": listed}}
         log.info(
-            "APIService availability changed", name=meta.name(obj), available=result.available, why=result.reason
+            "APIService availability changed", name=meta.name(obj), available=result.available, reason=result.reason
         )
         await loopback.update_if_unchanged(self._pipeline, self._served, new, "status", loopback.FIELD_MANAGER)

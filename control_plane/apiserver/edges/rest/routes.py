@@ -69,7 +69,7 @@ class RouteCache:
         wanted, key = rendering.negotiate_response_format(http, request), _key(http)
         route = CachedRoute(request, wanted, limit_s, rendering.is_plain_format(http, wanted))
         if self._generation == self._resources.generation and sum(map(len, key)) <= MAX_CACHE_KEY_CHARS:
-            self._known.rotate_if_needed(key, route)
+            self._known.put(key, route)
         return route
 
 

@@ -170,5 +170,5 @@ def _complete(request: ApiRequest, obj: JsonObject) -> list[FieldError]:
     for text in warnings:
         request.warn(text)
     if likeness is not None and not warnings:
-        pod_validation_cache.VALID_POD_KEYS.rotate_if_needed(likeness, None)
+        pod_validation_cache.VALID_POD_KEYS.put(likeness, None)
     return []

@@ -30,7 +30,7 @@ def cached_field_set(scope: object, inputs: object, compute: Callable[[], FieldS
     if len(text) > MAX_KEY_BYTES:
         return compute()
     found = _SETS.get((scope, text))
-    return _SETS.rotate_if_needed((scope, text), compute()) if found is None else found
+    return _SETS.put((scope, text), compute()) if found is None else found
 
 
 def with_strings_blanked(obj: JsonObject) -> JsonObject:

@@ -159,7 +159,7 @@ def validate_labels(labels: dict[str, str] | None, path: str) -> list[FieldError
         found += [errors.invalid_value(path, key, text) for text in names.check_qualified_name(key)]
         found += [errors.invalid_value(path, value, text) for text in names.check_label_value(value or "")]
         if not found:
-            _GOOD_LABELS.rotate_if_needed(label, None)
+            _GOOD_LABELS.put(label, None)
     return found
 
 

@@ -36,7 +36,7 @@ async def test_unschedulable_pod_is_logged_with_the_reason(
 ) -> None:
     (line,) = await scheduling_log_lines(api, caplog, logging.INFO, "100")
     assert line.startswith(
-        'pod is unschedulable pod=default/web evaluated=30 why="0/30 nodes are available: 30 Insufficient'
+        'pod is unschedulable pod=default/web evaluated=30 reason="0/30 nodes are available: 30 Insufficient'
     )
 
 

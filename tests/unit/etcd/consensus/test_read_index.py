@@ -115,14 +115,20 @@ async def test_follower_read_takes_one_round_trip_to_the_leader() -> None:
         ({"asked_in": 6}, False),
         ({"asked_in": 8}, False),  # another may have been elected
         ({"is_leader": False}, False),
-        ({"term_is_committed": False}, False),
+        ({"has_commit_in_term": False}, False),
         ({"what": "keep_alive"}, False),  # of lease 7
     ],
 )
 def test_when_a_follower_read_index_request_alone_confirms_leadership(
     otherwise: dict[str, object], is_proof: bool
 ) -> None:
-    usual = {"voters": "abc", "asked_in": 7, "what": READ_INDEX_REQUEST, "is_leader": True, "term_is_committed": True}
+    usual = {
+        "voters": "abc",
+        "asked_in": 7,
+        "what": READ_INDEX_REQUEST,
+        "is_leader": True,
+        "has_commit_in_term": True,
+    }
     leader: Any = SimpleNamespace(name="a", term=7, commit_index=42, handlers={}, **usual | otherwise)
     sent: list[messages.PeerMessage] = []
     reads = LinearizableReads(leader, leader, leader, lambda _, data: sent.append(messages.decode(data)) or True)
