@@ -46,7 +46,7 @@ UNIT_TESTS = (
         f"argosy/{name}"
         for name in ("wire/test_http.py", "wire/test_rpc.py", "cli/test_app.py", "cli/test_app_help.py")
     ),
-    *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("authorities", "bodies", "connections", "http2")),
+    *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("client_ca_list", "bodies", "connections", "http2")),
     *(f"{_API_SERVER}/edges/rest/test_{name}.py" for name in ("long_lists", "watches")),
     f"{_API_SERVER}/edges/streaming/test_routes.py",
     f"{_API_SERVER}/types/patch/test_json_patch.py",

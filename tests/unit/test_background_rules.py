@@ -14,23 +14,23 @@ TASKS = {"create_task", "ensure_future", "Task", "run_in_executor", "run_corouti
 THREADS = {"Thread", "Timer"}
 REVIEWED = {
     "argosy/tasks/background.py:spawn": "the mechanism itself",
-    "argosy/api_only/control_plane.py:_begin": "the caller waits for the task and raises its failure",
+    "argosy/api_only/control_plane.py:_start_task": "the caller waits for the task and raises its failure",
     "argosy/cli/ctrl_c.py:as_keyboard_interrupt": "the timer only sends a signal",
     "argosy/cli/recordings/ui.py:_live": "Python prints the thread's traceback on the user's terminal",
     "argosy/cli/recordings/ui.py:_open_browser": "Python prints the thread's traceback on the user's terminal",
-    "argosy/testing/blocking.py:_running": "the thread runs an event loop, whose calls raise in the caller",
+    "argosy/testing/blocking.py:_ensure_loop": "the thread runs an event loop, whose calls raise in the caller",
     "argosy/sdk/pods.py:_send": "waiting on a queue or an event cannot fail",
-    "argosy/streaming/http1.py:exchange": "a failed upload closes the connection, which fails the response",
+    "argosy/streaming/http1.py:send_request": "a failed upload closes the connection, which fails the response",
     "argosy/testing/commands.py:__init__": "pytest reports a thread's exception",
-    "argosy/wire/http2/stream.py:_begin": "its done callback logs the failure",
+    "argosy/wire/http2/stream.py:_start_handler": "its done callback logs the failure",
     "control_plane/apiserver/access/audit/writer.py:__init__": "the thread logs each failed write and continues",
     "control_plane/apiserver/edges/rest/http2.py:start": "its done callback logs the failure",
     "control_plane/apiserver/server.py:_until_stopped": "waiting on an event cannot fail",
-    "deploy/envtest/spare.py:take_over": "the thread only waits for its client to go",
-    "deploy/linux/netns.py:inside": "the caller joins the thread and raises its failure",
+    "deploy/envtest/spare.py:adopt_launcher_context": "the thread only waits for its client to go",
+    "deploy/linux/netns.py:run_in_namespace": "the caller joins the thread and raises its failure",
     "deploy/network/registry_gateway.py:_serve": "_while_wanted raises the task's failure",
     "etcd/storage/writers.py:__init__": "the thread passes every failure to the event loop",
-    "node_agent/volumes/bounded_io.py:_aside": "the thread passes every failure to the event loop",
+    "node_agent/volumes/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
 }
 """Functions that start a task or thread by themselves and do not await it, and how its failure is noticed."""
 OFTEN_EMPTY = {"TimeoutError", "EOFError", "Exception", "BaseException"}

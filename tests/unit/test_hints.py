@@ -12,10 +12,10 @@ from argosy.base import well_known
 from tests.root import ROOT
 
 ADVICE = re.compile(
-    r"(?:argosy|\{own_name\(\)\}) (?:up|down|stop|start|status|logs|backup|why"
+    r"(?:argosy|\{program_name\(\)\}) (?:up|down|stop|start|status|logs|backup|why"
     r"|(?:node|addons|store|image|export|chaos|token|service) [a-z]+)(?P<rest>[^`\n]*)"
 )
-NAMED = re.compile(r"--name|\{(\w+\.)?(_?which|its_flag)\b")
+NAMED = re.compile(r"--name|\{(\w+\.)?(which|cluster_name_flag|_name_flag|its_flag)\b")
 EXEMPT_FILES = {
     "argosy/cli/clusters/clusters.py": "there is none",
     "argosy/cli/machines/setup.py": "there is none",
@@ -59,10 +59,15 @@ def hints_without_cluster(source: str) -> list[str]:
 
 
 def test_scanner_finds_hints_without_a_cluster_name() -> None:
-    assert hints_without_cluster('print(f"`argosy chaos heal {id}` heals {which(name)}")') == [
+    assert hints_without_cluster('print(f"`argosy chaos heal {id}` heals {cluster_name_flag(name)}")') == [
         "argosy chaos heal {id}"
     ]
-    assert hints_without_cluster('"""`argosy down`"""\nprint(f"`{own_name()} down{places.which(name)}`")') == []
+    assert (
+        hints_without_cluster(
+            '"""`argosy down`"""\nprint(f"`{program_name()} down{well_known.cluster_name_flag(name)}`")'
+        )
+        == []
+    )
 
 
 def test_every_command_hint_names_its_cluster() -> None:

@@ -80,7 +80,8 @@ def test_a_released_module_can_still_be_imported(package: str) -> None:
     for name in RELEASED[package].split():
         module = importlib.import_module(f"{package}.{name}")
         assert module is sys.modules[module.__name__]
-        assert module.__name__.endswith(f".{name}")
+        current_name = former_names.MOVED.get(f"{package}.{name}", name)
+        assert module.__name__.endswith(current_name)
         assert getattr(sys.modules[package], name) is module
 
 

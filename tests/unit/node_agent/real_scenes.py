@@ -224,7 +224,7 @@ async def hanging_shim(world: RealWorld) -> None:
     await world.wait_for_ready("default/web")
     assert world.agent is not None
     groups, uid = world.agent.machine.cgroups, meta.uid(world.pod("default/web") or {})
-    with open(f"{groups.folders(uid)[0]}/cgroup.procs", encoding="ascii") as file:  # type: ignore[attr-defined]
+    with open(f"{groups.pod_cgroup_dirs(uid)[0]}/cgroup.procs", encoding="ascii") as file:  # type: ignore[attr-defined]
         assert file.read() == "", "containers have groups of their own"
     shims = [int(name) for name in os.listdir("/proc") if name.isdigit() and _comm(name) == "containerd-shim"]
     for pid in shims:
@@ -337,7 +337,7 @@ async def cut_off(world: RealWorld) -> None:
     group = world.agent.machine.cgroups
     uid = meta.uid(world.pod("default/first") or {})
     left = await asyncio.create_subprocess_exec("sleep", "1000")
-    for path in group.folders(uid):  # type: ignore[attr-defined]
+    for path in group.pod_cgroup_dirs(uid):  # type: ignore[attr-defined]
         os.makedirs(f"{path}/left", exist_ok=True)
         with contextlib.suppress(OSError), open(f"{path}/left/cgroup.procs", "w", encoding="ascii") as file:
             file.write(str(left.pid))  # a cpuset without CPUs accepts no process
