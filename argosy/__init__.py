@@ -30,6 +30,11 @@ if TYPE_CHECKING:
     from argosy.objects import meta
     from argosy.objects.errors import ApiError
     from argosy.objects.types import JsonObject
+    from argosy.operators.operator import Operator
+    from argosy.operators.options import OperatorOptions
+    from argosy.operators.reconciler import PermanentError, Permission, Reconciler, Watch
+    from argosy.operators.runtime import LeadershipLost
+    from argosy.operators.webhooks.handlers import AdmissionRequest, Denied
     from argosy.sdk.conflicts import retry_conflicts
     from argosy.sdk.pods import ExecResult, Pods, Process
     from argosy.sdk.resource import Event, EventType, ObjectList, PatchType, Resource
@@ -37,6 +42,7 @@ if TYPE_CHECKING:
     from argosy.work_queue import WorkQueue
 
 __all__ = [
+    "AdmissionRequest",
     "ApiError",
     "ApiResource",
     "ApiWarning",
@@ -47,6 +53,7 @@ __all__ = [
     "Context",
     "Controller",
     "CustomResource",
+    "Denied",
     "Discovery",
     "Event",
     "EventRecorder",
@@ -59,16 +66,23 @@ __all__ = [
     "InformerFactory",
     "JsonObject",
     "LeaderElector",
+    "LeadershipLost",
     "LeaseConfig",
     "Model",
     "ObjectList",
+    "Operator",
+    "OperatorOptions",
     "PatchType",
+    "PermanentError",
+    "Permission",
     "Pods",
     "Process",
+    "Reconciler",
     "Resource",
     "ResourceName",
     "Rule",
     "Scale",
+    "Watch",
     "WorkQueue",
     "crds",
     "discover",
@@ -109,6 +123,15 @@ _lazy_names.install_lazy_attributes(
         "meta": "argosy.objects",
         "ApiError": "argosy.objects.errors",
         "JsonObject": "argosy.objects.types",
+        "AdmissionRequest": "argosy.operators.webhooks.handlers",
+        "Denied": "argosy.operators.webhooks.handlers",
+        "LeadershipLost": "argosy.operators.runtime",
+        "Operator": "argosy.operators.operator",
+        "OperatorOptions": "argosy.operators.options",
+        "PermanentError": "argosy.operators.reconciler",
+        "Permission": "argosy.operators.reconciler",
+        "Reconciler": "argosy.operators.reconciler",
+        "Watch": "argosy.operators.reconciler",
         "retry_conflicts": "argosy.sdk.conflicts",
         "ExecResult": "argosy.sdk.pods",
         "Pods": "argosy.sdk.pods",

@@ -23,11 +23,13 @@ from collections.abc import Awaitable, Callable, Iterable, Sequence
 from typing import ClassVar, Generic, NamedTuple, TypeVar
 
 from argosy import logs
+from argosy.access_warnings import warnings_of
 from argosy.client import Client, Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.tasks import background
 from argosy.work_queue import WorkQueue, run_workers
@@ -167,7 +169,9 @@ class Controller(Generic[C]):
         """Wait for the caches to sync, then run the workers and `loops` until cancelled."""
         for informer in self._informers.values():
             await informer.wait_synced()
-        workers = run_workers(self.queue, self.reconcile, count=self.workers, name=self.name)
+        workers = run_workers(
+            self.queue, self.reconcile, count=self.workers, name=self.name, report=self._report_access
+        )
         tasks = [background.spawn(workers, self.name)]
         tasks += [background.spawn(_run_endless_loop(each), self.name) for each in self.loops()]
         try:
@@ -176,6 +180,11 @@ class Controller(Generic[C]):
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+
+    def _report_access(self, error: ApiError) -> bool:
+        """Warn once about a problem that would otherwise be logged for every key and every retry."""
+        warnings = warnings_of(self._client)
+        return warnings is not None and warnings.report(error, self.name) is not None
 
     def enqueue(self, obj: JsonObject) -> None:
         """Queue an object's key to be reconciled."""

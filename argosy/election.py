@@ -15,6 +15,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy import logs
+from argosy.access_warnings import AccessTracker
 from argosy.client import Client
 from argosy.host import Host
 from argosy.objects import meta
@@ -65,6 +66,7 @@ class LeaderElector:
         """
         self._is_gone = is_gone
         self._leases = client.leases
+        self._access = AccessTracker(client, "leases.coordination.k8s.io")
         self._host = host
         self._config = config
         self._observed_lease: JsonObject | None = None
@@ -138,9 +140,11 @@ class LeaderElector:
             written = await self._renew_without_read() or await self._take_over()
         except ApiError as error:
             log.debug("lease attempt failed", lease=self._config.name, code=error.code, error=error.message)
+            self._access.failed(error, "update")
             return False
         if written is None:
             return False
+        self._access.succeeded("update")
         self._observe(written)
         self._lead_until_s = begun_s + self._config.renew_s
         return True
@@ -214,10 +218,17 @@ class LeaderElector:
         if self._observed_lease is None or self.leader != self._config.identity:
             return
         now = rfc3339_micro(self._host.clock.now())
-        spec = {**meta.spec(self._observed_lease), "holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now}
+        lease, released = self._observed_lease, {"holderIdentity": "", "leaseDurationSeconds": 1, "renewTime": now}
         try:
             async with asyncio.timeout(self._config.retry_s):
-                await self._leases.update({**self._observed_lease, "spec": spec})
+                try:
+                    await self._leases.update({**lease, "spec": {**meta.spec(lease), **released}})
+                except ApiError as error:
+                    # A renewal that was cancelled or lost its response may still have changed the Lease.
+                    found = await self._read() if error.code == 409 else None
+                    if found is None or meta.spec(found).get("holderIdentity") != self._config.identity:
+                        raise
+                    await self._leases.update({**found, "spec": {**meta.spec(found), **released}})
         except (ApiError, TimeoutError) as error:
             log.debug("failed to release the lease", lease=self._config.name, error=error)
 

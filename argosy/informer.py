@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import Final, Protocol
 
 from argosy import logs
+from argosy.access_warnings import AccessTracker
 from argosy.client import Client, Event, EventType, ObjectList, Resource
 from argosy.host import Host
 from argosy.objects import meta
@@ -211,8 +212,12 @@ class Informer:
         fields: str = "",
         indexes: Mapping[str, IndexFunction] | None = None,
         transform: Callable[[JsonObject], JsonObject] | None = None,
+        consistent: bool = False,
     ) -> None:
-        """Create an informer. `transform` is a pure function applied before caching, for example to drop fields."""
+        """Create an informer. `transform` is a pure function applied before caching, for example to drop fields.
+
+        With `consistent`, the first list is a consistent read instead of whatever a server has cached.
+        """
         self.source = source
         self.resource_version = ""
         """The resourceVersion of the last change applied to the cache."""
@@ -220,7 +225,12 @@ class Informer:
         self._host = host
         self._namespace, self._labels, self._fields = namespace, labels, fields
         self._transform = transform
+        self._consistent = consistent
+        self._access = AccessTracker(
+            getattr(source, "client", None), f"{source.plural}.{getattr(source, 'group', '')}".rstrip(".")
+        )
         self._handlers: list[Handler] = []
+        self._on_relist: list[Callable[[], None]] = []
         self._cache = Cache()
         self._synced = asyncio.Event()
         self._forbidden = asyncio.Event()
@@ -248,6 +258,10 @@ class Informer:
         for obj in self._cache.list():
             self._notify_added(handler, obj)
         return handler
+
+    def on_relist(self, callback: Callable[[], None]) -> None:
+        """Register a callback for each list after the first. Changes that cancel out between lists go unseen."""
+        self._on_relist.append(callback)
 
     def remove_handler(self, handler: Handler) -> None:
         """Unregister a handler that `add_handler` returned."""
@@ -297,7 +311,7 @@ class Informer:
         """Keep the cache current until cancelled. Failures are retried with exponential backoff."""
         relist = True
         # Whether the next list must be a consistent read: a server's cache may be older than this informer's.
-        consistent = False
+        consistent = self._consistent
         while True:
             try:
                 if relist:
@@ -307,6 +321,8 @@ class Informer:
             except ApiError as error:
                 if error.code == 403:
                     self._forbidden.set()
+                if self._access.failed(error, "list" if relist else "watch") and error.code == 403 and not relist:
+                    self._backoff_s = BACKOFF_MAX_S / 2  # Each list succeeds and would reset the backoff.
                 expired = error.code == 410 or error.reason in ("Expired", "Gone")
                 consistent = consistent or expired or "ResourceVersionTooLarge" in str(error.status)
                 # A server that was briefly unavailable still has the changes, so resume the watch.
@@ -354,7 +370,11 @@ class Informer:
             continue_ = page.continue_
             if not continue_:
                 break
+        callbacks = self._on_relist if self.has_synced else ()
         await self._replace(listed, page.resource_version)
+        for callback in callbacks:
+            callback()
+        self._access.succeeded("list")
         self._reset_backoff()
 
     def _apply_transform(self, obj: JsonObject) -> JsonObject:
@@ -391,6 +411,7 @@ class Informer:
                     self._apply(event.object)
                 self.resource_version = meta.resource_version(event.object) or self.resource_version
             if batch:
+                self._access.succeeded("watch")
                 self._reset_backoff()
 
     def _apply(self, obj: JsonObject) -> None:
@@ -459,16 +480,14 @@ class InformerFactory:
         found = self._informers.get(key)
         if found is None:
             source = self._client.resource(group, version, plural)
-            found = self._informers[key] = Informer(
-                source.lean() if self._lean else source,
-                self._host,
-                namespace=namespace,
-                labels=labels,
-                fields=fields,
-            )
+            source = source.lean() if self._lean else source
+            found = self._informers[key] = self._create(source, group, namespace, labels, fields)
             if self._started:
                 self._start(key)
         return found
+
+    def _create(self, source: Source, group: str, namespace: str, labels: str, fields: str) -> Informer:
+        return Informer(source, self._host, namespace=namespace, labels=labels, fields=fields)
 
     def of(self, resource: Resource, *, fields: str = "") -> Informer:
         """Return the shared informer for a resource handle, such as `client.pods`."""

@@ -33,6 +33,8 @@ Reconcile = Callable[[str], Awaitable[float | None]]
 """A function that brings a key's object to its desired state. It returns None or the seconds after which to requeue,
 and raises to be retried with backoff.
 """
+Report = Callable[[ApiError], object]
+"""A function that may log a failure in its own way, and then returns a true value."""
 
 
 class WorkQueue:
@@ -209,13 +211,16 @@ def families(queues: Mapping[str, WorkQueue]) -> Iterator[MetricLines]:
         yield lines
 
 
-async def run_workers(queue: WorkQueue, reconcile: Reconcile, *, count: int, name: str) -> None:
+async def run_workers(
+    queue: WorkQueue, reconcile: Reconcile, *, count: int, name: str, report: Report = lambda _error: None
+) -> None:
     """Process the queue with `count` workers until cancelled.
 
     A failed key is retried with backoff unless its namespace is terminating. A failure never stops a worker.
     """
     tasks = [
-        background.spawn(_run_worker(queue, reconcile, name), f"{name} worker {number}") for number in range(count)
+        background.spawn(_run_worker(queue, reconcile, name, report), f"{name} worker {number}")
+        for number in range(count)
     ]
     try:
         await asyncio.gather(*tasks)
@@ -226,7 +231,7 @@ async def run_workers(queue: WorkQueue, reconcile: Reconcile, *, count: int, nam
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-async def _run_worker(queue: WorkQueue, reconcile: Reconcile, name: str) -> None:
+async def _run_worker(queue: WorkQueue, reconcile: Reconcile, name: str, report: Report) -> None:
     while True:
         key = await queue.get()
         try:
@@ -240,7 +245,7 @@ async def _run_worker(queue: WorkQueue, reconcile: Reconcile, name: str) -> None
                 queue.forget(key)
                 continue
             pause_s = queue.add_failed(key)
-            expected = error.reason in ("Conflict", "AlreadyExists") or error.is_of_another
+            expected = error.reason in ("Conflict", "AlreadyExists") or error.is_of_another or report(error)
             level = log.debug if expected else log.warning
             level("reconcile failed", queue=name, key=key, pause_s=pause_s, code=error.code, error=error.message)
         except Exception:

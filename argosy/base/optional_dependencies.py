@@ -9,8 +9,8 @@ import sys
 from typing import Final
 
 CLUSTER_MODULES: Final = (
-    *("pysyncobj", "hpack", "isal", "lightkube", "jsonpatch", "jwt", "numpy"),
-    *("prometheus_client", "dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
+    *("pysyncobj", "hpack", "isal", "lightkube", "jwt", "numpy"),
+    *("dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq"),
 )
 CLOUD_MODULES: Final = {
     "aws": ("boto3",),

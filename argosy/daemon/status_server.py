@@ -62,9 +62,11 @@ class StatusServer:
         handler: RequestHandler,
         tls: Callable[[], ssl.SSLContext] | None = None,
         max_connections: int = MAX_CONNECTIONS,
+        listener: socket.socket | None = None,
     ) -> None:
-        """Set up a server that will listen on `address` (IP:PORT) and pass each request to `handler`."""
+        """Set up a server that passes each request to `handler`. It binds `address` (IP:PORT) or uses `listener`."""
         self._address = address
+        self._listener = listener
         self._handler = handler
         self._tls = tls
         self._connections = 0
@@ -73,11 +75,12 @@ class StatusServer:
         self.listening = asyncio.Event()
 
     async def run(self) -> None:
-        listener = await self._bind()
+        listener = self._listener or await self._bind()
         try:
             self.port = listener.getsockname()[1]
             self.listening.set()
-            await wait_readable(listener)
+            if self._listener is None:  # Operators pass a listener, and Windows' event loop cannot wait on one.
+                await wait_readable(listener)
             try:
                 context = self._tls() if self._tls is not None else None
             except OSError as error:
@@ -88,8 +91,9 @@ class StatusServer:
                 )
                 return
             server = await asyncio.start_server(self._serve, sock=listener, ssl=context, limit=MAX_HEADER_BYTES)
-            async with server:
-                await server.serve_forever()
+            # From Python 3.12, `serve_forever` would wait for idle keep-alive connections when it is cancelled.
+            with contextlib.closing(server):
+                await asyncio.get_running_loop().create_future()
         finally:
             listener.close()
 

@@ -143,3 +143,14 @@ async def test_leader_renews_without_a_get_unless_there_is_a_conflict() -> None:
     lease = world.api.one("leases", "kube-system/test")
     assert lease is not None and lease["metadata"]["labels"] == {"by": "b"}
     await stop(first)
+
+
+@scene(virtual_time)
+async def test_the_lease_is_released_although_the_response_to_the_last_renewal_was_lost() -> None:
+    world = ElectionHarness()
+    await world.start()
+    leader = world.start_candidate("a")
+    await asyncio.sleep(5)
+    world.api.change("leases", "kube-system/test", {"spec": {"renewTime": "2026-01-01T00:00:00.000000Z"}})
+    await stop(leader)
+    assert world.api.one("leases", "kube-system/test")["spec"]["holderIdentity"] == ""

@@ -1,0 +1,54 @@
+"""What an `Operator` was declared with. Both the runtime and the manifests are derived from it."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from argosy.controller import Controller
+from argosy.custom_resources import CustomResource
+from argosy.operators.reconcile_loop import all_watches, controller_for
+from argosy.operators.reconciler import Permission, Reconciler, Watch
+from argosy.operators.resource_types import resolve
+from argosy.operators.webhooks.handlers import Webhooks
+
+
+@dataclass(frozen=True)
+class Declaration:
+    name: str
+    controllers: Sequence[type[Reconciler[Any]] | type[Controller[Any]]]
+    namespaces: Sequence[str]
+    permissions: Sequence[Permission]
+    crds: Sequence[type[CustomResource]] | None
+    config: Any
+    webhooks: Webhooks = field(default_factory=Webhooks)
+
+    def controller_classes(self) -> list[type[Controller[Any]]]:
+        """Return the classes that `run_controllers` takes."""
+        return [
+            controller_for(each, self.name) if issubclass(each, Reconciler) else each for each in self.controllers
+        ]
+
+    def watches(self) -> list[Watch]:
+        """Return everything that the controllers watch."""
+        return [
+            watch
+            for each in self.controllers
+            for watch in (all_watches(each) if issubclass(each, Reconciler) else map(Watch, each.watches))
+        ]
+
+    def own_models(self) -> list[type[CustomResource]]:
+        """Return the classes whose CRDs the operator installs.
+
+        A class from another API group only describes someone else's resource, whose CRD must not be overwritten.
+        """
+        converted = [model for pair in self.webhooks.conversions for model in pair]
+        if self.crds is not None:
+            return list(dict.fromkeys([*self.crds, *converted]))
+        reconciled = [resolve(each.resource).model for each in self.controllers if issubclass(each, Reconciler)]
+        admitted = [hook.type.model for hook in self.webhooks.hooks]
+        own = [model for model in (*reconciled, *converted, *(() if self.controllers else admitted)) if model]
+        groups = {model.definition.group for model in own}
+        others = [*(resolve(watch.resource).model for watch in self.watches()), *admitted]
+        return list(dict.fromkeys([*own, *(each for each in others if each and each.definition.group in groups)]))

@@ -1,0 +1,116 @@
+"""Renders the objects that install an operator, in an order in which kubectl can apply them."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import Final
+
+from argosy import custom_resources
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.operators import rbac
+from argosy.operators.declaration import Declaration
+from argosy.operators.options import HTTP_PORT, WEBHOOK_PORT, check_namespaces
+from argosy.operators.webhooks import configurations
+
+RBAC_GROUP: Final = "rbac.authorization.k8s.io"
+USER_ID: Final = 65532
+"""The conventional ID of a container's unprivileged user."""
+
+
+def default_image(name: str) -> str:
+    return f"{name}:dev"
+
+
+def render(
+    declared: Declaration, image: str, namespace: str, replicas: int, watch_namespaces: Sequence[str]
+) -> list[JsonObject]:
+    """Return the operator's manifests. Raises ValueError for an invalid argument or declaration."""
+    name = declared.name
+    own = {"name": name, "namespace": namespace or f"{name}-system"}
+    check_namespaces([own["namespace"]])
+    check_namespaces(watch_namespaces)
+    if replicas < 0:
+        raise ValueError(f"the number of replicas cannot be {replicas}")
+    declared.webhooks.check()
+    watched = watch_namespaces or declared.namespaces
+    endpoint = configurations.Endpoint(f"{name}-webhook" if declared.webhooks else "", own["namespace"])
+    crds = custom_resources.crds(declared.own_models())
+    for crd in crds:
+        if meta.name(crd) in declared.webhooks.converted():
+            crd["spec"]["conversion"] = configurations.conversion(endpoint)
+    flags = [f"--http-address=:{HTTP_PORT}", *(f"--watch-namespace={each}" for each in watch_namespaces)]
+    objects = [
+        *crds,
+        # A namespace that the user chose may hold other things, which `kubectl delete -f` must not remove.
+        *([] if namespace else [_object("v1", "Namespace", {"name": own["namespace"]})]),
+        _object("v1", "ServiceAccount", own),
+        *_roles(own, rbac.rules(declared, own["namespace"], watched)),
+    ]
+    if declared.webhooks:
+        ports = [{"name": "https", "port": configurations.SERVICE_PORT, "targetPort": "webhook"}]
+        service = {"selector": _labels(name), "ports": ports}
+        # The operator fills the Secret. Creating it here saves the permission to create any Secret.
+        objects.append(_object("v1", "Secret", {**own, "name": configurations.secret_name(name)}))
+        objects.append(_object("v1", "Service", {**own, "name": endpoint.service}, spec=service))
+        flags.append(f"--webhook-service={endpoint.service}")
+    pod = _pod_spec(name, image or default_image(name), flags, bool(declared.webhooks))
+    template = {"metadata": {"labels": _labels(name)}, "spec": pod}
+    spec = {"replicas": replicas, "selector": {"matchLabels": _labels(name)}, "template": template}
+    objects.append(_object("apps/v1", "Deployment", own, spec=spec))
+    objects += configurations.admission(name, declared.webhooks, endpoint, watched)
+    for obj in objects:
+        obj["metadata"] = {**obj["metadata"], "labels": {**meta.labels(obj), **_labels(name)}}
+    return [meta.copy_object(obj) for obj in objects]
+
+
+def _labels(name: str) -> JsonObject:
+    return {"app.kubernetes.io/name": name}
+
+
+def _object(api_version: str, kind: str, metadata: JsonObject, **fields: object) -> JsonObject:
+    return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
+
+
+def _roles(account: JsonObject, rules: dict[str, list[JsonObject]]) -> Iterator[JsonObject]:
+    for namespace, listed in rules.items():
+        kind = "Role" if namespace else "ClusterRole"
+        metadata = {"name": account["name"], **({"namespace": namespace} if namespace else {})}
+        yield _object(f"{RBAC_GROUP}/v1", kind, metadata, rules=listed)
+        role = {"apiGroup": RBAC_GROUP, "kind": kind, "name": account["name"]}
+        subjects = [{"kind": "ServiceAccount", **account}]
+        yield _object(f"{RBAC_GROUP}/v1", f"{kind}Binding", metadata, roleRef=role, subjects=subjects)
+
+
+def _pod_spec(name: str, image: str, flags: list[str], has_webhooks: bool) -> JsonObject:
+    """Return a pod spec that meets the restricted Pod Security Standard."""
+    container: JsonObject = {
+        "name": "operator",
+        "image": image,
+        "args": flags,
+        "ports": [{"name": "http", "containerPort": HTTP_PORT}],
+        "startupProbe": {
+            "httpGet": {"path": "/healthz", "port": "http"},
+            "periodSeconds": 1,
+            "failureThreshold": 120,
+        },
+        "livenessProbe": {"httpGet": {"path": "/healthz", "port": "http"}, "periodSeconds": 20, "timeoutSeconds": 10},
+        "readinessProbe": {"httpGet": {"path": "/readyz", "port": "http"}, "periodSeconds": 2, "timeoutSeconds": 5},
+        "resources": {"requests": {"cpu": "50m", "memory": "128Mi"}},
+        "securityContext": {
+            "allowPrivilegeEscalation": False,
+            "readOnlyRootFilesystem": True,
+            "capabilities": {"drop": ["ALL"]},
+        },
+        "volumeMounts": [{"name": "tmp", "mountPath": "/tmp"}],  # noqa: S108  # the pod's own
+    }
+    if has_webhooks:
+        container["ports"].append({"name": "webhook", "containerPort": WEBHOOK_PORT})
+        # Keep serving until the API server has learned that this pod is leaving the Service.
+        container["lifecycle"] = {"preStop": {"sleep": {"seconds": 3}}}
+    return {
+        "serviceAccountName": name,
+        "securityContext": {"runAsNonRoot": True, "runAsUser": USER_ID, "seccompProfile": {"type": "RuntimeDefault"}},
+        "containers": [container],
+        "volumes": [{"name": "tmp", "emptyDir": {}}],
+    }

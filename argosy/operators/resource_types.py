@@ -1,0 +1,86 @@
+"""Resolves the ways in which an operator can name a resource into one description of it.
+
+Manifests are rendered without a cluster, so built-in resources and `CustomResource` classes resolve offline. The kind
+and scope of any other resource come from discovery when the operator starts.
+"""
+
+from __future__ import annotations
+
+import re
+from dataclasses import dataclass
+from typing import Any, Final
+
+from argosy.controller import ResourceName
+from argosy.custom_resources import CustomResource
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+ResourceLike = type[CustomResource] | ResourceName | str
+"""A `CustomResource` class, a `ResourceName`, a built-in name such as `deployments`, or `PLURAL.VERSION.GROUP`."""
+
+_QUALIFIED: Final = re.compile(r"(?P<plural>[a-z0-9-]+)\.(?P<version>v\d+(?:(?:alpha|beta)\d+)?)\.(?P<group>.+)")
+
+
+@dataclass(frozen=True)
+class ResourceType:
+    """A resource, and the class that represents its objects if it has one."""
+
+    name: ResourceName
+    kind: str = ""
+    """The kind, or an empty string if only discovery can tell."""
+    namespaced: bool = True
+    model: type[CustomResource] | None = None
+    is_builtin: bool = False
+
+    def __str__(self) -> str:
+        return f"{self.name.plural}.{self.name.group}".rstrip(".")
+
+    @property
+    def api_version(self) -> str:
+        return f"{self.name.group}/{self.name.version}".lstrip("/")
+
+    def decode(self, obj: JsonObject) -> Any:
+        """Return an object as an instance of the class, or unchanged without one. Raises ValueError if invalid."""
+        return obj if self.model is None else self.model.from_dict(obj)
+
+    def copy(self, obj: JsonObject) -> Any:
+        """Decode an object into one that shares nothing with it, so that user code may modify it."""
+        return meta.copy_object(obj) if self.model is None else self.model.from_dict(obj)
+
+
+def resolve(resource: ResourceLike) -> ResourceType:
+    """Describe a resource without asking a cluster. Raises ValueError for a name that is not recognized."""
+    if isinstance(resource, type) and issubclass(resource, CustomResource):
+        found = resource.definition
+        name = ResourceName(found.group, found.version, found.plural)
+        return ResourceType(name, found.kind, found.namespaced, resource)
+    if not isinstance(resource, ResourceName | str):
+        raise ValueError(f"{resource!r} is not a resource: use a CustomResource class, a ResourceName or a name")
+    from argosy.kinds import BUILTIN_KINDS, KINDS
+
+    if isinstance(resource, str):
+        short, dot, group = resource.lower().partition(".")
+        for each in BUILTIN_KINDS:
+            if short in (each.plural, each.singular, *each.short_names) and (not dot or group == each.group):
+                return resolve(ResourceName(each.group, each.version, each.plural))
+        qualified = _QUALIFIED.fullmatch(resource.lower())
+        if qualified is None:
+            raise ValueError(
+                f"{resource!r} is not a built-in resource: use its CustomResource class, or name it as "
+                "PLURAL.VERSION.GROUP, such as 'certificates.v1.cert-manager.io'"
+            )
+        resource = ResourceName(qualified["group"], qualified["version"], qualified["plural"])
+    builtin = KINDS.get_by_resource(resource.group, resource.plural)
+    if builtin is None:
+        return ResourceType(resource)
+    return ResourceType(resource, builtin.kind, builtin.namespaced, is_builtin=True)
+
+
+def as_dict(obj: CustomResource | JsonObject) -> JsonObject:
+    """Return an object as a dictionary, converting it only if it is an instance of a class."""
+    return obj.to_dict() if isinstance(obj, CustomResource) else obj
+
+
+def metadata_of(obj: CustomResource | JsonObject) -> JsonObject:
+    """Return a dictionary with only the object's metadata, which the functions of `meta` accept."""
+    return {"metadata": obj.metadata} if isinstance(obj, CustomResource) else obj

@@ -1,0 +1,64 @@
+"""Edits the status of an object that is either a dictionary or an instance of a `CustomResource` class.
+
+Conditions follow k8s.io/apimachinery `pkg/api/meta/conditions.go`.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import functools
+import typing
+from typing import Any
+
+from argosy.custom_resources import Condition, CustomResource, Model
+from argosy.objects import conditions, meta
+from argosy.objects.times import rfc3339
+from argosy.objects.types import JsonObject
+from argosy.operators.resource_types import metadata_of
+
+
+def prepare(obj: Any) -> None:
+    """Give an object without a status an empty one, so that a reconciler can assign to its fields."""
+    if not isinstance(obj, CustomResource):
+        obj["status"] = meta.status(obj)
+    elif getattr(obj, "status", True) is None:
+        with contextlib.suppress(TypeError):  # The status has required fields, so the reconciler must build it.
+            setattr(obj, "status", _status_class(type(obj))())  # noqa: B010  # the base class has no such field
+
+
+@functools.cache
+def _status_class(model: type[CustomResource]) -> Any:
+    import msgspec
+
+    (hint,) = (field.type for field in msgspec.structs.fields(model) if field.name == "status")
+    while typing.get_origin(hint) not in (None, dict):  # Unwrap Annotated and Optional.
+        hint = next(each for each in typing.get_args(hint) if each is not type(None))
+    return hint
+
+
+def of(obj: Any) -> JsonObject:
+    """Return an object's status as a dictionary that later changes do not affect."""
+    status = getattr(obj, "status", None) if isinstance(obj, CustomResource) else obj.get("status")
+    return status.to_dict() if isinstance(status, Model) else meta.copy_object(status or {})
+
+
+def mark_observed(obj: Any) -> None:
+    """Set `observedGeneration`, if the class of the object's status declares that field."""
+    status = getattr(obj, "status", None)
+    if status is not None and hasattr(status, "observed_generation"):
+        status.observed_generation = meta.generation(metadata_of(obj))
+
+
+def set_condition(obj: Any, type_: str, value: bool | None, reason: str, message: str, now_s: float) -> None:
+    """Add or replace a condition in place. Raises TypeError if the class of the status has no conditions."""
+    new = conditions.new_condition(type_, "Unknown" if value is None else value, rfc3339(now_s))
+    new = conditions.with_observed_generation({**new, "reason": reason, "message": message}, metadata_of(obj))
+    prepare(obj)
+    status = getattr(obj, "status", None) if isinstance(obj, CustomResource) else obj["status"]
+    if isinstance(status, dict):
+        status["conditions"] = conditions.with_condition(status.get("conditions") or (), new)
+    elif status is not None and hasattr(status, "conditions"):
+        listed = conditions.with_condition([each.to_dict() for each in status.conditions or ()], new)
+        status.conditions = [Condition.from_dict(each) for each in listed]
+    else:
+        raise TypeError(f"the status of {type(obj).__name__} needs the field `conditions: list[Condition] = []`")

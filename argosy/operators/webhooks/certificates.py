@@ -1,0 +1,89 @@
+"""Keeps the CA of an operator's webhooks in a Secret, and a serving certificate from it in each replica.
+
+Any replica may create or renew the CA; the Secret's resourceVersion decides a race. Renewal has no gap: the bundle
+that the API server trusts holds both CAs, and replicas sign with the old one until the bundle has had time to arrive.
+"""
+
+from __future__ import annotations
+
+import base64
+from typing import TYPE_CHECKING, Final
+
+from argosy import logs
+from argosy.client import Client
+from argosy.host import Host
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.operators.webhooks.configurations import secret_name
+from argosy.operators.webhooks.object_keeper import ObjectKeeper
+from argosy.wire import pki
+
+if TYPE_CHECKING:
+    from argosy.operators.webhooks.server import WebhookServer
+
+log = logs.get("argosy.operator")
+
+CHECK_S: Final = 3600.0
+SETTLE_S: Final = 86400.0
+"""How long a new CA is only trusted before it also signs."""
+RENEW_AT: Final = 2 / 3
+"""The part of a certificate's lifetime after which it is renewed."""
+_SLOTS: Final = ("ca", "previous-ca")
+
+
+def authorities(secret: JsonObject | None, host: Host) -> list[pki.KeyPair]:
+    """Return the usable CAs in the Secret, newest first."""
+    data, found = (secret or {}).get("data") or {}, []
+    for slot in _SLOTS:
+        try:
+            pair = pki.KeyPair(base64.b64decode(data[f"{slot}.crt"]), base64.b64decode(data[f"{slot}.key"]))
+            pki.CertificateAuthority(pair, host)
+        except (KeyError, ValueError, TypeError):
+            continue
+        if host.clock.now() < pki.expires(pair.certificate):
+            found.append(pair)
+    return found
+
+
+def _is_due(certificate: bytes, now_s: float) -> bool:
+    start_s, end_s = pki.validity(certificate)
+    return now_s > start_s + RENEW_AT * (end_s - start_s)
+
+
+class ServingCertificate(ObjectKeeper):
+    """Creates and renews the CA, and gives the server a current certificate."""
+
+    def __init__(self, client: Client, host: Host, name: str, namespace: str, server: WebhookServer) -> None:
+        super().__init__(client, host, "webhook-certificate")
+        self._metadata = {"name": secret_name(name), "namespace": namespace}
+        self._secrets = self.follow(client.secrets, secret_name(name), namespace)
+        self._server = server
+        self._signer = self._certificate = b""
+
+    async def keep(self) -> float:
+        now_s, secret = self._host.clock.now(), next(iter(self._secrets.list()), None)
+        found = authorities(secret, self._host)
+        if not found or _is_due(found[0].certificate, now_s):
+            found = [pki.CertificateAuthority.create(f"webhook-ca@{int(now_s)}", self._host).key_pair, *found[:1]]
+            await self._store(secret, found)
+        signer = found[0] if now_s > pki.validity(found[0].certificate)[0] + SETTLE_S else found[-1]
+        if signer.certificate != self._signer or _is_due(self._certificate, now_s):
+            hosts = [self._server.endpoint.server_name]
+            issued = pki.CertificateAuthority(signer, self._host).issue(
+                "webhook", hosts=hosts, server=True, client=False
+            )
+            self._server.use_certificate(issued.certificate, issued.key)
+            self._signer, self._certificate = signer.certificate, issued.certificate
+        return CHECK_S
+
+    async def _store(self, secret: JsonObject | None, pairs: list[pki.KeyPair]) -> None:
+        data = {}
+        for slot, pair in zip(_SLOTS, pairs, strict=False):
+            data[f"{slot}.crt"] = base64.b64encode(pair.certificate).decode()
+            data[f"{slot}.key"] = base64.b64encode(pair.key).decode()
+        if secret is None:
+            new = {"apiVersion": "v1", "kind": "Secret", "metadata": self._metadata, "data": data}
+            stored = await self._client.secrets.create(new)
+        else:
+            stored = await self._client.secrets.update({**secret, "data": data})
+        log.info("created a CA for the webhooks", secret=meta.key(stored))

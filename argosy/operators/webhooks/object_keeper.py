@@ -1,0 +1,56 @@
+"""A small control loop over a few named objects, on which the webhooks' certificate and registration are built."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from argosy.access_warnings import warnings_of
+from argosy.client import Client, Resource
+from argosy.host import Host
+from argosy.informer import Informer
+from argosy.objects.errors import ApiError
+from argosy.work_queue import WorkQueue, run_workers
+
+MAX_BACKOFF_S: Final = 10.0
+PAUSE_S: Final = 1.0
+"""The rate limit for the case that two processes keep overwriting each other."""
+
+
+class ObjectKeeper:
+    """Calls `keep` at the start, and again whenever a followed object changes."""
+
+    def __init__(self, client: Client, host: Host, name: str) -> None:
+        self._client, self._host, self._name = client, host, name
+        self._queue = WorkQueue(base_s=0.1, max_s=MAX_BACKOFF_S, pause_s=PAUSE_S)
+        self._informers: list[Informer] = []
+
+    def follow(self, resource: Resource, name: str, namespace: str = "") -> Informer:
+        """Return an informer for one object. RBAC allows that with a rule for only that name."""
+        fields = f"metadata.name={name}"
+        informer = Informer(resource, self._host, namespace=namespace, fields=fields, consistent=True)
+        informer.add_handler(added=self._wake, updated=self._wake, deleted=self._wake)
+        self._informers.append(informer)
+        return informer
+
+    def _wake(self, *_objects: object) -> None:
+        self._queue.add(self._name)
+
+    async def keep(self) -> float | None:
+        """Bring the objects to their desired state. Return the seconds after which to run again, or None."""
+        raise NotImplementedError
+
+    async def run(self) -> None:
+        """Run until cancelled."""
+        warnings = warnings_of(self._client)
+
+        def report(error: ApiError) -> object:
+            return warnings and warnings.report(error, self._name)
+
+        async with asyncio.TaskGroup() as group:
+            for informer in self._informers:
+                group.create_task(informer.run())
+            for informer in self._informers:
+                await informer.wait_synced()
+            self._wake()
+            await run_workers(self._queue, lambda _key: self.keep(), count=1, name=self._name, report=report)

@@ -1,0 +1,108 @@
+"""Points the API server at an operator's webhooks, and keeps the caBundle current. Only the leader does this.
+
+Behind a Service, the manifests define the webhooks, and only each `clientConfig` is written, so an administrator's
+changes stay. Without a Service, as on a developer's machine, the operator writes the whole configuration with its own
+URL, and takes that back when it stops, because the URL would block every request from then on.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+from collections.abc import Sequence
+from typing import TYPE_CHECKING, Final
+
+from argosy import logs
+from argosy.client import Client, Resource
+from argosy.host import Host
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from argosy.operators.merge_patch import changes
+from argosy.operators.webhooks import configurations
+from argosy.operators.webhooks.certificates import authorities
+from argosy.operators.webhooks.object_keeper import ObjectKeeper
+
+if TYPE_CHECKING:
+    from argosy.operators.webhooks.server import WebhookServer
+
+log = logs.get("argosy.operator")
+
+WITHDRAW_S: Final = 5.0
+WAIT_S: Final = 0.1
+
+
+class Registrar(ObjectKeeper):
+    """Keeps the webhook configurations and the CRDs' conversion settings. `is_done` is set once they are written."""
+
+    def __init__(
+        self, client: Client, host: Host, name: str, namespace: str, watched: Sequence[str], server: WebhookServer
+    ) -> None:
+        super().__init__(client, host, "webhook-registration")
+        self.is_done = False
+        self._server, self._endpoint = server, server.endpoint
+        self._secrets = self.follow(client.secrets, configurations.secret_name(name), namespace)
+        self._admission = []
+        for wanted in configurations.admission(name, server.webhooks, server.endpoint, watched):
+            handle = client.resource(configurations.GROUP, "v1", configurations.plural_of(wanted))
+            self._admission.append((handle, self.follow(handle, name), wanted))
+        self._crd_handle = client.resource("apiextensions.k8s.io", "v1", "customresourcedefinitions")
+        self._crds = [self.follow(self._crd_handle, each) for each in server.webhooks.converted()]
+        self._undo: dict[tuple[Resource, str], JsonObject | None] = {}
+        """For each object that was given a URL, the patch that restores its Service, or None to delete it."""
+
+    async def keep(self) -> float | None:
+        trusted = authorities(next(iter(self._secrets.list()), None), self._host)
+        if not trusted:
+            return None
+        if not self._server.is_serving:
+            return WAIT_S
+        bundle = base64.b64encode(b"".join(pair.certificate for pair in trusted)).decode()
+        for handle, informer, wanted in self._admission:
+            await self._register(handle, informer.get(meta.name(wanted)), wanted, bundle)
+        for informer in self._crds:
+            for crd in informer.list():
+                await self._register_conversion(crd, bundle)
+        if not self.is_done and all(len(informer) for informer in self._crds):
+            self.is_done = True
+            log.info("registered the webhooks", at=self._endpoint.server_name)
+        return None
+
+    async def _register(self, handle: Resource, found: JsonObject | None, wanted: JsonObject, bundle: str) -> None:
+        existing = {hook["name"]: hook for hook in (found or {}).get("webhooks") or ()}
+        hooks = dict(existing) if self._endpoint.service else {}
+        for hook in wanted["webhooks"]:
+            old = existing.get(hook["name"], {})
+            merged = {**hook, **old} if self._endpoint.service else {**old, **hook}
+            hooks[hook["name"]] = {**merged, "clientConfig": {**hook["clientConfig"], "caBundle": bundle}}
+        if not self._endpoint.service:
+            if any("service" in hook["clientConfig"] for hook in existing.values()):
+                self._undo[handle, meta.name(wanted)] = {"webhooks": list(existing.values())}
+            self._undo.setdefault((handle, meta.name(wanted)), None)
+        if found is None:
+            await handle.create({**wanted, "webhooks": list(hooks.values())})
+        elif hooks != existing:
+            await _patch(handle, found, {"webhooks": list(hooks.values())})
+
+    async def _register_conversion(self, crd: JsonObject, bundle: str) -> None:
+        old, new = meta.spec(crd).get("conversion") or {}, configurations.conversion(self._endpoint)
+        new["webhook"]["clientConfig"]["caBundle"] = bundle
+        # Without a Service to go back to, the URL stays: reading objects unconverted would lose their fields.
+        if not self._endpoint.service and "service" in (old.get("webhook") or {}).get("clientConfig", {}):
+            self._undo[self._crd_handle, meta.name(crd)] = {"spec": {"conversion": changes(new, old)}}
+        if patch := changes(old, new):
+            await _patch(self._crd_handle, crd, {"spec": {"conversion": patch}})
+
+    async def withdraw(self) -> None:
+        """Take back the URLs that were registered. Call this after `run` was cancelled."""
+        for (handle, name), patch in self._undo.items():
+            try:
+                async with asyncio.timeout(WITHDRAW_S):
+                    await (handle.delete(name) if patch is None else handle.patch(name, patch))
+            except (ApiError, TimeoutError) as error:
+                if not isinstance(error, ApiError) or error.code != 404:
+                    log.warning("cannot remove the webhook's URL", resource=handle.plural, name=name, error=error)
+
+
+async def _patch(handle: Resource, obj: JsonObject, patch: JsonObject) -> None:
+    await handle.patch(meta.name(obj), {**patch, "metadata": {"resourceVersion": meta.resource_version(obj)}})

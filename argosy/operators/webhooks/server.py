@@ -1,0 +1,136 @@
+"""The HTTPS server that passes the API server's reviews to an operator's webhook functions."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import functools
+import ipaddress
+import os
+import socket
+import ssl
+import tempfile
+from collections import Counter
+from collections.abc import Awaitable, Callable
+from typing import TYPE_CHECKING, Final
+
+import orjson
+
+from argosy import logs
+from argosy.base.errors import UserError
+from argosy.daemon.exposition import MetricLines, render_family, render_histogram
+from argosy.host import Host
+from argosy.objects.types import JsonObject
+from argosy.operators.options import WEBHOOK_PORT, OperatorOptions, join_address, listen, split_address
+from argosy.operators.webhooks.configurations import Endpoint
+from argosy.operators.webhooks.handlers import CONVERT_PATH, Webhooks
+from argosy.wire.histogram import Histogram
+from argosy.wire.http import describe_connection_error
+
+if TYPE_CHECKING:
+    from aiohttp import web
+
+log = logs.get("argosy.operator")
+
+MAX_REVIEW_BYTES: Final = 64 << 20
+"""A ConversionReview holds a whole list of objects."""
+SHUTDOWN_S: Final = 2.0
+
+Review = Callable[[JsonObject], Awaitable[JsonObject]]
+
+
+class WebhookServer:
+    """Serves webhooks on every replica. Call `bind`, and then `run`, which starts serving after `use_certificate`."""
+
+    def __init__(self, webhooks: Webhooks, host: Host) -> None:
+        self.webhooks = webhooks
+        self.endpoint = Endpoint()
+        self.is_serving = False
+        self._clock = host.clock
+        self._tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        self._tls.minimum_version = ssl.TLSVersion.TLSv1_2
+        self._has_certificate = asyncio.Event()
+        self._requests: Counter[tuple[str, str]] = Counter()
+        self._seconds = Histogram(labels=("webhook",))
+
+    async def bind(self, options: OperatorOptions, namespace: str, api_address: Callable[[], Awaitable[str]]) -> None:
+        """Open the port, and work out how the API server reaches it. Raises UserError if it cannot be opened."""
+        service = options.webhook_service
+        host, port = split_address(options.webhook_address or f":{WEBHOOK_PORT if service else 0}")
+        reachable = host
+        if not service and host in ("", "0.0.0.0", "::"):  # noqa: S104  # a comparison, not a bind
+            reachable = local_address_toward(await api_address())
+        try:
+            self._listener = listen(host if options.webhook_address or service else reachable, port)
+        except OSError as error:
+            address = join_address(host, port)
+            raise UserError(
+                f"cannot listen on {address}: {describe_connection_error(error)}; choose another --webhook-address"
+            ) from None
+        self.endpoint = Endpoint(service, namespace, reachable, self._listener.getsockname()[1])
+
+    def use_certificate(self, certificate: bytes, key: bytes) -> None:
+        """Present this certificate on new connections."""
+        with tempfile.TemporaryDirectory() as directory:  # The ssl module loads keys only from files.
+            path = os.path.join(directory, "tls.pem")
+            with open(path, "wb") as file:
+                file.write(certificate + key)
+            self._tls.load_cert_chain(path)
+        self._has_certificate.set()
+
+    async def run(self) -> None:
+        """Serve until cancelled."""
+        from aiohttp import web
+
+        app = web.Application(client_max_size=MAX_REVIEW_BYTES)
+        reviews: dict[str, Review] = {f"/{hook.name}": hook.review for hook in self.webhooks.hooks}
+        for path, review in {**reviews, CONVERT_PATH: self.webhooks.convert}.items():
+            app.router.add_post(path, functools.partial(self._handle, review))
+        runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_S)
+        with self._listener:
+            await self._has_certificate.wait()
+            try:
+                await runner.setup()
+                await web.SockSite(runner, self._listener, ssl_context=self._tls).start()
+                self.is_serving = True
+                log.info("serving webhooks", address=join_address(*self._listener.getsockname()[:2]))
+                await asyncio.Event().wait()
+            finally:
+                self.is_serving = False
+                await runner.cleanup()
+
+    async def _handle(self, review: Review, request: web.Request) -> web.Response:
+        from aiohttp import web
+
+        try:
+            body = orjson.loads(await request.read())
+            reply = {"apiVersion": body["apiVersion"], "kind": body["kind"]}
+            uid = body["request"]["uid"]
+        except (ValueError, KeyError, TypeError):
+            self._requests[request.path, "400"] += 1
+            return web.Response(status=400, text="expected an AdmissionReview or a ConversionReview\n")
+        with self._seconds.time_block(self._clock, request.path):
+            reply["response"] = {**await review(body["request"]), "uid": uid}
+        self._requests[request.path, "200"] += 1
+        return web.Response(body=orjson.dumps(reply), content_type="application/json")
+
+    def metrics(self) -> list[MetricLines]:
+        prefix = "controller_runtime_webhook_"
+        return [
+            render_family(
+                "counter", f"{prefix}requests_total", "Webhook requests", self._requests, ("webhook", "code")
+            ),
+            render_histogram(f"{prefix}latency_seconds", "Time to process a webhook request", self._seconds),
+        ]
+
+
+def local_address_toward(api_address: str) -> str:
+    """Return the address of this machine that an API server at `IP:PORT` can call, or loopback if it runs here."""
+    with contextlib.suppress(ValueError, OSError):
+        host, port = split_address(api_address)
+        family = socket.AF_INET6 if ipaddress.ip_address(host).version == 6 else socket.AF_INET
+        with socket.socket(family, socket.SOCK_DGRAM) as probe:
+            probe.connect((host, port))  # This only looks up the route, and sends nothing.
+            if (own := str(probe.getsockname()[0])) != host:
+                return own
+    return "127.0.0.1"

@@ -1,0 +1,148 @@
+"""A Reconciler against a real API server: owned objects, status, finalizers, and mapped and limited watches."""
+
+import pytest
+
+from argosy import JsonObject, Operator, PermanentError, Reconciler, Watch, meta
+from argosy.testing import Cluster
+from tests.e2e.operators.widgets import Widget, change, config_map, create, running, status
+
+
+class Copies(Reconciler[Widget]):
+    resource = Widget
+    owns = ("configmaps",)
+
+    async def reconcile(self, widget: Widget) -> None:
+        names = [f"{widget.name}-{number}" for number in range(widget.spec.copies)]
+        for name in names:
+            await self.apply(widget, config_map(name, text=widget.spec.text))
+        for each in self.owned(widget, "configmaps"):
+            if meta.name(each) not in names:
+                await self.delete(each)
+        widget.status.text = widget.spec.text or None
+        self.set_condition(widget, "Ready", True, "Copied", f"{len(names)} copies")
+
+
+def texts(api: Cluster, space: str) -> dict[str, str]:
+    found = api.get("configmaps", "-n", space)["items"]
+    return {meta.name(each): each["data"]["text"] for each in found if "text" in each["data"]}
+
+
+def failures(api: Cluster, space: str) -> list[str]:
+    return [each["message"] for each in api.get("events", "-n", space)["items"] if each["type"] == "Warning"]
+
+
+def test_owned_objects_follow_their_owner_and_are_repaired(api: Cluster, space: str) -> None:
+    with running(Operator("copies", [Copies]), api, space):
+        create(api, space, "a", text="one", copies=2)
+        api.wait("widget/a", "condition=Ready", "-n", space)
+        assert texts(api, space) == {"a-0": "one", "a-1": "one"}
+        (first,) = status(api, space, "a")["conditions"]
+
+        api.delete("configmap", "a-0", "-n", space)
+        api.ask(lambda client: client.configmaps.patch("a-1", {"data": {"text": "drift"}}, namespace=space))
+        api.eventually(lambda: texts(api, space), equals={"a-0": "one", "a-1": "one"})
+
+        change(api, space, "a", text="", copies=1)
+        api.eventually(lambda: texts(api, space), equals={"a-0": ""})
+        condition = {**first, "observedGeneration": 2, "message": "1 copies"}
+        api.eventually(lambda: status(api, space, "a"), equals={"observedGeneration": 2, "conditions": [condition]})
+
+        api.delete("widget", "a", "-n", space)
+        api.eventually(lambda: texts(api, space), equals={})
+
+
+def test_an_object_of_someone_else_is_not_overwritten_until_it_is_deleted(api: Cluster, space: str) -> None:
+    api.apply(config_map("a-0", space, text="mine"))
+    with running(Operator("copies", [Copies]), api, space):
+        create(api, space, "a", text="one")
+        assert "was not created by this operator" in api.eventually(lambda: failures(api, space))[0]
+        assert texts(api, space) == {"a-0": "mine"}
+        api.delete("configmap", "a-0", "-n", space)
+        api.eventually(lambda: texts(api, space), equals={"a-0": "one"})
+
+
+def test_a_deletion_waits_until_finalize_succeeds(api: Cluster, space: str) -> None:
+    outcomes, seen = [RuntimeError("the bucket is busy"), 0.01, None], []
+
+    class Buckets(Reconciler[Widget]):
+        resource = Widget
+        finalizer = "operators.test/bucket"
+
+        async def reconcile(self, widget: Widget) -> None:
+            seen.append(widget.metadata["finalizers"])
+
+        async def finalize(self, widget: Widget) -> float | None:
+            if isinstance(outcome := outcomes.pop(0), Exception):
+                raise outcome
+            return outcome
+
+    create(api, space, "a")
+    others = {"metadata": {"finalizers": ["operators.test/other"]}}
+    api.ask(lambda client: Widget.resource(client).patch("a", others, namespace=space))
+    with running(Operator("buckets", [Buckets]), api, space):
+        api.eventually(lambda: seen)
+        assert seen[0] == ["operators.test/other", "operators.test/bucket"]
+        api.delete("widget", "a", "-n", space, "--wait=false")
+        api.eventually(lambda: meta.finalizers(api.get("widget", "a", "-n", space)), equals=["operators.test/other"])
+    assert outcomes == []
+
+
+def test_a_failure_saves_the_condition_but_only_a_permanent_one_is_observed(api: Cluster, space: str) -> None:
+    class Failing(Reconciler[Widget]):
+        resource = Widget
+
+        async def reconcile(self, widget: Widget) -> None:
+            self.set_condition(widget, "Ready", False, "Failed")
+            raise (PermanentError if widget.name == "permanent" else RuntimeError)(widget.name)
+
+    with running(Operator("failing", [Failing]), api, space):
+        for name in ("permanent", "passing"):
+            create(api, space, name)
+            api.wait(f"widget/{name}", "condition=Ready=False", "-n", space)
+        assert status(api, space, "permanent")["observedGeneration"] == 1
+        assert "observedGeneration" not in status(api, space, "passing")
+        api.eventually(lambda: set(failures(api, space)), equals={"permanent", "passing"})
+
+
+def everything_beside(reconciler: Reconciler[Widget], source: JsonObject) -> list[str]:
+    return [f"{each.namespace}/{each.name}" for each in reconciler.list(Widget, meta.namespace(source))]
+
+
+@pytest.mark.parametrize("mapping", [{"references": lambda widget: widget.spec.source}, {"keys": everything_beside}])
+def test_a_mapped_watch_reconciles_the_objects_that_use_a_change(api: Cluster, space: str, mapping: dict) -> None:
+    class Quotes(Reconciler[Widget]):
+        resource = Widget
+        watches = (Watch("configmaps", **mapping),)
+
+        async def reconcile(self, widget: Widget) -> None:
+            source = self.get("configmaps", widget.spec.source, widget.namespace)
+            widget.status.text = source["data"]["text"] if source else "missing"
+
+    with running(Operator("quotes", [Quotes]), api, space):
+        create(api, space, "a", source="quote")
+        api.eventually(lambda: status(api, space, "a")["text"], equals="missing")
+        api.apply(config_map("quote", space, text="one"))
+        api.eventually(lambda: status(api, space, "a")["text"], equals="one")
+        api.delete("configmap", "quote", "-n", space)
+        api.eventually(lambda: status(api, space, "a")["text"], equals="missing")
+
+
+def test_watches_are_limited_to_namespaces_and_labels(api: Cluster, space: str) -> None:
+    class Chosen(Reconciler[JsonObject]):
+        resource = "widgets.v1.operators.test"
+        labels = "chosen=yes"
+
+        async def reconcile(self, widget: JsonObject) -> None:
+            widget["status"]["text"] = " ".join(sorted(map(meta.name, self.list(self.resource))))
+
+    second, third = f"{space}-2", f"{space}-3"
+    api.apply(*({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in (second, third)))
+    for where, name, chosen in ((space, "a", "yes"), (space, "b", "no"), (second, "c", "yes"), (third, "d", "yes")):
+        create(api, where, name, {"chosen": chosen})
+    with running(Operator("chosen", [Chosen]), api, space, watch_namespaces=[space, second]):
+        api.eventually(
+            lambda: (status(api, space, "a")["text"], status(api, second, "c")["text"]), equals=("a c",) * 2
+        )
+        create(api, second, "e", {"chosen": "yes"})
+        api.eventually(lambda: status(api, second, "e")["text"], equals="a c e")
+    assert status(api, space, "b") == status(api, third, "d") == {}
