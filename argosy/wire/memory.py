@@ -11,7 +11,6 @@ certificate, and a server's name is not checked; every address but `unix:` ones 
 from __future__ import annotations
 
 import asyncio
-from collections import deque
 from collections.abc import AsyncIterator, Callable
 from functools import cached_property
 
@@ -19,6 +18,7 @@ from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.host import Rng
 from argosy.tasks import background
+from argosy.wire.delayed_queue import DelayedQueue
 from argosy.wire.inbox import CallbackInbox, Inbox, resolve_future
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Channel, Code, Metadata, Methods, RpcError, Tls, requests_failed
 
@@ -305,57 +305,6 @@ async def _feed(exchange: MemoryCall, requests: AsyncIterator[bytes]) -> None:
         exchange.half_close()
     except Exception as error:
         exchange.responses.end(requests_failed(error))
-
-
-class DelayedQueue:
-    """A FIFO queue for one direction of a call. It adds the link's latency, and holds messages while it is cut."""
-
-    __slots__ = ("_last_due", "_link", "_network", "_queue", "_timer")
-
-    def __init__(self, network: MemoryNetwork, source: str, target: str) -> None:
-        self._network = network
-        self._link = (source, target)
-        self._queue: deque[tuple[float, Callable[..., None], tuple[object, ...]]] = deque()
-        self._timer: asyncio.TimerHandle | None = None
-        self._last_due = 0.0
-
-    def send(self, action: Callable[..., None], *arguments: object) -> None:
-        network = self._network
-        due, grain_s = network.loop.time() + network.delay_s(self._link), network.grain_s
-        if grain_s:
-            due = -(-due // grain_s) * grain_s
-        if due < self._last_due:
-            due = self._last_due
-        self._last_due = due
-        self._queue.append((due, action, arguments))
-        if self._timer is None:
-            self._timer = network.loop.call_at(self._queue[0][0], self._deliver)
-
-    def resume(self) -> None:
-        if self._queue and self._timer is None:
-            self._timer = self._network.loop.call_at(self._queue[0][0], self._deliver)
-
-    def __len__(self) -> int:
-        return len(self._queue)
-
-    def clear(self) -> None:
-        self._queue.clear()
-        if self._timer is not None:
-            self._timer.cancel()
-
-    def _deliver(self) -> None:
-        self._timer = None
-        if self._link in self._network.cut_links:
-            return
-        queue = self._queue
-        _, action, arguments = queue.popleft()
-        action(*arguments)
-        if queue:
-            now = self._network.loop.time()
-            while queue and queue[0][0] <= now:
-                _, action, arguments = queue.popleft()
-                action(*arguments)
-            self.resume()
 
 
 class MemoryCall:

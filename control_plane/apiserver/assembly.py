@@ -96,12 +96,9 @@ def build_components(
     store = _store(config, host, network, encryption)
     members = _members(config, store)
     resources = ResourceRegistry(listed)
-    feeder = CacheFeeder(store)
-    for cache in resources.caches():
-        feeder.add_cache(cache)
-    allocator = ServiceAllocator(
-        ServiceIpPool(config.service_cidr, resources, host), config.node_port_range, host.rng
-    )
+    feeder = _feeder(store, resources)
+    service_ips = ServiceIpPool(config.service_cidr, resources, host)
+    allocator = ServiceAllocator(service_ips, config.node_port_range, host.rng)
     feeder.add_key_set(allocator.ports)
     catalog = DefinitionCatalog.load(listed)
     schemas = SchemaRegistry(catalog)
@@ -244,6 +241,14 @@ def _encryption(config: Config, host: Host, network: Network, kinds: Iterable[Ki
     )
     transformer.load_config()
     return transformer
+
+
+def _feeder(store: EtcdStorage, resources: ResourceRegistry) -> CacheFeeder:
+    """Build the feeder that fills every resource's watch cache from etcd."""
+    feeder = CacheFeeder(store)
+    for cache in resources.caches():
+        feeder.add_cache(cache)
+    return feeder
 
 
 def _store(config: Config, host: Host, network: Network, encryption: EncryptionTransformer) -> EtcdStorage:

@@ -17,7 +17,6 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
     """Build a new cluster's configuration. Raises ValueError that names the invalid flag."""
     from argosy.deploy.spec import port_mapping
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
-    from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS
 
     nodes = resolve_node_settings(options, file_settings)
     stores = 3 if options.stores is None else options.stores
@@ -29,14 +28,7 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
         raise ValueError("--in-memory requires --api-only: a cluster with nodes is stored on disk")
     external = tuple(url for url in options.etcd_servers.split(",") if url)
     flag_values.check_etcd_member_count(stores, external)
-    if not 1 <= apiservers <= 5:
-        raise ValueError(f"--apiservers {apiservers}: must be between 1 and 5")
-    if not 0 <= len(nodes) <= MAX_MEMBERS:
-        raise ValueError(f"--nodes {len(nodes)}: must be between 0 and {MAX_MEMBERS}")
-    if not 0 <= options.port < 1 << 16:
-        raise ValueError(f"--port {options.port}: must be between 1 and 65535")
-    if not 0 <= hollow_nodes <= MAX_HOLLOW_NODES:
-        raise ValueError(f"--hollow-nodes {hollow_nodes}: must be between 0 and {MAX_HOLLOW_NODES}")
+    _check_ranges(apiservers, len(nodes), options.port, hollow_nodes)
     flag_values.check_proxy_mode(proxy_mode)
     cni, segments = options.cni or "auto", 1 if options.segments is None else options.segments
     flag_values.check_pod_network(cni, segments)
@@ -107,3 +99,17 @@ def resolve_node_settings(options: UpOptions, file_settings: FileSettings) -> tu
         raise ValueError(f"--nodes {options.nodes}: must be between 0 and 250")
     named = (file_settings.nodes or ())[: options.nodes]
     return named + (NodeSettings(),) * (options.nodes - len(named))
+
+
+def _check_ranges(apiservers: int, nodes: int, port: int, hollow_nodes: int) -> None:
+    """Raise ValueError, naming the flag, if one of these numbers is out of range."""
+    from argosy.deploy.spec.layout import MAX_HOLLOW_NODES, MAX_MEMBERS
+
+    if not 1 <= apiservers <= 5:
+        raise ValueError(f"--apiservers {apiservers}: must be between 1 and 5")
+    if not 0 <= nodes <= MAX_MEMBERS:
+        raise ValueError(f"--nodes {nodes}: must be between 0 and {MAX_MEMBERS}")
+    if not 0 <= port < 1 << 16:
+        raise ValueError(f"--port {port}: must be between 1 and 65535")
+    if not 0 <= hollow_nodes <= MAX_HOLLOW_NODES:
+        raise ValueError(f"--hollow-nodes {hollow_nodes}: must be between 0 and {MAX_HOLLOW_NODES}")

@@ -67,24 +67,17 @@ def join(
 
     preflight.check_root()
     layout, progress = Layout(name), Progress()
-    address = bootstrap.parse_server(server)
-    parsed = tokens.parse_token(token)
+    address, parsed = bootstrap.parse_server(server), tokens.parse_token(token)
     flag_values.check_proxy_mode(proxy_mode)
-    registries = tuple(registry or ())
-    flag_values.check_registries(registries)
+    flag_values.check_registries(registries := tuple(registry or ()))
     extra_flags = process_flags.parse_process_flags(flag or [])
     cpus, memory_bytes = flag_values.parse_node_size(node_cpus, node_memory, 1)
     labels, taints = node_options.validate_labels_and_taints(node_label, node_taint)
     own = NodeConfig(node_name, 1, cpus, memory_bytes, labels=labels, taints=taints)
-    own = (
-        _apply_cloud_metadata(own, cloud, metadata_url)
-        if cloud or metadata_url
-        else replace(own, name=_node_name(node_name))
-    )
-    local_config = ClusterConfig(
-        name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode, registries=registries
-    )
-    local_config = replace(local_config, flags=extra_flags, kubelet=kubelet_file.read_kubelet_flags(kubelet_config))
+    own = _identify_node(own, cloud, metadata_url)
+    kubelet_flags = kubelet_file.read_kubelet_flags(kubelet_config)
+    local_config = ClusterConfig(name, stores=0, apiservers=0, nodes=(own,), proxy_mode=proxy_mode)
+    local_config = replace(local_config, registries=registries, flags=extra_flags, kubelet=kubelet_flags)
     kubelet_file.check_kubelet_settings(local_config, own)
     with transitions.begin_change(layout, unfinished.START_COMMANDS) as change:
         if _resume_or_rejoin(layout, address, parsed, progress, change):
@@ -96,9 +89,8 @@ def join(
         preflight.check_node_network(ips[0])
         with progress.step(f"{server} admits node {own.name}"):
             identity = _request_identity(address, parsed, own.name, ips[0])
-        config = host_addresses.apply_host_addresses(
-            _member_config(local_config, identity.info), ips, "--node-ip", are_given=bool(node_ip)
-        )
+        config = _member_config(local_config, identity.info)
+        config = host_addresses.apply_host_addresses(config, ips, "--node-ip", are_given=bool(node_ip))
         try:
             preflight.check_vxlan_support(config)
             preflight.check_firewall(config, is_ignored=ignore_firewall)
@@ -133,6 +125,13 @@ def _node_name(requested: str) -> str:
         raise ValueError(
             f"this machine's hostname, {found!r}, is not a valid node name; pass one with --node-name"
         ) from None
+
+
+def _identify_node(node: NodeConfig, cloud: str, metadata_url: str) -> NodeConfig:
+    """Return the node with its name, and on a cloud with what the metadata service says about the instance."""
+    if cloud or metadata_url:
+        return _apply_cloud_metadata(node, cloud, metadata_url)
+    return replace(node, name=_node_name(node.name))
 
 
 def _apply_cloud_metadata(node: NodeConfig, cloud: str, url: str) -> NodeConfig:

@@ -44,7 +44,7 @@ def test_status_says_why_a_process_does_not_stay_up(tmp_path: Path, capsys: pyte
             "etcd-1": SimpleNamespace(pid=0, state=UnitState.STOPPED, restarts=0, last_exit="code 0"),
             "etcd-2": SimpleNamespace(pid=0, state=UnitState.WAITING, restarts=4, last_exit="code 5"),
         },
-        layout=SimpleNamespace(log=lambda name: f"{tmp_path}/{name}.log"),
+        layout=SimpleNamespace(log_file=lambda name: f"{tmp_path}/{name}.log"),
     )
     status._print(asyncio.run(collect_status(supervisor)))
     printed = capsys.readouterr().out

@@ -28,7 +28,7 @@ pytestmark = pytest.mark.root
 # Stands in for the entry points: an API server is what accepts on the sockets it is handed, a store what waits.
 FAKE_ENTRY_POINT = """
 import os, socket, sys, time
-flags = dict(zip(sys.argv[1::2], sys.argv[2::2]))
+flags = dict(zip(sys.argv, sys.argv[1:]))
 def serve():
     grpc = socket.socket(socket.AF_UNIX)
     path = next(x for x in flags["--listen-grpc"].split(",") if x.startswith("unix:"))[5:]
