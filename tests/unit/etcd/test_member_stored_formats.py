@@ -140,7 +140,7 @@ async def test_stored_reconfigured_cluster_restarts_and_reconfigures_again(*, ar
     await asyncio.sleep(6)
     learner = (await operator.members())["m4"]
     assert learner.isLearner
-    assert not await operator.ask("MemberPromote", pb.MemberPromoteRequest(ID=learner.ID).SerializeToString())
+    assert not await operator.try_call("MemberPromote", pb.MemberPromoteRequest(ID=learner.ID).SerializeToString())
     await operator.remove("m2")
     await cluster.wait_for_agreement(2)
     assert await keys(operator, "m4") == KEYS

@@ -39,16 +39,18 @@ async def test_deregistration_is_retried_after_an_api_outage(world):
     await world.deregister()
     assert csi_node_drivers(world)
     world.api.fail = lambda *_: None
-    await world.until(lambda: not csi_node_drivers(world))
+    await world.wait_until(lambda: not csi_node_drivers(world))
 
 
 @scene(run_with_driver)
 async def test_volume_limit_is_refreshed_at_the_update_period(world):
     world.driver.info.max_volumes_per_node = 1 << 40
     world.describe(nodeAllocatableUpdatePeriodSeconds=10)
-    await world.until(lambda: csi_node_drivers(world) == [{**ENTRY, "allocatable": {"count": 2**31 - 1}}], limit_s=11)
+    await world.wait_until(
+        lambda: csi_node_drivers(world) == [{**ENTRY, "allocatable": {"count": 2**31 - 1}}], limit_s=11
+    )
     world.driver.info.max_volumes_per_node = 0
-    await world.until(lambda: csi_node_drivers(world) == [ENTRY], limit_s=11)
+    await world.wait_until(lambda: csi_node_drivers(world) == [ENTRY], limit_s=11)
     assert len(world.driver.asked("GetInfo")) == 3
 
 
@@ -56,7 +58,7 @@ async def test_volume_limit_is_refreshed_at_the_update_period(world):
 async def test_recreated_node_gets_its_csi_drivers_back(world):
     before = owner(world)
     world.api.remove("nodes", NODE)
-    await world.until(lambda: csi_node_drivers(world) == [ENTRY] and owner(world) != before, limit_s=400)
+    await world.wait_until(lambda: csi_node_drivers(world) == [ENTRY] and owner(world) != before, limit_s=400)
     assert meta.labels(world.api.one("nodes", NODE))[ZONE] == "a"
 
 
@@ -72,7 +74,7 @@ async def test_a_driver_that_contradicts_the_nodes_labels_is_refused(world):
 async def test_pod_scheduled_by_the_topology_label_finds_the_driver_registered(world):
     held = world.driver.held["GetInfo"] = asyncio.Event()
     registering = asyncio.create_task(world.register())
-    await world.until(lambda: world.driver.asked("GetInfo"))
+    await world.wait_until(lambda: world.driver.asked("GetInfo"))
     world.claim()
     await world.run_pod()
     held.set()

@@ -37,7 +37,7 @@ async def test_volume_is_expanded_online_when_node_resize_is_pending(world):
     await asyncio.sleep(100)
     assert not world.driver.sizes
     resize(world)
-    await world.until(lambda: status(world) == EXPANDED_STATUS, limit_s=2)
+    await world.wait_until(lambda: status(world) == EXPANDED_STATUS, limit_s=2)
     await world.told("FileSystemResizeSuccessful", 'MountVolume.NodeExpandVolume succeeded for volume "pv-1" node-1')
     await asyncio.sleep(100)
     (request,) = world.driver.asked("ExpandVolume")
@@ -54,7 +54,7 @@ async def test_offline_expansion_finishes_before_the_next_pod_starts(world):
     assert (state(world), len(status(world)["conditions"])) == ("NodeResizeInProgress", 1)
     assert not world.container("default/web").get("containerID")
     world.driver.failing.clear()
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     assert status(world) == EXPANDED_STATUS
 
 
@@ -63,7 +63,7 @@ async def test_expansion_works_with_a_resizer_that_sets_no_resize_status(world):
     world.claim()
     await world.run_pod()
     resize(world, None)
-    await world.until(lambda: status(world) == {"phase": "Bound", "capacity": {"storage": "2Gi"}})
+    await world.wait_until(lambda: status(world) == {"phase": "Bound", "capacity": {"storage": "2Gi"}})
 
 
 @pytest.mark.parametrize(("mode", "sizes"), [("ReadWriteMany", {"vol-1": 2 << 30}), ("ReadWriteOnce", {})])
@@ -98,7 +98,7 @@ async def test_failing_expansion_is_abandoned_when_the_request_changes(world):
     assert state(world) == "NodeResizeInProgress"
     assert 3 < len(world.driver.asked("ExpandVolume")) < 12
     world.api.change(PVCS, "default/data", {"spec": {"resources": {"requests": {"storage": "1500Mi"}}}})
-    await world.until(lambda: state(world) == "NodeResizeInfeasible")
+    await world.wait_until(lambda: state(world) == "NodeResizeInfeasible")
 
 
 @scene(run_with_driver)
@@ -154,5 +154,5 @@ async def test_file_system_expands_to_the_allocated_not_the_requested_size(world
     world.api.change(
         PVCS, "default/data", {**later, "status": {"allocatedResourceStatuses": {"storage": "NodeResizePending"}}}
     )
-    await world.until(lambda: status(world) == EXPANDED_STATUS)
+    await world.wait_until(lambda: status(world) == EXPANDED_STATUS)
     assert world.driver.sizes == {"vol-1": 2 << 30}

@@ -36,7 +36,7 @@ async def test_after_the_agents_restart_a_pod_goes_on_although_its_driver_is_awa
     notes, writes = world.left(), len(world.api.history)
     world.start()
     kill(world)
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1)
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
     world.driver.failing["PublishVolume"] = Code.INTERNAL
     await world.register()
     await world.told("FailedMount", "Internal")
@@ -59,7 +59,7 @@ async def test_volume_is_republished_after_a_reboot_before_containers_start(worl
     await asyncio.sleep(100)
     assert not world.container("default/web")["restartCount"]
     await world.register()
-    await world.until(lambda: world.container("default/web")["restartCount"] == 1)
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
     assert world.driver.history() == ["Stage", "Publish"] * 2
 
 
@@ -78,7 +78,7 @@ async def test_volume_of_a_pod_deleted_while_kubelet_was_down_is_released(world,
     await asyncio.sleep(100)
     assert world.in_use() == [UNIQUE_VOLUME_NAME]
     await world.register()
-    await world.until(lambda: not os.listdir(world.root / "pods") and not world.in_use(), limit_s=120)
+    await world.wait_until(lambda: not os.listdir(world.root / "pods") and not world.in_use(), limit_s=120)
     assert (world.driver.history(), world.left()) == (["Stage", "Publish", "Unpublish", "Unstage"], [])
 
 
@@ -93,7 +93,7 @@ async def test_a_volume_that_was_left_staged_without_a_pod_is_unstaged(world, *,
     world.driver.failing.clear()
     world.start()
     await world.register()
-    await world.until(lambda: not world.driver.staged and not world.left())
+    await world.wait_until(lambda: not world.driver.staged and not world.left())
 
 
 @pytest.mark.parametrize("content", [b"", b'{"driverName": "x', b"[]", b"\xff"])
@@ -104,7 +104,7 @@ async def test_truncated_vol_data_does_not_block_cleanup(world, *, content):
     folder.mkdir(parents=True)
     (folder / "vol_data.json").write_bytes(content)
     world.start()
-    await world.until(lambda: not os.listdir(world.root / "pods"))
+    await world.wait_until(lambda: not os.listdir(world.root / "pods"))
 
 
 @scene(run_with_driver)
@@ -115,7 +115,7 @@ async def test_pod_with_a_block_volume_terminates_without_its_vol_data(world):
     next(world.root.rglob("vol_data.json")).unlink()
     await world.delete("web", 1)
     world.start()
-    await world.until(lambda: world.pod("default/web") is None and not os.listdir(world.root / "pods"))
+    await world.wait_until(lambda: world.pod("default/web") is None and not os.listdir(world.root / "pods"))
 
 
 @scene(run_with_driver)
@@ -137,7 +137,7 @@ async def test_volume_stats_come_from_the_driver_and_survive_a_hung_call(world):
     volumes = world.agent.context.volumes
 
     async def shown() -> str:
-        await asyncio.wait_for(volumes.measure(), 3)
+        await asyncio.wait_for(volumes.refresh_usage(), 3)
         return render_body(
             [
                 *metrics.volume_metrics([world.pod("default/web")], volumes),

@@ -34,7 +34,7 @@ async def test_options_attributes_and_secrets_reach_the_driver(world):
     secret(world, "publish", b"\xff", "vault")
     await world.told("FailedMount", 'the value of "key" is not UTF-8')
     secret(world, "publish", b"two", "vault")
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     (stage,), (publish,) = world.driver.asked("StageVolume"), world.driver.asked("PublishVolume")
     assert (stage.secrets, publish.secrets, publish.readonly) == ({"key": "grüß\r\n"}, {"key": "two"}, True)
     for request in (stage, publish):
@@ -87,7 +87,7 @@ async def test_inline_volume_is_only_published_and_needs_driver_support(world):
     uid = world.add_pod(source={"csi": source}, serviceAccountName="sa")
     await world.told("FailedMount", f'volume mode "Ephemeral" not supported by driver {NAME} (only supports ["Pers')
     world.describe(volumeLifecycleModes=["Ephemeral"], podInfoOnMount=True, attachRequired=True)
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
     (request,) = world.driver.asked("PublishVolume")
     assert (request.secrets, request.readonly, request.volume_id[:4]) == ({"key": "x"}, True, "csi-")
     assert request.target_path.endswith("/kubernetes.io~csi/v/mount")

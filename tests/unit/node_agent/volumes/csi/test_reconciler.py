@@ -61,7 +61,7 @@ async def test_a_pod_waits_for_its_driver_and_starts_when_that_registers(world):
     await world.told("FailedMount", words)
     await asyncio.sleep(100)
     await world.register()
-    await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=2)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=2)
 
 
 @pytest.mark.parametrize(
@@ -79,7 +79,7 @@ async def test_only_calls_that_may_have_succeeded_are_rolled_back(world, *, call
     world.claim()
     world.add_pod()
     await world.told("FailedMount", f"rpc error: code = {code.go_name} desc = told to fail")
-    await world.until(lambda: len(world.driver.asked(call)) > 2)
+    await world.wait_until(lambda: len(world.driver.asked(call)) > 2)
     await world.end_pod()
     assert (world.driver.history(), world.left()) == (history, [])
 
@@ -101,13 +101,13 @@ async def test_a_pod_that_is_deleted_during_a_call_waits_for_its_end(world):
     held = world.driver.held["PublishVolume"] = asyncio.Event()
     world.claim()
     world.add_pod()
-    await world.until(lambda: world.driver.asked("PublishVolume"))
+    await world.wait_until(lambda: world.driver.asked("PublishVolume"))
     await world.delete("web", 1)
     await asyncio.sleep(30)
     assert world.pod("default/web")
     assert world.driver.history() == ["Stage", "Publish"]
     held.set()
-    await world.until(lambda: world.pod("default/web") is None)
+    await world.wait_until(lambda: world.pod("default/web") is None)
     assert (world.driver.history(), world.driver.published, world.left()) == (LIFECYCLE_CALLS, {}, [])
 
 
@@ -126,7 +126,7 @@ async def test_a_pod_stays_until_it_is_unpublished_and_the_data_is_never_touched
     assert world.pod("default/web")
     assert data.read_text() == "precious"
     data.unlink()
-    await world.until(lambda: world.pod("default/web") is None)
+    await world.wait_until(lambda: world.pod("default/web") is None)
 
 
 @scene(run_with_driver)
@@ -138,7 +138,7 @@ async def test_volume_unknown_to_its_driver_is_released_once_empty(world):
     await world.delete("web", 1)
     await world.told("FailedUnMount", "Directory not empty")
     data.unlink()
-    await world.until(lambda: world.pod("default/web") is None and not world.left())
+    await world.wait_until(lambda: world.pod("default/web") is None and not world.left())
 
 
 @pytest.mark.parametrize("code", [Code.INVALID_ARGUMENT, Code.DEADLINE_EXCEEDED])
@@ -162,7 +162,7 @@ async def test_a_volume_is_in_use_from_before_it_is_attached_until_it_is_unstage
     await world.told("FailedMount", 'MountVolume.WaitForAttach failed for volume "pv-1" : the volume is not attached')
     assert (world.in_use(), world.driver.history()) == ([UNIQUE_VOLUME_NAME], [])
     world.attachment(attached=True, attachmentMetadata={"device": "/dev/x"})
-    await world.until(lambda: world.condition("default/web", "Ready") == "True", limit_s=2)
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=2)
     for call in ("StageVolume", "PublishVolume"):
         assert world.driver.asked(call)[0].publish_context == {"device": "/dev/x"}
     world.api.change("nodes", NODE, {"status": {"volumesInUse": None}})
@@ -170,7 +170,7 @@ async def test_a_volume_is_in_use_from_before_it_is_attached_until_it_is_unstage
     await world.end_pod()
     assert world.in_use() == [UNIQUE_VOLUME_NAME]
     world.driver.failing.clear()
-    await world.until(lambda: not world.in_use())
+    await world.wait_until(lambda: not world.in_use())
 
 
 @scene(run_with_driver)
@@ -183,7 +183,7 @@ async def test_volume_is_not_staged_before_it_is_reported_in_use(world):
     await asyncio.sleep(30)
     assert not world.driver.history()
     world.api.fail = lambda *_: None
-    await world.running("default/web")
+    await world.wait_for_ready("default/web")
 
 
 @scene(run_with_driver)
@@ -193,10 +193,10 @@ async def test_attach_limit_fails_the_pod_and_refreshes_the_limit(world):
     world.driver.info.max_volumes_per_node = 3
     world.claim()
     world.add_pod()
-    await world.until(lambda: world.status("default/web").get("phase") == "Failed", limit_s=180)
+    await world.wait_until(lambda: world.status("default/web").get("phase") == "Failed", limit_s=180)
     assert world.status("default/web")["reason"] == "VolumeAttachmentLimitExceeded"
     assert world.api.one("csinodes", NODE)["spec"]["drivers"][0]["allocatable"] == {"count": 3}
-    await world.until(lambda: not world.in_use())
+    await world.wait_until(lambda: not world.in_use())
 
 
 @scene(run_with_driver)
@@ -208,7 +208,7 @@ async def test_second_pod_waits_for_a_read_write_once_pod_volume(world):
         "FailedMount", "volume uses the ReadWriteOncePod access mode and is already in use by another pod"
     )
     await world.end_pod("a")
-    await world.running("default/b")
+    await world.wait_for_ready("default/b")
 
 
 @scene(run_with_driver)
