@@ -13,6 +13,7 @@ from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.faults import stale_reads, trigger
 from argosy.control_plane.apiserver.pipeline.faults.active_fault import ActiveFault
+from argosy.control_plane.apiserver.pipeline.verbs import watching
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.cache.watcher import MAX_BUFFERED_BYTES, MAX_BUFFERED_EVENTS, CacheWatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest
@@ -143,9 +144,13 @@ class FaultyWatch:
             self._interruptions.remove(over)
             self.has_ended = self.has_ended or over.then != "Resume"
             if over.then == "Expire":
-                self.error = errors.expired(
-                    f"too old resource version (injected by ApiFault {over.fault.name})"
-                ).status
+                self._expire(over.fault)
+
+    def _expire(self, fault: ActiveFault) -> None:
+        """Send a 410 last, and keep the client's resourceVersion expired, so that only a new list helps."""
+        revision = max(fault.context.feeder.revision, fault.entry.revision)
+        self._request.resource.cache.history.expire_for(watching.client_of(self._request), revision)
+        self.error = errors.expired(f"too old resource version (injected by ApiFault {fault.name})").status
 
     def _is_stalled(self) -> bool:
         return any(item.holds_events for item in self._interruptions)

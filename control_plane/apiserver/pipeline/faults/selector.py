@@ -6,6 +6,7 @@ import re
 from fnmatch import fnmatchcase
 from typing import Final
 
+from argosy.control_plane.apiserver.pipeline.verbs.watching import client_of
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry, ServedResource
@@ -36,8 +37,8 @@ class FaultSelector:
 
     def selects_client(self, request: ApiRequest) -> bool:
         """Return whether the fault applies to the request's client. The cluster's components must be named."""
-        user = request.user.name
-        if self._user_agent not in (request.user_agent or request.grpc_user_agent).lower():
+        user, user_agent = client_of(request)
+        if self._user_agent not in user_agent.lower():
             return False
         if self._users:
             return user in self._users

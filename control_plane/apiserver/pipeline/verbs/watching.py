@@ -77,11 +77,18 @@ async def _register(
         await wait_until_fresh(context, options.resource_version)
     if initial:
         watcher.push_initial(list(selections.match_cached_entries(request, selection)))
+    elif revision and revision < (oldest := cache.history.expired_for.get(client_of(request), 0)):
+        raise errors.expired(str(ResourceVersionTooOld(revision, oldest)))
     try:
         cache.add_watcher(watcher, bucket, None if initial or revision == 0 else revision)
     except ResourceVersionTooOld as error:
         raise errors.expired(str(error)) from None
     return watcher
+
+
+def client_of(request: ApiRequest) -> tuple[str, str]:
+    """Return the user and user agent, which tell apart programs that share a user."""
+    return request.user.name, request.user_agent or request.grpc_user_agent
 
 
 async def _error_event(error: errors.ApiError) -> AsyncIterator[Sequence[WatchItem]]:

@@ -22,6 +22,7 @@ MAX_TOTAL_BYTES: Final = 6 << 20
 """The limit for the JSON of all resources' changes. Decoded, they take about five times as much memory."""
 TRIM_STEP_BYTES: Final = 64 << 10
 """The total is checked after this much growth, so that a single change does not have to visit every resource."""
+MAX_EXPIRED_CLIENTS: Final = 64
 
 
 class ChangeHistory:
@@ -32,6 +33,15 @@ class ChangeHistory:
         self.size_bytes = 0
         self.oldest_revision = 0
         """The oldest revision from which a watch can resume without missing a change."""
+        self.expired_for: dict[tuple[str, str], int] = {}
+        """The oldest revision to resume from for each (user, user agent) whose watch an ApiFault has expired."""
+
+    def expire_for(self, client: tuple[str, str], revision: int) -> None:
+        """Keep one client from resuming before `revision`, as if the history began there."""
+        self.expired_for.pop(client, None)
+        self.expired_for[client] = revision
+        if len(self.expired_for) > MAX_EXPIRED_CLIENTS:
+            del self.expired_for[next(iter(self.expired_for))]
 
     def add(self, change: ObjectChange) -> None:
         self._changes.append(change)

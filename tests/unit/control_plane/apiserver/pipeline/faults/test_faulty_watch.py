@@ -108,6 +108,25 @@ def test_a_stall_that_begins_at_an_event_and_then_expires_hides_that_event(run) 
     run(body)
 
 
+def test_an_expired_version_stays_expired_for_that_client_only(run) -> None:
+    """The official Python client retries once from the same version before it lists again."""
+
+    async def body(api, watch, _http):
+        version = (await api.configmaps.list()).resource_version
+        events = await watch(f"resourceVersion={version}")
+        await inject(api, {"watchStall": {"then": "Expire"}})
+        await api.configmaps.create(config_map("missed"))
+        await faults(api).delete("f")
+        assert await rest_of(events) == [("ERROR", 410)]
+        assert summary(await anext(await watch(f"resourceVersion={version}"))) == ("ERROR", 410)
+        assert (await anext(api.configmaps.watch(namespace="default", resource_version=version))).type.name == "ADDED"
+        relisted = await watch(f"resourceVersion={(await api.configmaps.list()).resource_version}")
+        await api.configmaps.create(config_map("next"))
+        assert summary(await anext(relisted)) == ("ADDED", "next")
+
+    run(body)
+
+
 def test_a_watch_that_drops_at_every_event_misses_none_when_resumed(run) -> None:
     async def body(api, watch, _http):
         version = (await inject(api, {"watchDrop": {}}, events=["ADDED"]))["metadata"]["resourceVersion"]
