@@ -36,7 +36,10 @@ if TYPE_CHECKING:
     from argosy.operators.runtime import LeadershipLost
     from argosy.operators.webhooks.handlers import AdmissionRequest, Denied
     from argosy.sdk.conflicts import retry_conflicts
-    from argosy.sdk.pods import ExecResult, Pods, Process
+    from argosy.sdk.pods import ExecResult, Pods
+    from argosy.sdk.port_forward import PortForward
+    from argosy.sdk.process import Process
+    from argosy.sdk.raw_response import RawResponse
     from argosy.sdk.resource import Event, EventType, ObjectList, PatchType, Resource
     from argosy.sdk.server_warnings import ApiWarning
     from argosy.work_queue import WorkQueue
@@ -76,7 +79,9 @@ __all__ = [
     "PermanentError",
     "Permission",
     "Pods",
+    "PortForward",
     "Process",
+    "RawResponse",
     "Reconciler",
     "Resource",
     "ResourceName",
@@ -135,13 +140,15 @@ _lazy_names.install_lazy_attributes(
         "retry_conflicts": "argosy.sdk.conflicts",
         "ExecResult": "argosy.sdk.pods",
         "Pods": "argosy.sdk.pods",
-        "Process": "argosy.sdk.pods",
+        "Process": "argosy.sdk.process",
         "Event": "argosy.sdk.resource",
         "EventType": "argosy.sdk.resource",
         "ObjectList": "argosy.sdk.resource",
         "PatchType": "argosy.sdk.resource",
         "Resource": "argosy.sdk.resource",
         "ApiWarning": "argosy.sdk.server_warnings",
+        "RawResponse": "argosy.sdk.raw_response",
+        "PortForward": "argosy.sdk.port_forward",
         "WorkQueue": "argosy.work_queue",
     },
 )

@@ -10,8 +10,8 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
-from collections.abc import AsyncIterator, Sequence
-from typing import TYPE_CHECKING, Final, Literal
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Mapping, Sequence
+from typing import TYPE_CHECKING, Any, Final, Literal
 
 import orjson
 
@@ -37,8 +37,10 @@ if TYPE_CHECKING:
     from argosy.sdk.config.server import ServerConfig
     from argosy.sdk.connection import ClusterAccess
     from argosy.sdk.pods import Pods
+    from argosy.sdk.raw_response import Params, RawResponse
     from argosy.sdk.scopes import ResourceScopes
     from argosy.sdk.transport.channel import ClusterChannel
+    from argosy.streaming.pipe import Pipe
 
 WARNINGS_KEY: Final = "argosy-warnings-bin"
 PATIENCE_S: Final = 15.0
@@ -99,6 +101,7 @@ class Client(BuiltinResources[Resource]):
         self._channels = channels
         self._cluster: ClusterChannel | None = None
         """The connection to the HTTPS port, which a client that was given gRPC addresses does not have."""
+        self._local_cluster = ""
         self._scopes: ResourceScopes | None = None
         self._current = 0
         self._metadata: dict[str, str] = {}
@@ -113,6 +116,7 @@ class Client(BuiltinResources[Resource]):
         self._field_manager = field_manager
         self.patience_s = patience_s
         self.traffic = WriteTracker()
+        self.parse_event: Callable[[bytes], JsonObject] = orjson.loads
         self._closed = False
         self._server_reachable = asyncio.Event()
         """Cleared when a server is unreachable, and set again by any response."""
@@ -151,6 +155,8 @@ class Client(BuiltinResources[Resource]):
     def _for_server(
         config: ServerConfig, transport: str, user_agent: str, field_manager: str, patience_s: float
     ) -> Client:
+        import msgspec
+
         from argosy.sdk.connection import default_user_agent
         from argosy.sdk.scopes import ResourceScopes
         from argosy.sdk.transport.channel import ClusterChannel
@@ -162,6 +168,7 @@ class Client(BuiltinResources[Resource]):
         client._set_up([channel], field_manager, patience_s)
         client.server, client._cluster, client._scopes = config.url, channel, scopes
         client.namespace, client.reports_warnings = config.namespace, True
+        client.parse_event = msgspec.json.decode  # It is faster for small objects, but components do not import it.
         return client
 
     @staticmethod
@@ -217,7 +224,7 @@ class Client(BuiltinResources[Resource]):
 
     @property
     def pods(self) -> Pods:
-        """The handle for pods, which can also read logs and run commands."""
+        """The handle for pods, which can also read logs, run commands and copy files."""
         from argosy.sdk.pods import Pods
 
         return Pods(self, "", "v1", "pods")
@@ -255,11 +262,58 @@ class Client(BuiltinResources[Resource]):
 
         `/api` and `/apis` return aggregated discovery. Use `request` for other methods and content types.
         """
+        from argosy.sdk import raw_response
         from argosy.sdk.decoding import decode_object
 
-        response = await self.call("GetRaw", pb.RawRequest(path=path).SerializeToString(), read=True)
+        request = pb.RawRequest(path=raw_response.encode_path(path))
+        response = await self.call("GetRaw", request.SerializeToString(), read=True)
         assert isinstance(response, bytes)
-        return decode_object(pb.Object.FromString(response).json)
+        message = pb.Object.FromString(response)
+        self.warn(message.warnings)
+        return decode_object(message.json)
+
+    async def request(
+        self,
+        method: str,
+        path: str,
+        *,
+        params: Params | None = None,
+        headers: Mapping[str, str] | None = None,
+        body: bytes | str = b"",
+        json: Any = None,
+        timeout_s: float = CALL_TIMEOUT_S,
+    ) -> RawResponse:
+        """Send any HTTP request to the API server and return the response, whatever its status.
+
+        Pass the content as `body`, or as a value to encode in `json`. Its type is JSON unless `headers` has a
+        Content-Type. Raises ApiError if there is no complete response within `timeout_s`, or if it exceeds 256 MiB.
+        """
+        from argosy.sdk import raw_response
+
+        path = raw_response.encode_path(path, params)
+        return await raw_response.send(self, method, path, headers, body, json, timeout_s)
+
+    @contextlib.asynccontextmanager
+    async def websocket(self, path: str, protocols: Sequence[str]) -> AsyncIterator[Pipe]:
+        """Open a WebSocket to the API server. Raises ApiError if that fails."""
+        try:
+            async with self._https_channel().websocket(path, protocols) as pipe:
+                yield pipe
+        except RpcError as error:
+            raise api_error(error) from None
+
+    def _https_channel(self) -> ClusterChannel:
+        """Return the connection to the HTTPS port, which attach and port-forward need even with gRPC."""
+        if self._closed:
+            raise errors.unavailable("the client is closed")
+        if self._cluster is None:
+            from argosy.sdk import connection as connecting
+
+            if not self._local_cluster:
+                raise errors.bad_request("attach and port-forward need a client from Client.connect")
+            config = connecting.local_server_config(self._local_cluster)
+            self._cluster = Client._for_server(config, "rest", "", "", 0)._https_channel()
+        return self._cluster
 
     async def close(self) -> None:
         """Close the connections. Requests in flight fail with ApiError 503."""
@@ -315,6 +369,19 @@ class Client(BuiltinResources[Resource]):
         finally:
             self.traffic.record_write_end()
 
+    def try_blocking_call(self, method: str, request: bytes) -> bytes | None:
+        """Make a unary call in this thread, or return None if that needs the event loop. Raises RpcError."""
+        if self._cluster is None or self._cluster not in self._channels:
+            return None
+        return self._cluster.try_blocking_call(SERVICE + method, request, CALL_TIMEOUT_S)
+
+    async def resume_call(self, method: str, request: bytes, error: RpcError, *, read: bool) -> Response:
+        """Handle the failure of `try_blocking_call` as `call` would: retry the request, or raise ApiError."""
+        is_unanswered_read = read and error.code is Code.UNAVAILABLE and STATUS_KEY not in error.metadata
+        if not is_unanswered_read and error.code is not Code.UNAUTHENTICATED:
+            await self._sleep_or_raise(error, asyncio.get_running_loop().time() + self.patience_s)
+        return await self.call(method, request, read=read)
+
     async def _call(self, method: str, request: bytes, *, read: bool) -> Response:
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + self.patience_s
@@ -345,7 +412,7 @@ class Client(BuiltinResources[Resource]):
 
     async def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
-    ) -> AsyncIterator[Response]:
+    ) -> AsyncGenerator[Response, None]:
         """Make a streaming call. With `retry`, which is only for reads, try each server until one responds.
 
         A single request that the server rejects with a retry delay is sent again until `patience_s` has passed.
@@ -356,7 +423,8 @@ class Client(BuiltinResources[Resource]):
         while True:
             index = self._current
             has_responded = False
-            messages = self._channels[index].stream(SERVICE + method, request, metadata=self._metadata)
+            channel = self._https_channel() if method == "Attach" else self._channels[index]
+            messages = channel.stream(SERVICE + method, request, metadata=self._metadata)
             try:
                 async with contextlib.aclosing(messages):  # type: ignore[type-var]
                     async for message in messages:
@@ -396,5 +464,5 @@ def _connect(access: ClusterAccess, field_manager: str, patience_s: float) -> Cl
     client = Client(
         network, addresses, access.tls, token=access.token, field_manager=field_manager, patience_s=patience_s
     )
-    client.reports_warnings = True
+    client.reports_warnings, client._local_cluster = True, access.cluster_name
     return client

@@ -99,7 +99,8 @@ _VARIANTS = "89ab"
 _RANDOM_BUFFER_BYTES = 512
 _random_buffer: list[int] = []
 """Buffered 64-bit random numbers, each used once. This avoids a system call per letter of a generated name."""
-os.register_at_fork(after_in_child=_random_buffer.clear)
+if hasattr(os, "register_at_fork"):  # Windows does not fork.
+    os.register_at_fork(after_in_child=_random_buffer.clear)
 
 
 def _random_uint64() -> int:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import ipaddress
 import os
 import re
 import sys
@@ -12,10 +13,13 @@ from dataclasses import dataclass, replace
 from typing import Any
 from urllib.parse import urlsplit
 
+import orjson
+
 from argosy.base import lazy_names, well_known
+from argosy.base.ip_families import join_host_port
 from argosy.objects import errors
 from argosy.sdk.config.search import find_server
-from argosy.sdk.config.server import Impersonation, ServerConfig
+from argosy.sdk.config.server import Impersonation, ServerConfig, UserConfig
 from argosy.wire.loopback import is_loopback
 from argosy.wire.rpc import Tls
 
@@ -25,6 +29,8 @@ class ClusterAccess:
     addresses: Sequence[str]
     tls: Tls
     token: str = ""
+    cluster_name: str = ""
+    """The name of the cluster, if it is on this machine."""
 
 
 @dataclass(frozen=True)
@@ -50,7 +56,18 @@ def local_cluster_access(name: str) -> ClusterAccess:
         )
     pki = well_known.cluster_state_dir(name) / "pki"
     tls = Tls.load(str(pki / "ca.crt"), str(pki / "admin.crt"), str(pki / "admin.key"), "localhost")
-    return ClusterAccess([f"unix:{path}" for path in sockets], tls)
+    return ClusterAccess([f"unix:{path}" for path in sockets], tls, cluster_name=name)
+
+
+def local_server_config(name: str) -> ServerConfig:
+    """Return admin access to the HTTPS port of a local cluster. Raises OSError if its files are unreadable."""
+    directory = well_known.cluster_state_dir(name)
+    settings = orjson.loads((directory / "cluster.json").read_bytes())
+    host = settings.get("listen_address") or "127.0.0.1"
+    address = join_host_port("127.0.0.1" if ipaddress.ip_address(host).is_unspecified else host, settings["port"])
+    pki = directory / "pki"
+    user = UserConfig(certificate_file=str(pki / "admin.crt"), key_file=str(pki / "admin.key"))
+    return ServerConfig(f"https://{address}", user, (pki / "ca.crt").read_bytes(), "localhost")
 
 
 def server_config(path: str, context: str, namespace: str, as_user: str, as_groups: Sequence[str]) -> ServerConfig:

@@ -1,38 +1,34 @@
-"""The client's handle for pods, which adds logs and exec to the usual operations.
+"""The client's handle for pods, which adds logs, exec, attach and copying to the usual operations.
 
-    async for line in client.pods.logs("web-0", namespace="default", follow=True): ...
-    done = await client.pods.exec("web-0", ["cat", "/etc/hostname"], namespace="default")
-    async with client.pods.open_exec("web-0", ["sh"], namespace="default", stdin=True, tty=True) as process: ...
-
-Channels and exit codes follow Kubernetes' remotecommand protocol (`argosy.streaming.remotecommand`).
+async for line in client.pods.logs("web-0", namespace="default", follow=True): ...
+done = await client.pods.exec("web-0", ["cat", "/etc/hostname"], namespace="default")
+async with client.pods.open_exec("web-0", ["sh"], namespace="default", stdin=True, tty=True) as process: ...
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator, Sequence
+import os
+from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
-from types import TracebackType
+from pathlib import Path
 from typing import Any, Final
 
 import orjson
 
 from argosy.objects import errors
-from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.caller import RequestSender
+from argosy.sdk.process import Process as Process
+from argosy.sdk.process import stream_messages
 from argosy.sdk.resource import Resource
-from argosy.streaming import remotecommand
-from argosy.streaming.remotecommand import CLOSE_CHANNEL, ERROR_CHANNEL, RESIZE_CHANNEL, STDERR, STDIN, STDOUT
+from argosy.streaming.remotecommand import STDERR, STDOUT
 from argosy.tasks import background
 
 MAX_LINE_BYTES: Final = 1 << 20
 """Log lines longer than this are split."""
 MAX_OUTPUT_BYTES: Final = 16 << 20
 """The most output that `Pods.exec` collects."""
-MAX_QUEUED_FRAMES: Final = 16
-FRAME_BYTES: Final = 64 << 10
 
 
 @dataclass(frozen=True)
@@ -45,7 +41,7 @@ class ExecResult:
 
 
 class Pods(Resource):
-    """The type of `client.pods`: a `Resource` that can also read logs and run commands in containers."""
+    """The type of `client.pods`: a `Resource` that can also read logs, run commands and copy files."""
 
     def _pod_target(self, name: str, namespace: str) -> pb.Target:
         return self.target(name, namespace or self.client.implied_namespace or "default")
@@ -74,7 +70,7 @@ class Pods(Resource):
         options |= {"limitBytes": limit_bytes} if limit_bytes else {}
         request = pb.LogRequest(target=self._pod_target(name, namespace), options_json=orjson.dumps(options))
         async with contextlib.aclosing(
-            _stream_messages(self.client, "Log", request.SerializeToString(), retry=True)
+            stream_messages(self.client, "Log", request.SerializeToString(), retry=True)
         ) as messages:
             async for message in messages:
                 yield pb.Chunk.FromString(message).data
@@ -172,122 +168,55 @@ class Pods(Resource):
             raise TypeError(
                 "command must be a list of arguments; use ['sh', '-c', COMMAND] to run a shell command line"
             )
-        options = {
-            "command": list(command),
-            "container": container or None,
-            "stdin": stdin,
-            "stdout": True,
-            "stderr": not tty,
-            "tty": tty,
-        }
-        start = pb.ExecFrame.Start(target=self._pod_target(name, namespace), options_json=orjson.dumps(options))
-        return Process(self.client, pb.ExecFrame(start=start))
+        return self._process("Exec", self._pod_target(name, namespace), container, stdin, tty, command=list(command))
 
+    def attach(
+        self, name: str, *, namespace: str = "", container: str = "", stdin: bool = False, tty: bool = False
+    ) -> Process:
+        """Return a connection to a container's main process, to be used like the result of `open_exec`.
 
-class Process:
-    """A command running in a container, as returned by `Pods.open_exec`.
+        `stdin` and `tty` need the same settings in the container's spec.
+        """
+        return self._process("Attach", self._pod_target(name, namespace), container, stdin, tty)
 
-    Iterate over it with `async for` to get `(channel, data)` pairs, where channel is 1 for stdout and 2 for stderr.
-    Iteration raises ApiError if the command cannot start or the connection is lost.
-    """
+    def _process(
+        self, method: str, target: pb.Target, container: str, stdin: bool, tty: bool, **more: Any
+    ) -> Process:
+        options = {"container": container or None, "stdin": stdin, "stdout": True, "stderr": not tty, "tty": tty}
+        start = pb.ExecFrame.Start(target=target, options_json=orjson.dumps(options | more))
+        return Process(self.client, pb.ExecFrame(start=start), method)
 
-    def __init__(self, client: RequestSender, start: pb.ExecFrame) -> None:
-        self._client = client
-        self._start = start
-        self._queue: asyncio.Queue[pb.ExecFrame | None] = asyncio.Queue(MAX_QUEUED_FRAMES)
-        self._ended = asyncio.Event()
-        self._status: JsonObject | None = None
-        self._messages: AsyncGenerator[bytes, None] | None = None
-
-    async def __aenter__(self) -> Process:
-        self._messages = _stream_messages(self._client, "Exec", self._frames())
-        return self
-
-    async def __aexit__(
-        self, _kind: type[BaseException] | None, _error: BaseException | None, _trace: TracebackType | None
+    async def copy_to(
+        self, name: str, source: str | os.PathLike[str], destination: str, *, namespace: str = "", container: str = ""
     ) -> None:
-        """Close the streams. The command is not killed, but most commands exit when their streams close."""
-        self._end()
-        if self._messages is not None:
-            await self._messages.aclose()
+        """Copy a local file or directory into a container, which needs `tar`.
 
-    def _end(self) -> None:
-        """Stop sending and discard any queued input."""
-        self._ended.set()
-        while not self._queue.empty():
-            self._queue.get_nowait()
-        self._queue.put_nowait(None)
+        If `destination` is an existing directory, the copy is placed inside it. Raises OSError if `source` cannot be
+        read, and ApiError if the copy fails.
+        """
+        from argosy.sdk import copying
 
-    async def _frames(self) -> AsyncGenerator[bytes, None]:
-        yield self._start.SerializeToString()
-        while not self._ended.is_set():
-            frame = await self._queue.get()
-            if frame is None:
-                return
-            yield frame.SerializeToString()
+        await copying.upload(self._commands(name, namespace, container), Path(source), destination)
 
-    async def __aiter__(self) -> AsyncGenerator[tuple[int, bytes], None]:
-        """Yield output as (channel, data). Raises ApiError if the command cannot start or the connection is lost."""
-        assert self._messages is not None, "a Process must be used inside `async with`"
-        try:
-            async for message in self._messages:
-                frame = pb.ExecFrame.FromString(message)
-                if frame.channel == ERROR_CHANNEL:
-                    self._status = remotecommand.parse_status(frame.data)
-                elif frame.channel in (STDOUT, STDERR) and frame.data:
-                    yield frame.channel, frame.data
-        finally:
-            self._end()
-        if self._status is None:
-            raise errors.unavailable("the connection to the command was lost")
-        if remotecommand.exit_code(self._status) is None:
-            raise errors.ApiError(self._status)
+    async def copy_from(
+        self, name: str, source: str, destination: str | os.PathLike[str], *, namespace: str = "", container: str = ""
+    ) -> Path:
+        """Copy a file or directory out of a container, which needs `tar`, and return the path of the copy.
 
-    @property
-    def exit_code(self) -> int:
-        """The command's exit code. Raises RuntimeError until the output has been read to the end."""
-        code = remotecommand.exit_code(self._status) if self._status is not None else None
-        if code is None:
-            raise RuntimeError("the command has not exited yet: read its output to the end first")
-        return code
+        If `destination` is an existing directory, the copy is placed inside it. Symbolic links and special files
+        inside a directory are skipped with a warning. Raises ApiError if the copy fails, or if the container tries
+        to write outside `destination`.
+        """
+        from argosy.sdk import copying
 
-    async def write(self, data: bytes) -> None:
-        """Write to stdin, waiting if the command is not reading. Data is discarded once the command has exited."""
-        for begin in range(0, len(data), FRAME_BYTES):
-            await self._send(pb.ExecFrame(channel=STDIN, data=data[begin : begin + FRAME_BYTES]))
+        return await copying.download(self._commands(name, namespace, container), source, Path(destination))
 
-    async def close_stdin(self) -> None:
-        """Close stdin, so that the command reads end-of-file."""
-        await self._send(pb.ExecFrame(channel=CLOSE_CHANNEL, data=bytes((STDIN,))))
-
-    async def resize(self, columns: int, rows: int) -> None:
-        """Set the size of the terminal."""
-        await self._send(pb.ExecFrame(channel=RESIZE_CHANNEL, data=orjson.dumps({"Width": columns, "Height": rows})))
-
-    async def _send(self, frame: pb.ExecFrame) -> None:
-        """Queue a frame, waiting for room only until the command exits."""
-        if self._ended.is_set():
-            return
-        putting = asyncio.ensure_future(self._queue.put(frame))
-        ended = asyncio.ensure_future(self._ended.wait())
-        try:
-            await asyncio.wait((putting, ended), return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            putting.cancel()
-            ended.cancel()
+    def _commands(self, name: str, namespace: str, container: str) -> Callable[[Sequence[str], bool], Process]:
+        return lambda command, stdin: self.open_exec(
+            name, command, namespace=namespace, container=container, stdin=stdin
+        )
 
 
 async def _write_stdin(process: Process, data: bytes) -> None:
     await process.write(data)
     await process.close_stdin()
-
-
-async def _stream_messages(
-    client: RequestSender, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
-) -> AsyncGenerator[bytes, None]:
-    """Wrap a streaming call in an async generator, whose type has `aclose`."""
-    stream = client.stream(method, request, retry=retry)
-    async with contextlib.aclosing(stream):  # type: ignore[type-var]
-        async for message in stream:
-            assert isinstance(message, bytes)
-            yield message

@@ -1,14 +1,20 @@
-"""The result of a raw HTTP request, and the conversion of a failed one into an ApiError."""
+"""Raw HTTP requests to the API server, their responses, and the conversion of a failed one into an ApiError."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
+import asyncio
+import contextlib
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
+from urllib.parse import quote, urlencode
 
 import orjson
 
 from argosy.objects import errors
+from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import RequestSender
+from argosy.sdk.process import stream_messages
 
 _REASONS: Final = {
     400: "BadRequest",
@@ -29,6 +35,9 @@ _REASONS: Final = {
 """The reasons for responses without a Status, as in k8s.io/apimachinery `NewGenericServerResponse`."""
 NO_SUCH_RESOURCE: Final = "the server could not find the requested resource"
 MAX_QUOTED_CHARACTERS: Final = 1024
+MAX_BODY_BYTES: Final = 256 << 20
+
+Params: TypeAlias = Mapping[str, str | int | Sequence[str]]
 
 
 @dataclass(frozen=True)
@@ -52,6 +61,51 @@ class RawResponse:
         """Raise ApiError if the status is 400 or higher."""
         if self.status >= 400:
             raise status_error_of(self.status, self.body, self.headers.get("retry-after", ""))
+
+
+def encode_path(path: str, params: Params | None = None) -> str:
+    """Return a path with its query, with anything that is not yet percent-encoded encoded.
+
+    Raises ApiError 400 unless it starts with a slash. Appended to the server's URL, it could name another host.
+    """
+    if not path.startswith("/"):
+        raise errors.bad_request(f"the path {path!r} must start with /")
+    path = quote(path, safe="/?&=%:@+,;!$'()*")
+    return f"{path}{'&' if '?' in path else '?'}{urlencode(params, doseq=True)}" if params else path
+
+
+async def send(
+    client: RequestSender,
+    method: str,
+    path: str,
+    headers: Mapping[str, str] | None,
+    body: bytes | str,
+    json: Any,
+    timeout_s: float,
+) -> RawResponse:
+    """Send a request and collect its response. This implements `Client.request`."""
+    if json is not None and body:
+        raise ValueError("pass either body or json, not both")
+    content = orjson.dumps(json) if json is not None else body.encode() if isinstance(body, str) else body
+    given = [pb.Header(name=name, value=value) for name, value in (headers or {}).items()]
+    request = pb.RawRequest(path=path, method=method.upper(), body=content, headers=given)
+    messages = stream_messages(client, "Raw", request.SerializeToString(), retry=request.method == "GET")
+    head, received = pb.RawResponse(), bytearray()
+    try:
+        async with asyncio.timeout(timeout_s), contextlib.aclosing(messages):
+            async for message in messages:
+                part = pb.RawResponse.FromString(message)
+                head = part if part.code else head
+                received += part.body
+                if len(received) > MAX_BODY_BYTES:
+                    raise errors.too_large(f"the response to {path} is larger than {MAX_BODY_BYTES} bytes")
+    except TimeoutError:
+        raise errors.timeout(f"the response to {path} did not end within {timeout_s:g} s") from None
+    merged: dict[str, str] = {}
+    for header in head.headers:
+        name = header.name.lower()
+        merged[name] = f"{merged[name]}, {header.value}" if name in merged else header.value
+    return RawResponse(head.code, merged, bytes(received))
 
 
 def status_error_of(code: int, body: bytes, retry_after: str) -> errors.ApiError:

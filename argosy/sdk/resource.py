@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final
@@ -14,9 +14,12 @@ import orjson
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.caller import RequestSender, Response
+from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
+from argosy.sdk.decoding import decode_all
 
 if TYPE_CHECKING:
+    from argosy.sdk.port_forward import PortForward
+    from argosy.sdk.raw_response import Params, RawResponse
     from argosy.sdk.watch import ObjectPredicate
 
 LIST_BYTES: Final = 8 << 20
@@ -47,6 +50,7 @@ class EventType(Enum):
 
 _EVENT_TYPES: Final = {key: one for one in EventType for key in (int(one.value), one.name)}
 """A lookup table, because calling the Enum costs more than the rest of decoding an event."""
+_ERROR_EVENT: Final = pb.WatchEvent.ERROR
 
 
 @dataclass(frozen=True)
@@ -206,7 +210,7 @@ class Resource:
         items: list[JsonObject] = []
         for start in range(0, len(response.items), DECODE_ITEMS):
             await asyncio.sleep(0)
-            items += [orjson.loads(item) for item in response.items[start : start + DECODE_ITEMS]]
+            items += decode_all(response.items[start : start + DECODE_ITEMS])
         return ObjectList(
             items,
             response.resource_version,
@@ -229,16 +233,12 @@ class Resource:
         This is a single watch, which ends when the server closes it; `follow` reconnects. Raises ApiError
         410 if the version is too old.
         """
-        async for batch in self.watch_batches(
-            namespace=namespace,
-            labels=labels,
-            fields=fields,
-            resource_version=resource_version,
-            bookmarks=bookmarks,
-            initial_events=initial_events,
-        ):
-            for event in batch:
-                yield event
+        messages = self._watch(namespace, labels, fields, resource_version, bookmarks, initial_events)
+        async with contextlib.aclosing(messages):
+            async for message in messages:
+                # Decoding each event only when it is needed keeps it in the CPU's cache and spares the collector.
+                for event in self._events(message):
+                    yield event
 
     async def watch_batches(
         self,
@@ -251,6 +251,22 @@ class Resource:
         initial_events: bool = False,
     ) -> AsyncIterator[Sequence[Event]]:
         """Watch as `watch` does, but yield events that arrive together as one batch."""
+        messages = self._watch(namespace, labels, fields, resource_version, bookmarks, initial_events)
+        async with contextlib.aclosing(messages):
+            async for message in messages:
+                events: list[Event] = []
+                try:
+                    events.extend(self._events(message))
+                except errors.ApiError:
+                    if events:
+                        yield events
+                    raise
+                if events:
+                    yield events
+
+    def _watch(
+        self, namespace: str, labels: str, fields: str, resource_version: str, bookmarks: bool, initial_events: bool
+    ) -> AsyncGenerator[Response, None]:
         request = pb.WatchRequest(
             target=self.target(namespace=namespace),
             label_selector=labels,
@@ -261,32 +277,23 @@ class Resource:
             metadata_only=self._metadata_only,
             without_managed_fields=self._lean,
         )
-        messages = self._client.stream("Watch", request.SerializeToString())
-        async with contextlib.aclosing(messages):  # type: ignore[type-var]
-            async for message in messages:
-                events, failure = self._events(message)
-                if events:
-                    yield events
-                if failure is not None:
-                    raise errors.ApiError(failure)
+        return self._client.stream("Watch", request.SerializeToString())
 
-    def _events(self, message: Response) -> tuple[Sequence[Event], JsonObject | None]:
-        """Decode a batch of watch events. If it ends with an error, also return that error's Status."""
-        events: list[Event] = []
-        if isinstance(message, bytes):
-            batch = pb.WatchEvents.FromString(message)
-            if batch.warnings:
-                self._client.warn(batch.warnings)
-            for item in batch.events:
-                if item.type == pb.WatchEvent.ERROR:
-                    return events, orjson.loads(item.json)
-                events.append(Event(_EVENT_TYPES[item.type], orjson.loads(item.json)))
-        else:
+    def _events(self, message: Response) -> Iterator[Event]:
+        """Decode a batch of watch events. Raises ApiError when it reaches an ERROR event."""
+        if not isinstance(message, bytes):
             for line in message["events"]:
                 if line["type"] == "ERROR":
-                    return events, line["object"]
-                events.append(Event(_EVENT_TYPES[line["type"]], line["object"]))
-        return events, None
+                    raise errors.ApiError(line["object"])
+                yield Event(_EVENT_TYPES[line["type"]], line["object"])
+            return
+        batch, loads = pb.WatchEvents.FromString(message), self._client.parse_event
+        if batch.warnings:
+            self._client.warn(batch.warnings)
+        for item in batch.events:
+            if (kind := item.type) == _ERROR_EVENT:
+                raise errors.ApiError(loads(item.json))
+            yield Event(_EVENT_TYPES[kind], loads(item.json))
 
     def follow(
         self, *, namespace: str = "", labels: str = "", fields: str = "", bookmarks: bool = False
@@ -330,6 +337,46 @@ class Resource:
         checks = following.build_wait_target(condition, until, deleted)
         namespace = await self._implied_namespace(namespace)
         return await following.wait_for_object(self, name, namespace, checks, timeout_s)
+
+    def port_forward(
+        self, name: str, port: int | str, *, namespace: str = "", local_port: int = 0, address: str = "127.0.0.1"
+    ) -> PortForward:
+        """Return a forward from a local port to a pod, a Service or a workload, to be used with `async with`.
+
+        `port` is a number or a name. By default a free local port is chosen. As with kubectl, all connections go to
+        one pod, but another is chosen if that one disappears.
+        """
+        from argosy.sdk.port_forward import PortForward
+
+        return PortForward(self, name, namespace or self._client.namespace or "default", port, address, local_port)
+
+    async def proxy(
+        self,
+        name: str,
+        path: str = "/",
+        *,
+        namespace: str = "",
+        port: int | str = "",
+        scheme: str = "",
+        method: str = "GET",
+        params: Params | None = None,
+        headers: Mapping[str, str] | None = None,
+        body: bytes | str = b"",
+        json: Any = None,
+        timeout_s: float = CALL_TIMEOUT_S,
+    ) -> RawResponse:
+        """Send an HTTP request to a pod, Service or node through the API server's proxy, and return the response.
+
+        `port` is a number or a name, and `scheme` may be `https`. The other arguments are those of `Client.request`.
+        """
+        from argosy.sdk import raw_response
+        from argosy.sdk.transport.rest_requests import resource_path
+
+        name = f"{scheme}:{name}:{port}" if scheme else f"{name}:{port}" if port else name
+        target = self.target(name, namespace or self._client.namespace or "default", "proxy")
+        prefix = resource_path(target, is_namespaced=self.plural != "nodes")
+        path = raw_response.encode_path(f"{prefix}/{path.removeprefix('/')}", params)
+        return await raw_response.send(self._client, method, path, headers, body, json, timeout_s)
 
     async def scale(self, name: str, replicas: int, *, namespace: str = "") -> JsonObject:
         """Set the number of replicas through the scale subresource, and return the Scale object."""

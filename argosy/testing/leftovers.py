@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import fcntl
 import os
 import re
 import shutil
@@ -30,6 +29,8 @@ def generate_cluster_name() -> str:
 @contextlib.contextmanager
 def hold_owner_lock(name: str) -> Iterator[None]:
     """Mark this process as a cluster's owner, so that the next run removes the cluster if this one is killed."""
+    import fcntl  # pytest also loads this plugin on Windows, which has no fcntl.
+
     file = Path(well_known.LOGS_ROOT, name, OWNER_LOCK_FILE)
     draft = file.with_suffix(".new")
     with draft.open("w") as held:
@@ -45,6 +46,8 @@ def remove_leftovers() -> None:
     """Remove abandoned clusters and old logs with names from `generate_cluster_name`. Failures are left for the next
     run.
     """
+    import fcntl
+
     from argosy.deploy.lifecycle.cleanup import REMOVED_MARKER_FILE
 
     now_s = RealClock().now()

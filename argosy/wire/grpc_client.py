@@ -8,6 +8,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import os
+import threading
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
@@ -20,7 +21,7 @@ import grpc.aio
 from argosy.tasks import background
 from argosy.wire.loopback import is_loopback
 from argosy.wire.renewed_tls import file_versions
-from argosy.wire.rpc import MAX_MESSAGE_BYTES, Channel, Code, Metadata, RpcError, Tls, requests_failed
+from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, Metadata, RpcError, Tls, requests_failed
 
 _CHANNEL_OPTIONS: list[tuple[str, int | str]] = [
     ("grpc.max_receive_message_length", MAX_MESSAGE_BYTES),
@@ -84,22 +85,25 @@ class GrpcChannel:
     Running calls stay on the old one.
     """
 
-    def __init__(self, create_channel: Callable[[], Any], files: tuple[str, ...] = ()) -> None:
-        """`create_channel` creates the underlying channel and may raise OSError. `files` are watched for renewal."""
+    def __init__(self, create_channel: Callable[[Any], Any], files: tuple[str, ...] = ()) -> None:
+        """`create_channel` takes `grpc.aio` or `grpc`, and may raise OSError. `files` are watched for renewal."""
         self._create_channel = create_channel
         self._files = files
         self._stamps = file_versions(*files)
-        self._channel = create_channel()
+        self._channel = create_channel(grpc.aio)
         self._old_channels: list[Any] = []
         self._unary: dict[str, Any] = {}
         self._closed = False
+        self._blocking_channel: Any = None
+        self._blocking_unary: dict[str, Any] = {}
+        self._blocking_lock = threading.Lock()
 
     def _renew(self) -> None:
         if not self._files or self._closed:
             return
         with contextlib.suppress(OSError):  # The cluster and its files may be gone.
             if (found := file_versions(*self._files)) != self._stamps:
-                channel = self._create_channel()
+                channel = self._create_channel(grpc.aio)
                 self._old_channels.append(self._channel)
                 self._channel, self._stamps, self._unary = channel, found, {}
 
@@ -127,6 +131,24 @@ class GrpcChannel:
             raise _translate(error) from None
         except grpc.aio.UsageError as error:
             raise RpcError(Code.UNAVAILABLE, str(error)) from None
+        return response
+
+    def blocking_unary(self, method: str, request: bytes, timeout_s: float, metadata: Metadata) -> bytes:
+        """Make a unary call in any thread, without the event loop. It does not notice renewed certificate files."""
+        with self._blocking_lock:
+            if self._closed:
+                raise RpcError(Code.CANCELLED, "the channel is closed")
+            if (call := self._blocking_unary.get(method)) is None:
+                self._blocking_channel = self._blocking_channel or self._create_channel(grpc)
+                call = self._blocking_unary[method] = self._blocking_channel.unary_unary(method)
+        try:
+            response: bytes = call(request, timeout=timeout_s, metadata=_pairs(metadata) or None)
+        except grpc.RpcError as error:
+            raise _translate(error) from None
+        except ValueError:
+            if not self._closed:
+                raise
+            raise RpcError(Code.CANCELLED, "the channel is closed") from None
         return response
 
     async def stream(
@@ -157,12 +179,15 @@ class GrpcChannel:
                 sender.stop()
 
     async def close(self) -> None:
-        self._closed = True
+        with self._blocking_lock:
+            self._closed = True
+        if self._blocking_channel is not None:
+            self._blocking_channel.close()
         for channel in (*self._old_channels, self._channel):
             await channel.close()
 
 
-def dial(address: str, tls: Tls | None, *, user_agent: str = "", is_direct: bool = False) -> Channel:
+def dial(address: str, tls: Tls | None, *, user_agent: str = "", is_direct: bool = False) -> GrpcChannel:
     """Return a channel that connects on its first call. With `is_direct`, the proxy variables are ignored."""
     options = list(_CHANNEL_OPTIONS)
     if user_agent:
@@ -174,15 +199,15 @@ def dial(address: str, tls: Tls | None, *, user_agent: str = "", is_direct: bool
     if tls is not None or not address.startswith("unix:"):  # containerd drops clients that ping this often.
         options += _KEEPALIVE
     if tls is None:
-        return GrpcChannel(lambda: grpc.aio.insecure_channel(address, options=options))
+        return GrpcChannel(lambda library: library.insecure_channel(address, options=options))
     if tls.server_name:
         options.append(("grpc.ssl_target_name_override", tls.server_name))
 
-    def make() -> Any:
+    def make(library: Any) -> Any:
         current = tls.renewed()
         credentials = grpc.ssl_channel_credentials(
             current.ca or None, current.key or None, current.certificate or None
         )
-        return grpc.aio.secure_channel(address, credentials, options=options)
+        return library.secure_channel(address, credentials, options=options)
 
     return GrpcChannel(make, tls.files or ())

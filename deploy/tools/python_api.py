@@ -16,7 +16,14 @@ OUTPUT_PATH = Path(__file__).resolve().parents[2] / "docs/reference/python-api.m
 PUBLIC_MODULES = ("argosy", "argosy.testing", "argosy.chaos", "argosy.aggregated")
 INTERNAL_MEMBERS = {
     *("Client.call", "Client.stream", "Client.write_options", "Client.pause"),
-    *("Client.default_namespace", "Client.warn", "Client.websocket"),
+    *(
+        "Client.default_namespace",
+        "Client.warn",
+        "Client.websocket",
+        "Client.is_reachable",
+        "Client.try_blocking_call",
+        "Client.resume_call",
+    ),
     *("Resource.client", "Resource.target", "Resource.pause", "Cluster.skips", "Cluster.records"),
     "Fault.as_json",
 }

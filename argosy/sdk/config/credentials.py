@@ -38,6 +38,10 @@ class CredentialSource:
         self._loads = 0
         self._loading = asyncio.Lock()
 
+    def cached(self) -> Credential | None:
+        """Return the credential, or None if it must be loaded first. Any thread may call this."""
+        return self._credential if self._clock.now() < self._expires_at_s else None
+
     async def current(self) -> Credential:
         """Return the credential, loading it if it has expired. Raises ApiError 401 if it cannot be obtained."""
         if self._clock.now() >= self._expires_at_s:

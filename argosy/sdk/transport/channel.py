@@ -20,6 +20,7 @@ import orjson
 from argosy.base.ip_families import join_host_port
 from argosy.host import real_host
 from argosy.objects import errors
+from argosy.pb import api_pb2 as pb
 from argosy.sdk import server_warnings
 from argosy.sdk.caller import SERVICE, STATUS_KEY, Response
 from argosy.sdk.config.credentials import Credential, CredentialSource
@@ -27,11 +28,12 @@ from argosy.sdk.config.server import ServerConfig
 from argosy.sdk.scopes import ResourceScopes
 from argosy.sdk.transport.tls import build_context, verification_error
 from argosy.wire import http
-from argosy.wire.rpc import Channel, Code, Metadata, RpcError, Tls
+from argosy.wire.rpc import Code, Metadata, RpcError, Tls
 
 if TYPE_CHECKING:
     from argosy.sdk.transport.http_session import WebSocketPipe
     from argosy.sdk.transport.rest import RestTransport
+    from argosy.wire.grpc_client import GrpcChannel
 
 TRANSPORTS: Final = ("auto", "grpc", "rest")
 PROBE_TIMEOUT_S: Final = 10.0
@@ -69,7 +71,7 @@ class ClusterChannel:
         self._choosing = asyncio.Lock()
         self._rest: RestTransport | None = None
         self._tls: tuple[tuple[bytes, bytes], ssl.SSLContext] | None = None
-        self._grpc: dict[tuple[bytes, bytes], Channel] = {}
+        self._grpc: dict[tuple[bytes, bytes], GrpcChannel] = {}
         self._metadata: dict[str, str | bytes] = {}
         if config.impersonation is not None:
             self._metadata["impersonate-bin"] = orjson.dumps(asdict(config.impersonation))
@@ -96,6 +98,15 @@ class ClusterChannel:
         channel = await self._grpc_channel(credential)
         return await channel.unary(method, request, timeout_s=timeout_s, metadata=self._grpc_metadata(credential))
 
+    def try_blocking_call(self, method: str, request: bytes, timeout_s: float) -> bytes | None:
+        """Make a gRPC call in this thread, or return None if only `unary` can make it. Raises RpcError."""
+        credential = self._credentials.cached()
+        if credential is None or (channel := self._grpc.get((credential.certificate, credential.key))) is None:
+            return None
+        if self.transport != "grpc":
+            return None
+        return channel.blocking_unary(method, request, timeout_s, self._grpc_metadata(credential))
+
     async def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncGenerator[Response, None]:
@@ -106,9 +117,16 @@ class ClusterChannel:
                 try:
                     async with contextlib.aclosing(await self._stream(credential, method, requests)) as responses:
                         async for response in responses:
+                            if (
+                                may_repeat
+                                and _is_raw_401(method, response)
+                                and await self._credentials.replace(credential)
+                            ):
+                                break
                             may_repeat = False
                             yield response
-                    return
+                        else:
+                            return
                 except (errors.ApiError, RpcError) as error:
                     if not (await self._has_new_credential(error, credential) and may_repeat):
                         raise
@@ -148,15 +166,26 @@ class ClusterChannel:
     async def _prepare(self) -> Credential:
         """Return the credential for a call, after choosing the transport if that has not happened yet."""
         credential = await self._credentials.current()
-        if self.transport == "auto":
-            # The timeout includes the wait for the lock, or else callers would queue up behind a silent server.
-            try:
-                async with asyncio.timeout(3 * PROBE_TIMEOUT_S), self._choosing:
-                    if self.transport == "auto":
-                        self.transport = "grpc" if await self._serves_grpc(credential) else "rest"
-            except TimeoutError:
-                raise RpcError(Code.UNAVAILABLE, f"cannot connect to {self._config.url}: timed out") from None
+        if self.transport != "auto":
+            return credential
+        try:
+            await self._choose_transport(credential)
+        except errors.ApiError as error:
+            if not await self._has_new_credential(error, credential):
+                raise
+            credential = await self._credentials.current()
+            await self._choose_transport(credential)
         return credential
+
+    async def _choose_transport(self, credential: Credential) -> None:
+        try:
+            # The timeout includes the wait for the lock, or else callers would queue up behind a silent server.
+            async with asyncio.timeout(3 * PROBE_TIMEOUT_S), self._choosing:
+                if self.transport == "auto":
+                    self._check_open()
+                    self.transport = "grpc" if await self._serves_grpc(credential) else "rest"
+        except TimeoutError:
+            raise RpcError(Code.UNAVAILABLE, f"cannot connect to {self._config.url}: timed out") from None
 
     async def _serves_grpc(self, credential: Credential) -> bool:
         headers = {"user-agent": self._user_agent}
@@ -174,6 +203,8 @@ class ClusterChannel:
                 raise verification_error(self._config, error.__context__) from None
             reason = str(error).removeprefix(f"{url}: ")
             raise RpcError(Code.UNAVAILABLE, f"cannot connect to {self._config.url}: {reason}") from None
+        if response.status == 401:
+            raise errors.unauthorized()
         if "argosy-grpc" not in response.headers:
             return False
         channel = await self._grpc_channel(credential)
@@ -209,7 +240,7 @@ class ClusterChannel:
             self._rest = RestTransport(session, self._scopes)
         return self._rest
 
-    async def _grpc_channel(self, credential: Credential) -> Channel:
+    async def _grpc_channel(self, credential: Credential) -> GrpcChannel:
         self._check_open()
         identity = (credential.certificate, credential.key)
         if (channel := self._grpc.get(identity)) is None:
@@ -232,6 +263,13 @@ class ClusterChannel:
             if credential.authorization
             else self._metadata
         )
+
+
+def _is_raw_401(method: str, response: Response) -> bool:
+    """Return whether a raw request was rejected with 401, which is a response and not an error."""
+    return (
+        method == SERVICE + "Raw" and isinstance(response, bytes) and pb.RawResponse.FromString(response).code == 401
+    )
 
 
 def _rpc_error(error: errors.ApiError) -> RpcError:

@@ -8,9 +8,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator
-from typing import Any
+from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
+from typing import Any, Final
 
+import msgspec
 import orjson
 
 from argosy.objects import errors, meta
@@ -27,6 +28,10 @@ from argosy.sdk.watch import initial_events_bookmark
 from argosy.streaming import remotecommand
 from argosy.tasks import background
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
+
+Trim = Callable[[JsonObject], JsonObject]
+
+_parse_event: Final = msgspec.json.Decoder(dict).decode
 
 
 class RestTransport:
@@ -49,7 +54,9 @@ class RestTransport:
             raise
         result = decode_object(body)
         if method == "List":
-            result["items"] = await self._trim(message, _typed_items(result))
+            result["items"] = _typed_items(result)
+            if (trim := await self._trimmer(message)) is not None:
+                result["items"] = list(map(trim, result["items"]))
         return result
 
     def stream(
@@ -58,7 +65,7 @@ class RestTransport:
         """Make a call that has a stream of responses."""
         if not isinstance(request, bytes):
             return self._command(credential, method.lower(), request)
-        return self._watch(credential, request) if method == "Watch" else self._log(credential, request)
+        return {"Watch": self._watch, "Log": self._log, "Raw": self._raw}[method](credential, request)
 
     async def _translate(self, method: str, request: bytes) -> tuple[Any, RestRequest]:
         message = rest_requests.MESSAGES[method].FromString(request)
@@ -68,40 +75,29 @@ class RestTransport:
         )
         return message, rest_requests.translate(method, message, is_namespaced=is_namespaced)
 
-    async def _trim(self, message: pb.ListRequest | pb.WatchRequest, objects: list[JsonObject]) -> list[JsonObject]:
-        """Remove what `Resource.lean` and `Resource.outlines` omit, in place."""
-        if message.metadata_only:
-            target = message.target
-            kind = await self._scopes.kind(target.group, target.version, target.resource)
-            api_version = f"{target.group}/{target.version}".lstrip("/")
-            for obj in objects:
-                outline = meta.outline(obj)
-                obj.clear()
-                obj.update(outline, apiVersion=api_version, kind=kind)
-        elif message.without_managed_fields:
-            for obj in objects:
-                meta.metadata(obj).pop("managedFields", None)
-        return objects
+    async def _trimmer(self, message: pb.ListRequest | pb.WatchRequest) -> Trim | None:
+        """Return the function that removes what `Resource.lean` or `Resource.outlines` omits, if either is used."""
+        if not message.metadata_only:
+            return _lean if message.without_managed_fields else None
+        target = message.target
+        kind = await self._scopes.kind(target.group, target.version, target.resource)
+        api_version = f"{target.group}/{target.version}".lstrip("/")
+        return lambda obj: meta.outline(obj) | {"apiVersion": api_version, "kind": kind}
 
     async def _watch(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
-        """Yield `{"events": [...]}` for the complete lines of each read."""
+        """Yield `{"events": ITERABLE}` for the complete lines of each read."""
         message = pb.WatchRequest.FromString(request)
         if message.send_initial_events:
             yield {"events": await self._initial_events(credential, message)}
         _, rest = await self._translate("Watch", message.SerializeToString())
-        is_trimmed = message.metadata_only or message.without_managed_fields
+        trim = await self._trimmer(message)
         async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
             partial = b""
             while chunk := await response.content.readany():
                 *lines, partial = (partial + chunk).split(b"\n")
                 if len(partial) > MAX_MESSAGE_BYTES:
                     raise errors.too_large(f"a watch event is larger than {MAX_MESSAGE_BYTES} bytes")
-                events = [decode_object(line) for line in lines if line and line != b"\r"]
-                if is_trimmed:
-                    changes = [event for event in events if event["type"] not in ("BOOKMARK", "ERROR")]
-                    await self._trim(message, [event["object"] for event in changes])
-                if events:
-                    yield {"events": events}
+                yield {"events": _decode_events(lines, trim)}
             if partial.strip():
                 raise RpcError(Code.UNAVAILABLE, "the watch ended in the middle of an event")
 
@@ -120,6 +116,21 @@ class RestTransport:
         async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
             while chunk := await response.content.readany():
                 yield pb.Chunk(data=chunk).SerializeToString()
+
+    async def _raw(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
+        message = pb.RawRequest.FromString(request)
+        headers = {"accept-encoding": "identity"} | ({"content-type": rest_requests.JSON} if message.body else {})
+        headers |= {header.name.lower(): header.value for header in message.headers}
+        async with self.http.stream(
+            credential, message.method, message.path, list(headers.items()), message.body, check=False
+        ) as response:
+            received = [
+                pb.Header(name=name.decode("latin-1"), value=value.decode("utf-8", "replace"))
+                for name, value in response.raw_headers
+            ]
+            yield pb.RawResponse(code=response.status, headers=received).SerializeToString()
+            while chunk := await response.content.readany():
+                yield pb.RawResponse(body=chunk).SerializeToString()
 
     async def _command(
         self, credential: Credential, subresource: str, frames: AsyncIterator[bytes]
@@ -153,6 +164,24 @@ async def _send_frames(frames: AsyncIterator[bytes], websocket: WebSocketPipe, *
             frame = pb.ExecFrame.FromString(serialized)
             if has_stdin or frame.channel == remotecommand.RESIZE_CHANNEL:
                 await websocket.write(bytes((frame.channel,)) + frame.data)
+
+
+def _decode_events(lines: list[bytes], trim: Trim | None) -> Iterator[JsonObject]:
+    for line in lines:
+        try:
+            event = _parse_event(line)
+        except msgspec.DecodeError:
+            if not line.strip():
+                continue
+            raise errors.internal(f"the watch sent a line that is not a JSON object: {line[:80]!r}") from None
+        if trim is not None and event["type"] not in ("BOOKMARK", "ERROR"):
+            event["object"] = trim(event["object"])
+        yield event
+
+
+def _lean(obj: JsonObject) -> JsonObject:
+    meta.metadata(obj).pop("managedFields", None)
+    return obj
 
 
 def _typed_items(listed: JsonObject) -> list[JsonObject]:

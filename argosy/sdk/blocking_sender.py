@@ -1,0 +1,60 @@
+"""Lets the sync client run `Resource`'s coroutines in the caller's own thread.
+
+Handing a request to the event loop's thread and back costs more than a small gRPC call itself. So the handle gets a
+sender whose coroutines block instead of suspending. The loop is used only for REST, credentials and retries.
+"""
+
+from __future__ import annotations
+
+import copy
+from collections.abc import Coroutine
+from typing import Any, TypeVar, cast
+
+from argosy.sdk.builtin_resources import IS_NAMESPACED
+from argosy.sdk.caller import RequestSender, Response
+from argosy.sdk.loop_thread import LoopThread
+from argosy.sdk.resource import Resource
+from argosy.wire.rpc import RpcError
+
+T = TypeVar("T")
+
+
+class _BlockingSender:
+    def __init__(self, loop: LoopThread, client: RequestSender) -> None:
+        self._loop = loop
+        self._client = client
+
+    def __getattr__(self, name: str) -> Any:
+        return getattr(self._client, name)
+
+    async def call(self, method: str, request: bytes, *, read: bool) -> Response:
+        try:
+            response = self._client.try_blocking_call(method, request) if self._loop.is_usable else None
+        except RpcError as error:
+            retrying = self._client.resume_call(method, request, error, read=read)
+        else:
+            if response is not None:
+                return response
+            retrying = self._client.call(method, request, read=read)
+        return self._loop.run(retrying)
+
+    async def default_namespace(self, group: str, version: str, plural: str) -> str:
+        finding = self._client.default_namespace(group, version, plural)
+        return await finding if (group, plural) in IS_NAMESPACED else self._loop.run(finding)
+
+
+def with_blocking_sender(loop: LoopThread, resource: Resource) -> Resource:
+    """Return a copy of a handle whose unary calls can be run with `run_without_loop`."""
+    copied = copy.copy(resource)
+    copied._client = cast(RequestSender, _BlockingSender(loop, resource.client))
+    return copied
+
+
+def run_without_loop(work: Coroutine[Any, Any, T]) -> T:
+    """Run a coroutine that suspends for nothing but `asyncio.sleep(0)`, and return its result."""
+    try:
+        while True:
+            awaited = work.send(None)
+            assert awaited is None, "this coroutine needs an event loop"
+    except StopIteration as finished:
+        return cast(T, finished.value)

@@ -1,0 +1,165 @@
+"""Runs asyncio code for synchronous callers, in an event loop that has a thread of its own.
+
+A separate thread keeps connections and port-forwards alive between calls, can be shared by many threads, and also
+works where a loop is already running, as in a notebook.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import contextlib
+import os
+import threading
+from collections import deque
+from collections.abc import AsyncIterator, Coroutine, Iterator
+from typing import Any, Final, Generic, TypeVar
+
+from argosy.objects import errors
+from argosy.sdk import server_warnings
+from argosy.tasks import background
+
+T = TypeVar("T")
+
+MAX_PREFETCHED: Final = 512
+"""How many items of a stream are read ahead. Handing them over together saves a thread switch for each."""
+
+
+class LoopThread:
+    def __init__(self) -> None:
+        self._loop = asyncio.new_event_loop()
+        self._pid = os.getpid()
+        self._submitting = threading.Lock()
+        self._is_stopped = False
+        self._thread = threading.Thread(target=self._loop.run_forever, name="argosy-client", daemon=True)
+        self._thread.start()
+
+    @property
+    def is_usable(self) -> bool:
+        return not self._is_stopped and self._pid == os.getpid()
+
+    def run(self, work: Coroutine[Any, Any, T]) -> T:
+        """Run a coroutine and return its result. It is cancelled if the caller is interrupted.
+
+        Raises ApiError 503 after `stop`, and RuntimeError where waiting would never end.
+        """
+        if self._pid != os.getpid() or threading.current_thread() is self._thread:
+            work.close()
+            raise RuntimeError(
+                "a sync client cannot be used after a fork or in its own callbacks; create another one"
+            )
+        warnings: list[str] = []
+        with self._submitting:
+            if self._is_stopped:
+                work.close()
+                raise errors.unavailable("the client is closed")
+            future = asyncio.run_coroutine_threadsafe(_collecting_warnings(work, warnings), self._loop)
+        try:
+            return future.result()
+        except concurrent.futures.CancelledError:
+            raise errors.unavailable("the client is closed") from None
+        finally:
+            future.cancel()
+            if warnings:
+                server_warnings.warn(warnings)
+
+    def cancel(self, task: asyncio.Task[Any]) -> None:
+        """Cancel a task without waiting. Any thread may call this, even while it collects garbage."""
+        with contextlib.suppress(RuntimeError):
+            self._loop.call_soon_threadsafe(task.cancel)
+
+    def stop(self) -> None:
+        """Cancel whatever is still running, and end the thread."""
+        with self._submitting:
+            if not self.is_usable:
+                return
+            self._is_stopped = True
+        asyncio.run_coroutine_threadsafe(_cancel_other_tasks(), self._loop).result()
+        self._loop.call_soon_threadsafe(self._loop.stop)
+        self._thread.join()
+        self._loop.close()
+
+
+async def _collecting_warnings(work: Coroutine[Any, Any, T], warnings: list[str]) -> T:
+    server_warnings.deferred.set(warnings)
+    return await work
+
+
+async def _cancel_other_tasks() -> None:
+    tasks = asyncio.all_tasks() - {asyncio.current_task()}
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+    await asyncio.get_running_loop().shutdown_asyncgens()
+
+
+class _Prefetcher(Generic[T]):
+    """Reads an async iterator ahead into a bounded queue. It is used only in the loop's thread."""
+
+    def __init__(self, source: AsyncIterator[T]) -> None:
+        self._items: list[T] = []
+        self._failure: Exception | None = None
+        self._has_news, self._has_room = asyncio.Event(), asyncio.Event()
+        self.task = background.spawn(self._read(source), "sync client stream")
+        self.task.add_done_callback(lambda _: self._has_news.set())
+
+    async def _read(self, source: AsyncIterator[T]) -> None:
+        server_warnings.deferred.set(None)
+        try:
+            async with contextlib.aclosing(source):  # type: ignore[type-var]
+                async for item in source:
+                    self._items.append(item)
+                    self._has_news.set()
+                    if len(self._items) >= MAX_PREFETCHED:
+                        self._has_room.clear()
+                        await self._has_room.wait()
+        except Exception as error:
+            self._failure = error
+
+    async def take(self) -> list[T]:
+        """Return the items that have arrived, waiting for at least one. The list is empty at the end."""
+        while not self._items and not self.task.done():
+            self._has_news.clear()
+            await self._has_news.wait()
+        if not self._items and self._failure is not None:
+            raise self._failure
+        items, self._items = self._items, []
+        self._has_room.set()
+        return items
+
+    async def stop(self) -> None:
+        self._items = []
+        self.task.cancel()
+        await asyncio.gather(self.task, return_exceptions=True)
+
+
+class SyncStream(Iterator[T]):
+    """A blocking iterator over a watch or a log. It ends its request when it is closed or garbage collected."""
+
+    def __init__(self, loop: LoopThread, source: AsyncIterator[T]) -> None:
+        self._loop = loop
+        self._items: deque[T] = deque()
+        self._prefetcher: _Prefetcher[T] | None = None
+
+        async def start() -> None:
+            self._prefetcher = _Prefetcher(source)
+
+        loop.run(start())
+
+    def __next__(self) -> T:
+        if not self._items and self._prefetcher is not None:
+            self._items.extend(self._loop.run(self._prefetcher.take()))
+        if not self._items:
+            raise StopIteration
+        return self._items.popleft()
+
+    def close(self) -> None:
+        """End the request. Another thread may call this to stop a loop that is waiting for the next item."""
+        prefetcher, self._prefetcher = self._prefetcher, None
+        self._items.clear()
+        if prefetcher is not None and self._loop.is_usable:
+            self._loop.run(prefetcher.stop())
+
+    def __del__(self) -> None:
+        if self._prefetcher is not None:
+            self._loop.cancel(self._prefetcher.task)

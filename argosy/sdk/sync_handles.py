@@ -1,0 +1,153 @@
+"""The sync client's handles. Each method is derived from its asyncio twin and has its signature and docstring."""
+
+from __future__ import annotations
+
+import functools
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
+
+from argosy.sdk.blocking_sender import run_without_loop, with_blocking_sender
+from argosy.sdk.loop_thread import LoopThread, SyncStream
+from argosy.sdk.pods import Pods
+from argosy.sdk.process import Process
+from argosy.sdk.resource import Resource
+
+if TYPE_CHECKING:
+    from argosy.sdk.port_forward import PortForward
+
+P = ParamSpec("P")
+T = TypeVar("T")
+R = TypeVar("R")
+
+
+class Blocking:
+    """Wraps an object of the asyncio client, which lives in `loop`."""
+
+    def __init__(self, loop: LoopThread, wrapped: Any) -> None:
+        self._loop = loop
+        self._wrapped = wrapped
+
+
+def derive(
+    method: Callable[Concatenate[Any, P], T], convert: Callable[[LoopThread, T], R]
+) -> Callable[Concatenate[Blocking, P], R]:
+    """Return a method that calls `method` on the wrapped object and converts the result."""
+
+    @functools.wraps(method)
+    def call(self: Blocking, /, *args: P.args, **kwargs: P.kwargs) -> R:
+        return convert(self._loop, method(self._wrapped, *args, **kwargs))
+
+    return call
+
+
+def blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Blocking, P], T]:
+    """Return the blocking version of a coroutine method."""
+    return derive(method, LoopThread.run)
+
+
+def direct(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
+    """Return the blocking version of a `Resource` method that awaits nothing but its client's unary calls."""
+
+    @functools.wraps(method)
+    def call(self: SyncResource, /, *args: P.args, **kwargs: P.kwargs) -> T:
+        return run_without_loop(method(self._direct, *args, **kwargs))
+
+    return call
+
+
+def streaming(
+    method: Callable[Concatenate[Any, P], AsyncIterator[T]],
+) -> Callable[Concatenate[Blocking, P], SyncStream[T]]:
+    """Return the blocking version of a method that returns an async iterator."""
+    return derive(method, SyncStream)
+
+
+def sync_handle(loop: LoopThread, resource: Resource) -> SyncResource:
+    return (SyncPods if isinstance(resource, Pods) else SyncResource)(loop, resource)
+
+
+class SyncProcess(Blocking):
+    """A `Process` for the sync client. Use it with `with` and `for`."""
+
+    _wrapped: Process
+
+    write = blocking(Process.write)
+    close_stdin = blocking(Process.close_stdin)
+    resize = blocking(Process.resize)
+
+    def __enter__(self) -> SyncProcess:
+        self._loop.run(self._wrapped.__aenter__())
+        self._output = SyncStream(self._loop, aiter(self._wrapped))
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self._output.close()
+        if self._loop.is_usable:
+            self._loop.run(self._wrapped.__aexit__(None, None, None))
+
+    def __iter__(self) -> Iterator[tuple[int, bytes]]:
+        return self._output
+
+    @property
+    def exit_code(self) -> int:
+        """The command's exit code. Raises RuntimeError until the output has been read to the end."""
+        return self._wrapped.exit_code
+
+
+class SyncPortForward(Blocking):
+    """A `PortForward` for the sync client. Use it with `with`."""
+
+    _wrapped: PortForward
+
+    def __enter__(self) -> PortForward:
+        return self._loop.run(self._wrapped.__aenter__())
+
+    def __exit__(self, *_: object) -> None:
+        if self._loop.is_usable:
+            self._loop.run(self._wrapped.__aexit__())
+
+
+class SyncResource(Blocking):
+    """A `Resource` for the sync client. It has the same methods, which block, and its streams work with `for`."""
+
+    def __init__(self, loop: LoopThread, resource: Resource) -> None:
+        super().__init__(loop, resource)
+        self.group, self.version, self.plural = resource.group, resource.version, resource.plural
+        self._direct = with_blocking_sender(loop, resource)
+
+    get = direct(Resource.get)
+    list = direct(Resource.list)
+    wait = blocking(Resource.wait)
+    create = direct(Resource.create)
+    update = direct(Resource.update)
+    update_status = direct(Resource.update_status)
+    patch = direct(Resource.patch)
+    apply = direct(Resource.apply)
+    scale = direct(Resource.scale)
+    delete = direct(Resource.delete)
+    delete_collection = direct(Resource.delete_collection)
+    proxy = blocking(Resource.proxy)
+    watch = streaming(Resource.watch)
+    watch_batches = streaming(Resource.watch_batches)
+    follow = streaming(Resource.follow)
+    port_forward = derive(Resource.port_forward, SyncPortForward)
+
+    def lean(self) -> SyncResource:
+        """Return a handle whose lists and watches omit managedFields."""
+        return SyncResource(self._loop, self._wrapped.lean())
+
+    def outlines(self) -> SyncResource:
+        """Return a handle whose lists and watches contain only apiVersion, kind and metadata."""
+        return SyncResource(self._loop, self._wrapped.outlines())
+
+
+class SyncPods(SyncResource):
+    """The type of `SyncClient.pods`, with the methods of `Pods`."""
+
+    logs = streaming(Pods.logs)
+    log_chunks = streaming(Pods.log_chunks)
+    exec = blocking(Pods.exec)
+    copy_to = blocking(Pods.copy_to)
+    copy_from = blocking(Pods.copy_from)
+    open_exec = derive(Pods.open_exec, SyncProcess)
+    attach = derive(Pods.attach, SyncProcess)
