@@ -51,6 +51,7 @@ COMMANDS: Final = {
     "examples": "machines",
     "envtest-assets": "machines",
     "chaos": "faults",
+    "explore": "faults",
     "version": "about",
     "help": "about",
 }

@@ -1,0 +1,207 @@
+"""Learns from clean runs what a scenario must lead to, and finds the ways in which another run differs."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from fnmatch import fnmatchcase
+from typing import Final
+
+from argosy.explore.core.findings import Difference
+from argosy.explore.core.names import StableNames
+from argosy.explore.core.points import Point
+from argosy.explore.core.states import Objects, State, Values, normalize
+from argosy.explore.core.trace import READS, Effect, EffectKind, Ref, Step, Trace
+from argosy.objects.types import JsonObject
+
+Field = tuple[Ref, str]
+_CONDITION: Final = re.compile(r"(status\..*onditions\[[^\]]*\])\.")
+_RANDOM_TEXT: Final = re.compile(r'"(?=.*[A-Za-z]).{8,}"')
+"""Matches a value that two fields are unlikely to share by chance."""
+
+
+class Baseline:
+    """What the clean runs have in common.
+
+    `ignored` holds the user's patterns `KIND` or `KIND:PATH`. The first trace's steps are the reference: a step has
+    an expected state only if every clean run took the same steps up to it. The last step always has one.
+    """
+
+    def __init__(self, traces: Sequence[Trace], ignored: Sequence[str] = ()) -> None:
+        self.traces = traces
+        self.steps = traces[0].steps
+        self.names = StableNames(traces)
+        self.is_polling = any(trace.is_polling for trace in traces)
+        self.restless = {item for trace in traces for item in trace.restless}
+        self._ignored = [(kind.lower(), path) for kind, _, path in (item.partition(":") for item in ignored)]
+        self._written = {self.names.of(ref, trace) for trace in traces for ref in trace.written}
+        calls = [call for trace in traces for call in trace.calls if call.verb not in READS]
+        self._with_status = {call.target.resource for call in calls if call.subresource == "status"}
+        labels = zip(*([self._label(step, trace) for step in trace.steps] for trace in traces), strict=False)
+        agreed = [len(set(label)) == 1 for label in labels]
+        self.shared_steps = agreed.index(False) if False in agreed else len(agreed)
+        """How many steps, from the first, all clean runs have in common."""
+        self._states = {
+            index: [self._normalize(trace.steps[index].objects, trace) for trace in traces]
+            for index in (*range(self.shared_steps), -1)
+        }
+        self._varying = {field for states in self._states.values() for field in _varying_fields(states)}
+        self._most_effects: Counter[tuple[EffectKind, Ref]] = Counter()
+        for trace in traces:
+            self._most_effects |= self._count(trace.effects, trace)
+
+    def match_step(self, index: int, step: Step, trace: Trace, *, is_last: bool = False) -> int | None:
+        """Return the index of the clean step that a run's step repeats, -1 for the last, or None if there is none."""
+        if index < self.shared_steps and self._label(step, trace) == self._label(self.steps[index], self.traces[0]):
+            return index
+        return -1 if is_last else None
+
+    def list_unstable_objects(self) -> list[str]:
+        """Return the objects that exist at the end of some clean runs but not of others."""
+        states = self._states[-1]
+        refs = {ref for state in states for ref in state if not self._is_ignored(ref)}
+        return sorted(str(ref) for ref in refs if len({_count_of(state, ref) for state in states}) > 1)
+
+    def list_varying_fields(self) -> list[str]:
+        """Return the fields that are not compared because they differ between the clean runs."""
+        return sorted(f"{ref}: {path}" for ref, path in self._varying)
+
+    def exists_after(self, index: int, stable: Ref) -> bool:
+        """Return whether an object with this stable name exists after a step in every clean run."""
+        return all(stable in state for state in self._states.get(index, self._states[-1]))
+
+    def compare(self, index: int, objects: Sequence[tuple[Ref, JsonObject]], trace: Trace) -> list[Difference]:
+        """Return how a run's objects differ from the state after the clean step `index`."""
+        actual, states = self._normalize(objects, trace), self._states[index]
+        written = {self.names.of(ref, trace) for ref in trace.written}
+        if not written <= self._written:
+            # This run changed objects that the clean runs left alone, so their clean state is needed too.
+            states = [self._normalize(clean.steps[index].objects, clean, written) for clean in self.traces]
+            actual = self._normalize(objects, trace, written)
+        varying = self._varying if states is self._states[index] else self._varying | set(_varying_fields(states))
+        found: list[Difference] = []
+        for ref in sorted({*actual, *states[0]}):
+            counts = {_count_of(state, ref) for state in states}
+            if self._is_ignored(ref):
+                continue
+            if not min(counts) <= _count_of(actual, ref) <= max(counts):
+                found.append(Difference("count", ref, "", str(min(counts)), str(_count_of(actual, ref))))
+            elif len(counts) == 1 and ref in actual:
+                found += self._compare_fields(ref, [state[ref] for state in states], actual[ref], varying)
+        return found + list(self._broken_copies(states, actual))
+
+    def find_extra_effects(self, trace: Trace, point: Point | None) -> list[Difference]:
+        """Return what the operator created or deleted more often than in any clean run, and should not have."""
+        counts, found = self._count(trace.effects, trace), []
+        for (action, ref), count in sorted(counts.items()):
+            most = self._most_effects[action, ref]
+            if count <= most or self._is_ignored(ref):
+                continue
+            if point is not None and point.shows_old_view:
+                # A correct operator that is shown an old view may restore an object and delete it again. If the name
+                # is generated, it can avoid that by remembering its writes, but not across a restart.
+                is_restored = counts["created", ref] > self._most_effects["created", ref] > 0
+                if is_restored and "*" in ref.name and point.fault == "stale-restart":
+                    continue
+                if action == "created" and is_restored and "*" not in ref.name:
+                    continue
+                if action == "deleted" and not self._deleted_needed_object(ref, trace):
+                    continue
+            found.append(Difference(action, ref, "", str(most), str(count)))
+        return found
+
+    def _deleted_needed_object(self, ref: Ref, trace: Trace) -> bool:
+        """Return whether the operator, unlike in clean runs, deleted an object in a step after which it exists."""
+
+        def count_by_step(trace: Trace) -> Counter[int]:
+            deletions = (item for item in trace.effects if item.action == "deleted" and not item.is_orphan)
+            return Counter(item.step for item in deletions if self.names.of(item.target, trace) == ref)
+
+        extra = count_by_step(trace)
+        for clean in self.traces:
+            extra &= count_by_step(trace) - count_by_step(clean)
+        return any(self.exists_after(step, ref) for step in extra)
+
+    def _count(self, effects: Iterable[Effect], trace: Trace) -> Counter[tuple[EffectKind, Ref]]:
+        return Counter((item.action, self.names.of(item.target, trace)) for item in effects if not item.is_orphan)
+
+    def _compare_fields(
+        self, ref: Ref, clean: Sequence[Objects], actual: Objects, varying: set[Field]
+    ) -> Iterator[Difference]:
+        expected = clean[0].fields
+        for path in sorted({*expected, *actual.fields}):
+            wanted, found = expected.get(path, ()), actual.fields.get(path, ())
+            if wanted == found or self._is_ignored(ref, path) or (ref.resource, path) in self.restless:
+                continue
+            if (ref, path) in varying and (found or not all(path in objects.fields for objects in clean)):
+                continue
+            if not wanted and (_is_cleared_condition(path, expected, actual.fields) or _has_random_keys(path, clean)):
+                continue
+            if wanted != ("<outdated>",):
+                yield Difference("field", ref, path, _show(ref, path, wanted), _show(ref, path, found))
+
+    def _broken_copies(self, states: Sequence[State], actual: State) -> Iterator[Difference]:
+        """Yield the fields that hold a copy of another's random value, such as a password, in clean runs only."""
+        copies: dict[tuple[Values, ...], list[Field]] = defaultdict(list)
+        for ref, path in sorted(self._varying):
+            values = tuple(_values_of(state, (ref, path)) for state in states)
+            if len(set(values)) == len(values) and all(len(v) == 1 and _RANDOM_TEXT.fullmatch(v[0]) for v in values):
+                copies[values].append((ref, path))
+        for original, *others in copies.values():
+            for ref, path in others:
+                values = _values_of(actual, original), _values_of(actual, (ref, path))
+                if all(values) and values[0] != values[1] and not self._is_ignored(ref, path):
+                    yield Difference("field", ref, path, f"the same as {original[1]} of {original[0]}", "different")
+
+    def _is_ignored(self, ref: Ref, path: str = "") -> bool:
+        kinds = ("*", ref.kind.lower(), ref.resource, ref.resource.partition(".")[0])
+        return any(kind in kinds and _is_within(path, ignored) for kind, ignored in self._ignored)
+
+    def _normalize(self, objects: Iterable[tuple[Ref, JsonObject]], trace: Trace, more: Iterable[Ref] = ()) -> State:
+        return normalize(objects, trace, self.names, {*self._written, *more}, self._with_status)
+
+    def _label(self, step: Step, trace: Trace) -> tuple[str, Ref | None]:
+        return step.action, step.target and self.names.of(step.target, trace)
+
+
+def _varying_fields(states: Sequence[State]) -> Iterator[Field]:
+    for ref in set.intersection(*map(set, states)):
+        for path in {path for state in states for path in state[ref].fields}:
+            if len({state[ref].fields.get(path) for state in states}) > 1:
+                yield ref, path
+
+
+def _count_of(state: State, ref: Ref) -> int:
+    return state[ref].count if ref in state else 0
+
+
+def _values_of(state: State, field: Field) -> Values:
+    return state[field[0]].fields.get(field[1], ()) if field[0] in state else ()
+
+
+def _is_within(path: str, pattern: str) -> bool:
+    """Return whether a path is the pattern's field or lies below it. Only `*` is special in a pattern."""
+    escaped = pattern.replace("[", "[[]")
+    return not pattern or (bool(path) and (fnmatchcase(path, escaped) or fnmatchcase(path, f"{escaped}[.[]*")))
+
+
+def _is_cleared_condition(path: str, expected: dict[str, Values], actual: dict[str, Values]) -> bool:
+    """Return whether the path is in a False condition that clean runs lack, such as a `Degraded` that is over."""
+    condition = _CONDITION.match(path)
+    status = f"{condition[1]}.status" if condition else ""
+    return status not in expected and actual.get(status) == ('"False"',)
+
+
+def _has_random_keys(path: str, clean: Sequence[Objects]) -> bool:
+    """Return whether the path is in a map that has a key of its own in every clean run."""
+    parent = path.rpartition(".")[0]
+    keys = [{key for key in objects.fields if key.rpartition(".")[0] == parent} for objects in clean]
+    shared = set.intersection(*keys)
+    return all(own - shared for own in keys)
+
+
+def _show(ref: Ref, path: str, values: Values) -> str:
+    if not values:
+        return "unset"
+    return "<secret>" if ref.resource == "secrets" and path.startswith("data.") else ", ".join(values)

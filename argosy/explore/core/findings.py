@@ -1,0 +1,134 @@
+"""What can go wrong in a run, and how failures with the same cause are grouped into one finding."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Iterable, Sequence
+from typing import Final, Literal
+
+from msgspec import Struct
+
+from argosy.explore.core.points import Point
+from argosy.explore.core.trace import Ref
+from argosy.objects.types import JsonObject
+
+MAX_VALUE_CHARS: Final = 100
+_PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
+"""Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
+Symptoms = frozenset[tuple[str, ...]]
+
+
+class Difference(Struct, frozen=True):
+    """One way in which a run differs from the clean runs: a field's value, or else a number of objects or effects."""
+
+    aspect: Literal["count", "field", "created", "deleted"]
+    target: Ref
+    path: str
+    expected: str
+    actual: str
+
+    def __str__(self) -> str:
+        if self.aspect == "field":
+            expected, actual = _shorten(self.expected, self.actual)
+            if expected == actual:
+                return f"{self.target} has another value in {self.path}"
+            return f"{self.target} has {self.path} {actual} instead of {expected}"
+        if self.aspect != "count":
+            usual = f"instead of {_times(self.expected)}" if self.expected != "0" else "but never in a clean run"
+            return f"the operator {self.aspect} {self.target} {_times(self.actual)} {usual}"
+        if {self.expected, self.actual} == {"0", "1"}:
+            return f"{self.target} {'is missing' if self.actual == '0' else 'exists but should not'}"
+        return f"there are {self.actual} of {self.target} instead of {self.expected}"
+
+
+class Failure(Struct):
+    """Why a run failed. `detail` is a clause such as "the operator exits with code 1"."""
+
+    reason: Literal["differs", "exit", "scenario", "unsettled"]
+    step: int
+    differences: list[Difference] = []
+    detail: str = ""
+    output: list[str] = []
+    """The last lines that the failing program printed."""
+
+    def summarize(self) -> str:
+        """Return the most telling symptom as a clause."""
+        return self.detail or str(min(self.differences, key=_rank))
+
+    def list_differences(self) -> list[str]:
+        """Return the differences as clauses, most telling first."""
+        return [str(item) for item in sorted(self.differences, key=_rank)]
+
+    @property
+    def symptoms(self) -> Symptoms:
+        """What went wrong, without the values and numbers that vary with the fault point."""
+        if self.reason != "differs":
+            last_line = self.output[-1] if self.output and self.reason == "exit" else ""
+            words = re.findall(r"\b[A-Za-z]+\b", last_line)[:3]
+            return frozenset({(self.reason, *words)})
+        telling = [item for item in self.differences if not _PROGRESS.match(item.path)] or self.differences
+        # A duplicate may or may not be cleaned up, so what was created or deleted identifies the failure alone.
+        for aspect in ("created", "deleted"):
+            if effects := [item for item in telling if item.aspect == aspect]:
+                return frozenset(map(_symptom, effects))
+        return frozenset(map(_symptom, telling))
+
+
+class Finding(Struct):
+    """A failure that a replay has confirmed, and the other points that fail in the same way."""
+
+    point: Point
+    failure: Failure
+    faults: list[JsonObject] = []
+    """The ApiFaults that were injected."""
+    recording: str = ""
+    """The path of the replay's recording as an HTML page."""
+    similar: list[Point] = []
+
+
+def have_same_cause(first: Failure, second: Failure) -> bool:
+    """Return whether one failure's symptoms include the other's, as when a crash one write later loses less."""
+    return first.symptoms <= second.symptoms or second.symptoms <= first.symptoms
+
+
+def find_group(failure: Failure, findings: Iterable[Finding]) -> Finding | None:
+    """Return the finding that has the same cause as a failure, preferring one with exactly the same symptoms."""
+    related = [finding for finding in findings if have_same_cause(failure, finding.failure)]
+    return min(related, key=lambda finding: finding.failure.symptoms != failure.symptoms, default=None)
+
+
+def subtract(failure: Failure, clean: Sequence[Failure]) -> Failure | None:
+    """Return a failure without what also went wrong in runs with no fault, or None if nothing is left."""
+    if failure.reason != "differs":
+        return None if any(other.symptoms == failure.symptoms for other in clean) else failure
+    usual = {(item.aspect, item.target, item.path) for other in clean for item in other.differences}
+    left = [item for item in failure.differences if (item.aspect, item.target, item.path) not in usual]
+    return Failure(failure.reason, failure.step, left, failure.detail, failure.output) if left else None
+
+
+def _symptom(item: Difference) -> tuple[str, ...]:
+    direction = "" if item.aspect != "count" else "more" if int(item.actual) > int(item.expected) else "fewer"
+    return item.aspect, direction, item.target.resource, re.sub(r"\d+", "", item.target.name), item.path
+
+
+def _rank(item: Difference) -> tuple[bool, int, bool]:
+    order = ("created", "deleted", "count", "field").index(item.aspect)
+    return bool(_PROGRESS.match(item.path)), order, item.path.startswith(("metadata.", "status."))
+
+
+def _times(count: str) -> str:
+    return {"1": "once", "2": "twice"}.get(count, f"{count} times")
+
+
+def _shorten(expected: str, actual: str) -> tuple[str, str]:
+    """Cut two long values down to the part where they begin to differ."""
+    if max(len(expected), len(actual)) <= MAX_VALUE_CHARS:
+        return expected, actual
+    same = next((at for at, pair in enumerate(zip(expected, actual, strict=False)) if pair[0] != pair[1]), 0)
+    start = max(0, same - MAX_VALUE_CHARS // 4)
+
+    def cut(text: str) -> str:
+        end = start + MAX_VALUE_CHARS
+        return f"{'…' * (start > 0)}{text[start:end]}{'…' * (len(text) > end)}"
+
+    return cut(expected), cut(actual)

@@ -1,0 +1,131 @@
+"""Plans the fault points of a scenario from its clean runs, most promising first."""
+
+from __future__ import annotations
+
+from collections import Counter, defaultdict
+from collections.abc import Iterable, Iterator
+from typing import Final
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.points import Point
+from argosy.explore.core.trace import READS, Call, Trace
+
+MAX_REPEATS: Final = 3
+"""How many identical requests in one step get faults if they change nothing. A polling operator makes any number."""
+MAX_SPAN: Final = 3
+"""The most steps whose events one fault holds back."""
+MAX_STALE_DELETIONS: Final = 3
+_DEFINITIONS: Final = ("customresourcedefinitions.apiextensions.k8s.io", "namespaces")
+"""Resources that frameworks watch to discover what else to watch. They get faults only if the scenario edits them."""
+_ORDER: Final = (
+    *("crash", "lost-response", "missed-events", "lag", "conflict", "error", "stale-restart"),
+    *("throttle", "downtime", "reconnect", "stall", "drop"),
+)
+"""The faults in order of how many bugs they tend to find."""
+
+
+def plan_points(baseline: Baseline) -> list[Point]:
+    """Return every point that is worth a run, in an order that lets any prefix cover the most ground."""
+    points = [point for trace in baseline.traces for point in _request_points(baseline, trace)]
+    points += _watch_points(baseline)
+    points += _stale_points(baseline)
+    return _interleave(dict.fromkeys(points))
+
+
+def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
+    """Yield the faults on single requests. A random name is left out, so its point counts all names instead."""
+    earlier: dict[tuple[int, str, str], list[Call]] = defaultdict(list)
+    repeats: Counter[tuple[object, ...]] = Counter()
+    for call in trace.calls:
+        if call.step >= baseline.shared_steps:
+            break
+        resource = "/".join(filter(None, (call.target.resource, call.subresource)))
+        stable = baseline.names.of(call.target, trace)
+        namespace, name = ("" if "*" in part else part for part in (stable.namespace, stable.name))
+        similar = earlier[call.step, call.verb, resource]
+        similar.append(call)
+        repeats[call.step, call.verb, resource, stable, call.is_change] += 1
+        if not call.is_change and repeats[call.step, call.verb, resource, stable, False] > MAX_REPEATS:
+            continue
+        matching = [c for c in similar if namespace in ("", c.target.namespace) and name in ("", c.target.name)]
+        # An ApiFault counts only the requests that its effect can apply to.
+        counts = {"error": len(matching)}
+        if call.verb in ("list", "watch"):
+            counts["throttle"] = len(matching)
+        if call.is_change:
+            counts |= {"crash": len(matching), "lost-response": sum(c.is_change for c in matching)}
+        if call.can_conflict and call.code < 400:
+            counts["conflict"] = sum(c.can_conflict for c in matching)
+        for fault, nth in counts.items():
+            yield Point(fault, call.step, 0, call.verb, resource, namespace, name, nth)
+
+
+def _watch_points(baseline: Baseline) -> Iterator[Point]:
+    """Yield the faults on watches, and the restarts that miss events."""
+    trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
+    scripted = {ref.resource for step in steps for ref in step.written}
+    changed = scripted | {ref.resource for ref in trace.written}
+    actions = [index for index, step in enumerate(steps) if step.written and not step.is_start and index]
+    for index in actions:
+        watched = sorted(steps[index - 1].watches - (set(_DEFINITIONS) - changed))
+        if index == actions[0]:
+            later = {resource for step in steps for resource in step.watches} - (set(_DEFINITIONS) - changed)
+            yield from (Point("lag", index, resource=resource) for resource in sorted(later))
+            yield from [Point("lag", index)] * (len(later) > 1)
+            yield from (Point("reconnect", index, resource=resource) for resource in watched)
+        for until in _span_ends(baseline, index):
+            yield Point("downtime", index, until)
+            yield from (Point(fault, index, until) for fault in ("missed-events", "stall", "drop") if watched)
+        active = {call.target.resource for call in trace.calls if call.step == index and call.is_change}
+        active |= {ref.resource for ref in steps[index].written}
+        for resource in (resource for resource in watched if resource in active and len(watched) > 1):
+            yield from (Point(fault, index, index, resource=resource) for fault in ("missed-events", "stall"))
+
+
+def _span_ends(baseline: Baseline, first: int) -> Iterator[int]:
+    """Yield the steps up to which the scenario can go from `first` without any reaction from the operator."""
+    trace = baseline.traces[0]
+    yield first
+    for last in range(first + 1, min(first + MAX_SPAN, baseline.shared_steps)):
+        step = baseline.steps[last]
+        created = {effect.target for effect in trace.effects if effect.action == "created"}
+        scripted = {ref for earlier in baseline.steps[:last] for ref in earlier.written}
+        derived = {ref for ref, _ in baseline.steps[last - 1].objects} - {ref for ref, _ in baseline.steps[0].objects}
+        if step.is_start or not step.written or (created | (derived - scripted)) & set(step.written):
+            return
+        yield last
+
+
+def _stale_points(baseline: Baseline) -> Iterator[Point]:
+    """Yield the restarts onto an old view, first those in which a deletion would hit an object that exists again."""
+    trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
+    cached = {call.target.resource for call in trace.calls if call.can_be_stale and call.verb in READS}
+    actions = [index for index, step in enumerate(steps) if step.written and not step.is_start]
+    others: list[Point] = []
+    for index in actions if cached else ():
+        resources = ["", *sorted({ref.resource for ref in steps[index].written} & cached if len(cached) > 1 else ())]
+        deletions = [effect for effect in trace.effects if effect.step == index and effect.action == "deleted"]
+        later = [until for until in actions if until > index]
+        for nth, effect in enumerate(deletions[:MAX_STALE_DELETIONS], start=1):
+            stable = baseline.names.of(effect.target, trace)
+            for until in [until for until in (index, *later) if baseline.exists_after(until, stable)][:2]:
+                yield from (Point("stale-restart", index, until, "delete", name, nth=nth) for name in resources)
+        for until in dict.fromkeys((*later[:2], *later[-1:], index)):
+            others += [Point("stale-restart", index, until, resource=name) for name in resources]
+    yield from others
+
+
+def _interleave(points: Iterable[Point]) -> list[Point]:
+    """Order points so that the faults take turns, and each hits every sort of request once before it repeats one."""
+    seen: Counter[tuple[object, ...]] = Counter()
+    by_fault: dict[str, list[tuple[int, bool, Point]]] = defaultdict(list)
+    for point in points:
+        sort = (point.fault, point.verb, point.resource, point.until - point.step if point.until else 0)
+        by_fault[point.fault].append((seen[sort], point.step == 0, point))
+        seen[sort] += 1
+    ranked = [
+        (repeat, turn, _ORDER.index(fault), point)
+        for fault, found in by_fault.items()
+        for turn, (repeat, _, point) in enumerate(sorted(found, key=lambda item: item[:2]))
+    ]
+    return [item[3] for item in sorted(ranked, key=lambda item: item[:3])]

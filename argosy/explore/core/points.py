@@ -1,0 +1,127 @@
+"""Fault points: one fault at one moment of a scenario, with its ID, its description and its ApiFault objects."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import msgspec
+from msgspec import Struct
+
+from argosy.objects.types import JsonObject
+
+REQUEST_FAULTS: Final[dict[str, JsonObject]] = {
+    "crash": {"cutOff": {}},
+    "lost-response": {"loseResponse": {}},
+    "conflict": {"status": {"code": 409}},
+    "error": {"status": {"code": 500}},
+    "throttle": {"status": {"code": 429, "retryAfterSeconds": 1}},
+}
+"""The faults that hit one request, and their effects."""
+STALLS: Final = {"stall": "Resume", "drop": "Drop", "missed-events": "Expire"}
+"""The faults that hold back watch events from `step` to `until`, and how each of them ends."""
+FAULTS: Final = (*REQUEST_FAULTS, "lag", *STALLS, "reconnect", "downtime", "stale-restart")
+LAG_S: Final = 1.0
+THROTTLED_REQUESTS: Final = 4
+"""How many requests in a row get a 429. Some HTTP libraries hide the first three by retrying."""
+_VERBS: Final = {"deletecollection": "deletion of all", "create": "creation of", "delete": "deletion of"}
+
+
+class Point(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
+    """A fault and when it strikes. Empty selectors match every request.
+
+    Requests are counted from the start of `step`, so that a run's timing in earlier steps does not shift the point.
+    """
+
+    fault: str
+    step: int
+    until: int = 0
+    """The last step of a fault that spans steps. For a stale restart, the step after which the operator restarts."""
+    verb: str = ""
+    resource: str = ""
+    namespace: str = ""
+    name: str = ""
+    nth: int = 1
+    """Which matching request is hit. A stale restart shows the cluster as it was before the operator's nth deletion
+    in `step` if `verb` is `delete`, and otherwise as it was right after the scenario's write.
+    """
+
+    def __str__(self) -> str:
+        """Return the ID that `--replay` takes, such as `crash,step=1,verb=create,resource=secrets,name=web`."""
+        fields = msgspec.to_builtins(self)
+        return ",".join([fields.pop("fault"), *(f"{name}={value}" for name, value in fields.items())])
+
+    @property
+    def shows_old_view(self) -> bool:
+        """Whether the fault makes the operator see the cluster as it was earlier."""
+        return self.fault in ("lag", "stale-restart", *STALLS)
+
+
+def parse_point(text: str) -> Point:
+    """Parse a point's ID. Raises ValueError that says what is wrong with it."""
+    fault, *pairs = text.strip().split(",")
+    if fault not in FAULTS:
+        raise ValueError(f"{fault!r} is not a fault; use one of {', '.join(FAULTS)}")
+    fields = {name: value for name, _, value in (pair.partition("=") for pair in pairs)}
+    point = msgspec.convert({**fields, "fault": fault}, Point, strict=False)
+    if point.step < 0 or point.nth < 1:
+        raise ValueError("step must not be negative, and nth must be at least 1")
+    return point
+
+
+def describe_point(point: Point, steps: list[str]) -> str:
+    """Describe a point as a clause, such as "the operator crashes after its creation of secrets default/web"."""
+    target = "/".join(filter(None, (point.namespace if point.name else "", point.name)))
+    ordinal = "" if point.nth == 1 else f"{point.nth}{({2: 'nd', 3: 'rd'}).get(point.nth, 'th')} "
+    request = f"{ordinal}{_VERBS.get(point.verb, f'{point.verb} of')} {point.resource} {target}".rstrip()
+    watch = f"the watch of {point.resource}" if point.resource else "every watch"
+    first, last = (f"step {index} ({steps[index]})" for index in (point.step, max(point.step, point.until)))
+    span = f"during {first}" if first == last else f"from {first} through {last}"
+    moment = f"before its {ordinal}deletion in" if point.verb else "at the start of"
+    return {
+        "crash": f"the operator crashes after its {request} in {first}",
+        "lost-response": f"the response to the operator's {request} is lost in {first}",
+        "conflict": f"the operator's {request} gets a 409 conflict in {first}",
+        "error": f"the operator's {request} gets a 500 error in {first}",
+        "throttle": f"the operator's {request} gets 429 errors in {first}",
+        "lag": f"{watch} lags by {LAG_S:g} s",
+        "stall": f"{watch} stalls {span}",
+        "drop": f"{watch} stalls {span} and is then dropped",
+        "missed-events": f"{watch} misses its events {span} and then expires",
+        "reconnect": f"{watch} is dropped before {first} and gets 429 errors when it reconnects",
+        "downtime": f"the operator is down {span}",
+        "stale-restart": f"the operator restarts after {last} and first sees {point.resource or 'the cluster'} as "
+        f"{moment} {first}",
+    }[point.fault]
+
+
+def build_api_faults(point: Point, users: list[str], revision: int = 0) -> list[JsonObject]:
+    """Return the ApiFaults that inject a point for some users. `revision` is the view of a stale restart."""
+    selectors = {"resources": point.resource}
+    request = {"verbs": point.verb, "namespaces": point.namespace, "names": point.name}
+    is_throttled = point.fault in ("throttle", "reconnect")
+    trigger = {"nth": point.nth, "count": THROTTLED_REQUESTS if is_throttled else 1}
+    specs: list[tuple[dict[str, str], JsonObject, JsonObject]] = []
+    if point.fault in REQUEST_FAULTS:
+        specs = [({**selectors, **request}, trigger, REQUEST_FAULTS[point.fault])]
+    elif point.fault in STALLS:
+        specs = [(selectors, {}, {"watchStall": {"then": STALLS[point.fault]}})]
+    elif point.fault == "lag":
+        specs = [(selectors, {}, {"watchLag": {"duration": f"{LAG_S:g}s"}})]
+    elif point.fault == "reconnect":
+        throttle = ({**selectors, "verbs": "watch"}, trigger, REQUEST_FAULTS["throttle"])
+        specs = [throttle, (selectors, {"nth": 1}, {"watchDrop": {}})]
+    elif point.fault == "stale-restart":
+        specs = [(selectors, {}, {"staleRead": {"resourceVersion": str(revision), "duration": "60s"}})]
+    return [
+        {
+            "apiVersion": "chaos.argosy.dev/v1alpha1",
+            "kind": "ApiFault",
+            "metadata": {"name": f"{point.fault}-{number}"},
+            "spec": {
+                "match": {"users": users, **{name: [value] for name, value in match.items() if value}},
+                **({"trigger": trigger} if trigger else {}),
+                "effect": effect,
+            },
+        }
+        for number, (match, trigger, effect) in enumerate(specs, start=1)
+    ]

@@ -1,0 +1,148 @@
+"""The result of an exploration, and its forms as text, JSON and JUnit XML."""
+
+from __future__ import annotations
+
+import re
+from collections import Counter
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Final, Literal
+from xml.etree import ElementTree
+
+from argosy.explore.core.findings import Finding
+from argosy.explore.core.points import Point, describe_point
+from argosy.objects.types import JsonObject
+
+MAX_SHOWN: Final = 12
+_UNPRINTABLE: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
+"""Matches terminal escapes and the characters that XML forbids, which an operator's output may contain."""
+Result = Literal["passed", "failed", "not reached", "not confirmed"]
+ReplayCommand = Callable[[Point], str]
+
+
+@dataclass
+class Report:
+    steps: list[str] = field(default_factory=list)
+    points: list[Point] = field(default_factory=list)
+    results: dict[Point, Result] = field(default_factory=dict)
+    """The result of each point that was run."""
+    findings: list[Finding] = field(default_factory=list)
+    varying_fields: list[str] = field(default_factory=list)
+    notes: list[str] = field(default_factory=list)
+    runs: int = 0
+    duration_s: float = 0.0
+    patience_s: float = 0.0
+    is_replay: bool = False
+    is_interrupted: bool = False
+
+    @property
+    def tested(self) -> int:
+        """The number of planned points that were run."""
+        return sum(point in self.results for point in self.points)
+
+
+def describe_finding(finding: Finding, report: Report) -> str:
+    """Return a finding as one sentence."""
+    return _printable(f"When {describe_point(finding.point, report.steps)}, {finding.failure.summarize()}.")
+
+
+def format_finding(finding: Finding, report: Report, replay_command: ReplayCommand) -> str:
+    """Return a finding's sentence, its evidence, and how to look into it."""
+    failure, lines = finding.failure, [describe_finding(finding, report)]
+    if differences := failure.list_differences():
+        step = (
+            f"step {failure.step} ({report.steps[failure.step]})" if failure.step < len(report.steps) else "the end"
+        )
+        lines.append(f"Compared with the clean runs after {step}:")
+        lines += [f"  - {text}" for text in differences[:MAX_SHOWN]]
+        lines += [f"  - and {len(differences) - MAX_SHOWN} more"] * (len(differences) > MAX_SHOWN)
+    if failure.output:
+        lines += ["Last output:", *(f"  {line}" for line in failure.output[-2 * MAX_SHOWN :])]
+    if finding.similar:
+        counts = Counter(point.fault for point in finding.similar).most_common()
+        others = ", ".join(f"{count} {fault}" for fault, count in counts)
+        lines.append(f"Other points with the same effect: {others}.")
+    lines += [f"Recording: {finding.recording}", f"Replay:    {replay_command(finding.point)}"]
+    return _printable("\n   ".join(lines))
+
+
+def format_report(report: Report, replay_command: ReplayCommand) -> str:
+    """Return the findings and a summary, for a terminal."""
+    parts = [
+        f"{number}. {format_finding(finding, report, replay_command)}\n"
+        for number, finding in enumerate(report.findings, start=1)
+    ]
+    counts = Counter(report.results.values())
+    if counts["not confirmed"]:
+        parts.append("These points failed once, but not in a replay, or also without a fault:")
+        parts += [f"   {point}" for point, result in report.results.items() if result == "not confirmed"][:MAX_SHOWN]
+    found = {0: "No findings", 1: "1 finding"}.get(len(report.findings), f"{len(report.findings)} findings")
+    results = ", ".join(f"{count} {result}" for result, count in counts.most_common())
+    summary = f"{found} at {report.tested} of {len(report.points)} fault points{f' ({results})' if results else ''}"
+    parts.append(f"{summary}; {report.runs} runs in {report.duration_s:.0f} s.")
+    if report.tested < len(report.points):
+        reason = "the exploration was interrupted" if report.is_interrupted else "the budget ran out"
+        parts.append(f"The other points were not tested, because {reason}.")
+    return "\n".join(parts)
+
+
+def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
+    """Return the report for `--json`."""
+    return {
+        "findings": [
+            {
+                "summary": describe_finding(finding, report),
+                "point": str(finding.point),
+                "reason": finding.failure.reason,
+                "step": finding.failure.step,
+                "differences": finding.failure.list_differences(),
+                "output": finding.failure.output,
+                "similar_points": [str(point) for point in finding.similar],
+                "api_faults": finding.faults,
+                "recording": finding.recording,
+                "replay": replay_command(finding.point),
+            }
+            for finding in report.findings
+        ],
+        "steps": report.steps,
+        "points": {str(point): report.results.get(point, "not run") for point in report.points},
+        "varying_fields": report.varying_fields,
+        "notes": report.notes,
+        "runs": report.runs,
+        "duration_s": round(report.duration_s, 1),
+        "interrupted": report.is_interrupted,
+    }
+
+
+def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") -> bytes:
+    """Return JUnit XML with a test case for each point, or with one erroneous case for a broken setup."""
+    suite = ElementTree.Element("testsuite", name="argosy explore", time=f"{report.duration_s:.1f}")
+    findings = {point: finding for finding in report.findings for point in (finding.point, *finding.similar)}
+    if error:
+        case = ElementTree.SubElement(suite, "testcase", classname="explore", name="clean run")
+        ElementTree.SubElement(case, "error", message=_printable(error.partition("\n")[0])).text = _printable(error)
+    for point in report.points:
+        case = ElementTree.SubElement(
+            suite, "testcase", classname=f"explore.{point.fault}", name=_printable(str(point))
+        )
+        if finding := findings.get(point):
+            failure = ElementTree.SubElement(case, "failure", message=describe_finding(finding, report))
+            failure.text = format_finding(finding, report, replay_command)
+        elif (result := report.results.get(point, "not run")) != "passed":
+            ElementTree.SubElement(case, "skipped", message=result)
+    for attribute, path in (
+        ("tests", "*"),
+        ("failures", "*/failure"),
+        ("errors", "*/error"),
+        ("skipped", "*/skipped"),
+    ):
+        suite.set(attribute, str(len(suite.findall(path))))
+    suites = ElementTree.Element("testsuites")
+    suites.append(suite)
+    ElementTree.indent(suites)
+    document: bytes = ElementTree.tostring(suites, encoding="utf-8", xml_declaration=True)
+    return document
+
+
+def _printable(text: str) -> str:
+    return _UNPRINTABLE.sub("", text)

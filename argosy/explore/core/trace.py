@@ -1,0 +1,111 @@
+"""The record of one run: the operator's requests, and the cluster's objects after each step of the scenario."""
+
+from __future__ import annotations
+
+from typing import Final, Literal
+
+from msgspec import Struct, field
+
+from argosy.objects.types import JsonObject
+
+EffectKind = Literal["created", "deleted"]
+READS: Final = ("get", "list", "watch")
+LEASES: Final = "leases.coordination.k8s.io"
+_BOOKKEEPING: Final = ("events", "events.events.k8s.io", LEASES)
+_BOOKKEEPING_GROUPS: Final = (
+    "kopf.dev",
+    "zalando.org",
+    "chaos.argosy.dev",
+    "authentication.k8s.io",
+    "authorization.k8s.io",
+)
+
+
+def is_bookkeeping(resource: str) -> bool:
+    """Return whether a resource says nothing about the operator's results, as Events and leader election do not."""
+    plural, _, group = resource.partition(".")
+    if group == "zalando.org":
+        return plural.endswith("kopfpeerings")
+    return resource in _BOOKKEEPING or group in _BOOKKEEPING_GROUPS
+
+
+class Ref(Struct, frozen=True, order=True):
+    """Names an object. `resource` includes the group, as in `deployments.apps`."""
+
+    kind: str
+    resource: str
+    namespace: str
+    name: str
+
+    def __str__(self) -> str:
+        return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
+
+
+class Call(Struct, frozen=True):
+    """One request of the operator. The target's name is empty for a collection."""
+
+    step: int
+    verb: str
+    target: Ref
+    subresource: str = ""
+    code: int = 200
+    is_change: bool = False
+    """Whether the request changed an object."""
+    can_conflict: bool = False
+    """Whether the request is a write that requires a certain resourceVersion."""
+    can_be_stale: bool = False
+    """Whether the request is a read that accepts any resourceVersion, which a lagging API server may serve."""
+
+
+class Effect(Struct, frozen=True):
+    """A creation or deletion by the operator."""
+
+    action: EffectKind
+    step: int
+    target: Ref
+    is_orphan: bool = False
+    """Whether the object was created for owners that were already gone, so that the garbage collector removes it."""
+
+
+class Step(Struct):
+    """One step of a scenario, and the cluster after it had settled."""
+
+    action: str
+    """What the scenario did, such as `apply 01-web.yaml`, or the verb of a script's request."""
+    target: Ref | None = None
+    """The object of a script's request."""
+    is_start: bool = False
+    """Whether the step starts the operator."""
+    written: list[Ref] = []
+    """The objects that the scenario changed."""
+    objects: list[tuple[Ref, JsonObject]] = []
+    watches: set[str] = set()
+    """The resources that the operator was watching."""
+    unfinished: int = 0
+    """How many objects were still starting or terminating."""
+
+    def __str__(self) -> str:
+        return f"{self.action} {self.target}" if self.target else self.action
+
+
+class Trace(Struct):
+    steps: list[Step] = []
+    calls: list[Call] = []
+    effects: list[Effect] = []
+    written: set[Ref] = field(default_factory=set)
+    """The objects that the operator or the scenario changed. Only these are compared."""
+    generated: dict[str, str] = {}
+    """The `generateName` prefix of every generated name."""
+    uids: dict[str, Ref] = {}
+    """Every object that has existed, by UID."""
+    restless: set[tuple[str, str]] = set()
+    """The resources and field paths that the operator rewrites constantly, such as heartbeats."""
+    is_polling: bool = False
+    """Whether the operator kept working while nothing changed."""
+    longest_pause_s: float = 0.0
+    """The longest time for which nothing happened before the operator changed an object."""
+    user_agent: str = ""
+    refusals: list[str] = []
+    """The first messages with which RBAC denied the operator's requests."""
+    ports: set[int] = set()
+    """The fixed TCP ports that the operator listened on."""

@@ -1,0 +1,212 @@
+"""Runs a scenario once for each fault point, confirms the failures by replaying them, and groups them."""
+
+from __future__ import annotations
+
+import asyncio
+import hashlib
+from collections.abc import Coroutine
+from typing import Any, Final
+
+from msgspec.structs import replace
+
+from argosy.explore.core.findings import Failure, Finding, find_group, have_same_cause, subtract
+from argosy.explore.core.planning import plan_points
+from argosy.explore.core.points import Point
+from argosy.explore.core.report import Report
+from argosy.explore.learning import Learning
+from argosy.explore.pool import Pool, open_pool
+from argosy.explore.run.job import Job, Outcome
+from argosy.explore.settings import PATIENCE_S, Settings, SetupError
+from argosy.host import RealClock
+
+MAX_REPLAYS: Final = 3
+"""How often a failure is replayed before it is dismissed. Some bugs are races that the fault only makes likely."""
+MAX_EARLY_REPLAYS: Final = 6
+"""How many failures are replayed while their first run still waits, which halves the time until they are reported."""
+MIN_PATIENCE_S: Final = 10.0
+PROGRESS_INTERVAL_S: Final = 0.5
+
+
+class Listener:
+    """Receives an exploration's progress. This base class ignores it."""
+
+    def on_note(self, text: str) -> None:
+        """Receive a sentence about how the exploration proceeds."""
+
+    def on_plan(self, report: Report) -> None:
+        """Receive the report once the steps and points are known."""
+
+    def on_progress(self, report: Report, waiting_runs: int) -> None:
+        """Receive the report so far, twice a second."""
+
+
+def explore(
+    settings: Settings, listener: Listener, *, replay: Point | None = None, plan_only: bool = False
+) -> Report:
+    """Explore a scenario, or only replay one point. Ctrl-C returns what was found so far. Raises SetupError."""
+    report = Report()
+    try:
+        with open_pool(settings.jobs) as pool:
+            asyncio.run(_Exploration(pool, settings, listener, report).run(replay, plan_only))
+    except KeyboardInterrupt:
+        report.is_interrupted = True
+    return report
+
+
+class _Exploration:
+    def __init__(self, pool: Pool, settings: Settings, listener: Listener, report: Report) -> None:
+        self._pool, self._settings, self._listener, self._report = pool, settings, listener, report
+        self._began_s = RealClock.monotonic()
+        self._learning = Learning(pool, settings, self._note)
+        self._tasks = asyncio.TaskGroup()
+        self._controls: dict[int | None, asyncio.Task[Outcome]] = {}
+        """The runs without a fault that failures are checked against, by the step after which they linger."""
+        self._suspected: list[Failure] = []
+        self._confirming: list[tuple[Failure, asyncio.Event]] = []
+
+    def _note(self, text: str) -> None:
+        self._report.notes.append(text)
+        self._listener.on_note(text)
+
+    async def run(self, replay: Point | None, plan_only: bool) -> None:
+        await self._learning.learn()
+        self._plan(replay)
+        if plan_only:
+            return
+        try:
+            async with self._tasks:
+                progress = self._tasks.create_task(self._show_progress())
+                # The slow clean run rarely changes anything, so the faults need not wait for it.
+                testing = self._tasks.create_task(self._test_points())
+                if await self._learning.check_slowly():
+                    testing.cancel()
+                    await asyncio.wait([testing])
+                    self._plan(replay)
+                    testing = self._tasks.create_task(self._test_points())
+                await testing
+                for task in (progress, *self._controls.values()):
+                    task.cancel()
+        except ExceptionGroup as errors:
+            raise _first_error(errors) from None
+        finally:
+            self._update_totals()
+
+    def _plan(self, replay: Point | None) -> None:
+        """Plan the points from the current baseline, and forget any results from an earlier one."""
+        baseline, report, settings = self._learning.baseline, self._report, self._settings
+        for task in self._controls.values():
+            task.cancel()
+        self._controls, self._suspected = {}, []
+        if replay is not None and max(replay.step, replay.until) >= len(baseline.steps):
+            raise SetupError(f"--replay {replay}: the scenario's last step is {len(baseline.steps) - 1}")
+        points = [replay] if replay else plan_points(baseline)
+        report.points = [point for point in points if replay or point.fault in (settings.faults or [point.fault])]
+        report.steps = [str(step) for step in baseline.steps]
+        report.varying_fields = baseline.list_varying_fields()
+        report.results = {point: result for point, result in report.results.items() if result == "passed"}
+        report.findings, report.is_replay = [], replay is not None
+        report.patience_s = settings.patience_s or PATIENCE_S
+        if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
+            report.patience_s = min(PATIENCE_S, max(MIN_PATIENCE_S, settings.budget_s / 3))
+        self._listener.on_plan(report)
+
+    async def _show_progress(self) -> None:
+        while True:
+            await asyncio.sleep(PROGRESS_INTERVAL_S)
+            self._update_totals()
+            self._listener.on_progress(self._report, self._pool.idle)
+
+    def _update_totals(self) -> None:
+        self._report.runs, self._report.duration_s = self._pool.finished, RealClock.monotonic() - self._began_s
+
+    async def _test_points(self) -> None:
+        async with asyncio.TaskGroup() as tests:
+            for point in self._report.points:
+                if point not in self._report.results:
+                    tests.create_task(self._test(point))
+
+    async def _test(self, point: Point) -> None:
+        """Run one point, and confirm its failure if it has one."""
+        early_replays: list[asyncio.Task[Outcome]] = []
+
+        def build_job() -> Job | None:
+            is_late = 0 < self._settings.budget_s < RealClock.monotonic() - self._began_s
+            return None if is_late and (self._report.results or self._pool.running > 1) else self._build_job(point)
+
+        def replay_early(failure: Failure) -> None:
+            is_known = any(have_same_cause(failure, other) for other in self._suspected)
+            if not is_known and len(self._suspected) < MAX_EARLY_REPLAYS and self._pool.max_runs > 1:
+                self._suspected.append(failure)
+                early_replays.append(self._tasks.create_task(self._replay(point)))
+                self._start_control(failure)
+
+        try:
+            outcome = await self._pool.run(build_job, replay_early, is_urgent=False)
+            if outcome is not None and outcome.error:
+                outcome = await self._replay(point)
+            if outcome is None:
+                return
+            if outcome.error:
+                raise SetupError(f"the run of {point} failed twice: {outcome.error}")
+            if outcome.failure is None:
+                self._report.results[point] = "passed" if outcome.is_tested else "not reached"
+            else:
+                is_confirmed = await self._confirm(point, outcome.failure, early_replays)
+                self._report.results[point] = "failed" if is_confirmed else "not confirmed"
+        finally:
+            for task in early_replays:
+                task.cancel()
+
+    async def _confirm(self, point: Point, failure: Failure, early_replays: list[asyncio.Task[Outcome]]) -> bool:
+        """Add a failure to the finding with the same cause, or to a new one if a replay fails in the same way."""
+        while busy := next((done for other, done in self._confirming if have_same_cause(failure, other)), None):
+            await busy.wait()
+        if finding := find_group(failure, self._report.findings):
+            finding.similar.append(point)
+            return True
+        entry = failure, asyncio.Event()
+        self._confirming.append(entry)
+        try:
+            control = self._start_control(failure)
+            for _ in range(MAX_REPLAYS):
+                replay = await (early_replays.pop() if early_replays else self._replay(point))
+                if replay.failure is None or not replay.is_tested or not have_same_cause(failure, replay.failure):
+                    continue
+                clean = await asyncio.shield(control)
+                confirmed = subtract(replay.failure, [clean.failure] if clean.failure else [])
+                if confirmed is not None and (finding := find_group(confirmed, self._report.findings)):
+                    finding.similar.append(point)
+                elif confirmed is not None:
+                    self._report.findings.append(Finding(point, confirmed, replay.faults, replay.recording))
+                return confirmed is not None
+            return False
+        finally:
+            self._confirming.remove(entry)
+            entry[1].set()
+
+    def _start_control(self, failure: Failure) -> asyncio.Task[Outcome]:
+        """Return a run without a fault that takes as long as the failing one, starting it unless one exists."""
+        has_waited = failure.reason == "differs" and all(d.aspect in ("count", "field") for d in failure.differences)
+        step = failure.step if has_waited else None
+        if step not in self._controls:
+            self._controls[step] = self._tasks.create_task(
+                self._run(replace(self._build_job(None), linger_step=step))
+            )
+        return self._controls[step]
+
+    def _replay(self, point: Point) -> Coroutine[Any, Any, Outcome]:
+        name = f"{point.fault}-{hashlib.sha256(str(point).encode()).hexdigest()[:8]}"
+        return self._run(replace(self._build_job(point), recording_path=f"{self._settings.results_dir}/{name}"))
+
+    async def _run(self, job: Job) -> Outcome:
+        outcome = await self._pool.run(lambda: job)
+        assert outcome is not None
+        return outcome
+
+    def _build_job(self, point: Point | None) -> Job:
+        job = self._learning.job
+        return replace(job, point=point, settings=replace(job.settings, patience_s=self._report.patience_s))
+
+
+def _first_error(error: Exception) -> Exception:
+    return _first_error(error.exceptions[0]) if isinstance(error, ExceptionGroup) else error

@@ -1,0 +1,155 @@
+"""Runs a scenario without faults to learn what it leads to, and explains why if that does not work."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Final
+
+import msgspec
+from msgspec.structs import replace
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.trace import READS, Trace
+from argosy.explore.pool import Pool
+from argosy.explore.run.job import Job, Outcome
+from argosy.explore.settings import Settings, SetupError
+
+SLOW_SETTLE_S: Final = 6.0
+"""The silence that the slow clean run waits for. It exceeds the five seconds after which many operators requeue."""
+MAX_LISTED: Final = 5
+_NOT_FOUND: Final = ("code 126", "code 127")
+
+
+class Learning:
+    """The clean runs of a scenario. After `learn`, `job` is the template of a run that is compared with them."""
+
+    baseline: Baseline
+
+    def __init__(self, pool: Pool, settings: Settings, note: Callable[[str], None]) -> None:
+        self._pool, self._note = pool, note
+        self.job = Job(settings=settings)
+        self._runs = 0
+
+    async def learn(self) -> None:
+        """Run the scenario three times. Raises SetupError unless the runs pass and agree."""
+        first = await self._run_first()
+        self.job = replace(
+            self.job, restless=first.restless, is_isolated=bool(first.ports) and self._pool.max_runs > 1
+        )
+        outcomes = await asyncio.gather(self._run(), self._run())
+        if self._pool.max_runs > 1 and not _all_agree(first, outcomes, self.job):
+            reason = f"listens on port {min(first.ports)}" if first.ports else "behaves differently in parallel runs"
+            self.job = replace(self.job, is_isolated=False)
+            serial = [await self._run(), await self._run()]
+            if first.ports or _all_agree(first, serial, self.job):
+                self._note(f"The operator {reason}, so only one run takes place at a time.")
+                self._pool.max_runs = 1
+            outcomes = (serial[0], serial[1])
+        self._adopt([first, *(_require_trace(outcome, "passed once but then failed") for outcome in outcomes)])
+
+    async def check_slowly(self) -> bool:
+        """Run the scenario with long pauses, and learn again if that ends differently. Return whether it did."""
+        settings = self.job.settings
+        slow_job = replace(settings, settle_s=max(SLOW_SETTLE_S, settings.settle_s))
+        slow = _require_trace(await self._run(slow_job), "passed three times but then failed")
+        if slow.restless <= self.baseline.restless and _agrees(self.baseline, slow):
+            return False
+        self.job = replace(self.job, restless=slow.restless | self.baseline.restless)
+        if slow.longest_pause_s < 0.8 * settings.settle_s:
+            self._adopt([*self.baseline.traces, slow])
+            return True
+        settle_s = round(1.2 * slow.longest_pause_s + 0.5, 1)
+        self._note(f"The operator acts after {slow.longest_pause_s:.1f} s of silence; using --settle {settle_s:g}s.")
+        self.job = replace(self.job, settings=replace(settings, settle_s=settle_s))
+        outcomes = await asyncio.gather(self._run(), self._run())
+        self._adopt([slow, *(_require_trace(outcome, "passed before but then failed") for outcome in outcomes)])
+        return True
+
+    async def _run_first(self) -> Trace:
+        outcome, settings = await self._run(), self.job.settings
+        has_exited = outcome.failure and outcome.failure.reason == "exit"
+        if has_exited and settings.operator and settings.actions[0].verb == "run":
+            # The operator may need the CRDs that the script installs.
+            self.job = replace(self.job, starts_late=True)
+            late = await self._run()
+            outcome = late if late.trace and late.trace.steps and not late.failure else outcome
+        trace = _require_trace(outcome, "fails")
+        if not trace.steps:
+            raise SetupError("the test starts no operator; start it with `cluster.spawn`")
+        if not any(call.is_change for call in trace.calls):
+            raise SetupError(_explain_idle_operator(trace))
+        for message in trace.refusals:
+            self._note(f"RBAC denies a request even without a fault: {message}")
+        return trace
+
+    async def _run(self, settings: Settings | None = None) -> Outcome:
+        self._runs += 1
+        job = replace(
+            self.job, settings=settings or self.job.settings, baseline_file="", revision_offset=7 * self._runs
+        )
+        outcome = await self._pool.run(lambda: job)
+        assert outcome is not None
+        return outcome
+
+    def _adopt(self, traces: Sequence[Trace]) -> None:
+        self.baseline = Baseline(traces, self.job.settings.ignored)
+        if problem := _find_disagreement(self.baseline):
+            raise SetupError(
+                f"the clean runs disagree: {problem}. Make the scenario repeatable, raise --settle if the operator "
+                "was not finished, or exclude a kind with --ignore"
+            )
+        path = f"{self._pool.directory}/baseline-{self._runs}.json"
+        Path(path).write_bytes(msgspec.json.encode(traces))
+        self.job = replace(self.job, baseline_file=path)
+
+
+def _agrees(baseline: Baseline, trace: Trace) -> bool:
+    """Return whether a clean run has the baseline's state after every step."""
+    indexes = [(baseline.match_step(index, step, trace), step) for index, step in enumerate(trace.steps)]
+    differs = any(baseline.compare(index, step.objects, trace) for index, step in indexes if index is not None)
+    return not differs and not baseline.find_extra_effects(trace, None)
+
+
+def _all_agree(first: Trace, outcomes: Sequence[Outcome], job: Job) -> bool:
+    traces = [outcome.trace for outcome in outcomes if outcome.trace and not outcome.failure]
+    return len(traces) == len(outcomes) and not _find_disagreement(Baseline([first, *traces], job.settings.ignored))
+
+
+def _find_disagreement(baseline: Baseline) -> str:
+    """Return how the clean runs differ if that rules out comparing others with them."""
+    if unstable := baseline.list_unstable_objects():
+        return f"only some of them end with {', '.join(unstable[:MAX_LISTED])}"
+    if baseline.shared_steps < 2:
+        return "the scenario's first write differs between them"
+    return ""
+
+
+def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
+    """Return a clean run's trace. Raises SetupError with the reason if the run failed."""
+    failure, trace = outcome.failure, outcome.trace
+    if trace is None:
+        raise SetupError(outcome.error)
+    if failure is None:
+        return trace
+    where = f" in step {failure.step} ({trace.steps[failure.step]})" if failure.step < len(trace.steps) else ""
+    lines = [f"the scenario {what_happened} without any fault{where}: {failure.detail}"]
+    lines += [f"    {line}" for line in (*failure.output, *trace.refusals)]
+    if failure.reason == "exit" and failure.detail.endswith(_NOT_FOUND):
+        lines.append("Check the command of --operator. It runs in a shell, in the current directory.")
+    elif failure.reason != "scenario" and not trace.calls:
+        lines.append(
+            'The operator must run in the foreground and use $KUBECONFIG, as in `--kubeconfig "$KUBECONFIG"`.'
+        )
+    elif failure.reason == "exit" and failure.step == 0:
+        lines.append("If the operator needs CRDs or other objects to start, pass them with --setup.")
+    raise SetupError("\n".join(lines))
+
+
+def _explain_idle_operator(trace: Trace) -> str:
+    read = sorted({call.target.resource for call in trace.calls if call.verb in READS})
+    lines = [f"the operator changes nothing during the scenario; it only reads {', '.join(read) or 'Leases'}"]
+    lines += [f"    {message}" for message in trace.refusals]
+    lines.append("Check that it watches the scenario's namespace. If it is slow to react, raise --settle.")
+    return "\n".join(lines)

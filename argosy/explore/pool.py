@@ -1,0 +1,125 @@
+"""Hands jobs to the process that forks the runs (`argosy.explore.run`), and limits how many run at once.
+
+Most of a failing run's time is spent waiting for a retry that never comes. Such a run gives up its share of the CPUs,
+so that only memory limits the number of waiting runs.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import heapq
+import itertools
+import os
+import socket
+import subprocess
+import sys
+from collections.abc import AsyncIterator, Callable, Iterator
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from argosy.explore.core.findings import Failure
+from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
+from argosy.explore.settings import SetupError
+
+RUNS_PER_CPU: Final = 3
+"""Even a run that goes well spends most of its time making sure that nothing more happens."""
+MAX_RUNS: Final = 64
+RUN_MEMORY_BYTES: Final = 300 << 20
+_MESSAGE: Final = msgspec.json.Decoder(Waiting | Outcome)
+
+
+class Pool:
+    """The runs of one exploration. `directory` is for their shared files, and is removed at the end."""
+
+    def __init__(self, link: socket.socket, directory: str, jobs: int) -> None:
+        self._link, self.directory = link, directory
+        self.max_runs = jobs or max(1, min(MAX_RUNS, _available_memory_bytes() // RUN_MEMORY_BYTES))
+        self._max_active = jobs or RUNS_PER_CPU * len(os.sched_getaffinity(0))
+        self._queue: list[tuple[bool, int, asyncio.Future[None]]] = []
+        self._tickets = itertools.count()
+        self.running = self.idle = self.finished = 0
+
+    async def run(
+        self,
+        build_job: Callable[[], Job | None],
+        on_suspicion: Callable[[Failure], None] = lambda _failure: None,
+        *,
+        is_urgent: bool = True,
+    ) -> Outcome | None:
+        """Wait for a turn, then perform the job that `build_job` returns, if any. Cancelling this ends the run.
+
+        `on_suspicion` is called if the run begins to wait for the operator to correct a difference.
+        """
+        turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        heapq.heappush(self._queue, (not is_urgent, next(self._tickets), turn))
+        is_idle = False
+        try:
+            self._admit()
+            await turn
+            if (job := build_job()) is None:
+                return None
+            async with self._connect() as (reader, writer):
+                writer.write(msgspec.json.encode(job) + b"\n")
+                while line := await reader.readline():
+                    message = _MESSAGE.decode(line)
+                    if isinstance(message, Outcome):
+                        self.finished += 1
+                        await reader.read()  # The process has exited, so its ports are free.
+                        return message
+                    self.idle, is_idle = self.idle + (not is_idle), True
+                    if message.failure is not None:
+                        on_suspicion(message.failure)
+                    self._admit()
+            return Outcome(error="the run's process was killed; the machine may be out of memory, so lower --jobs")
+        finally:
+            self.running -= turn.done() and not turn.cancelled()
+            self.idle -= is_idle
+            self._admit()
+
+    def _admit(self) -> None:
+        while self._queue and self.running < self.max_runs and self.running - self.idle < self._max_active:
+            turn = heapq.heappop(self._queue)[2]
+            if not turn.done():
+                self.running += 1
+                turn.set_result(None)
+
+    @contextlib.asynccontextmanager
+    async def _connect(self) -> AsyncIterator[tuple[asyncio.StreamReader, asyncio.StreamWriter]]:
+        ours, theirs = socket.socketpair()
+        with theirs:
+            socket.send_fds(self._link, [b"r"], [theirs.fileno()])
+        reader, writer = await asyncio.open_connection(sock=ours, limit=MAX_MESSAGE_BYTES)
+        with contextlib.closing(writer):
+            yield reader, writer
+
+
+@contextlib.contextmanager
+def open_pool(jobs: int) -> Iterator[Pool]:
+    """Start the process that forks runs. On exit, wait until it has removed everything. Raises SetupError."""
+    ours, theirs = socket.socketpair()
+    with theirs:
+        # -P instead of PYTHONSAFEPATH, which the operator would inherit.
+        command = [sys.executable, "-P", "-m", "argosy.explore.run"]
+        process = subprocess.Popen(command, stdin=theirs.fileno(), stdout=subprocess.DEVNULL, start_new_session=True)
+    try:
+        with ours.makefile("rb") as stream:
+            directory = os.fsdecode(stream.readline().rstrip(b"\n"))
+        if not directory:
+            raise SetupError("cannot start the control plane; the reason is printed above")
+        yield Pool(ours, directory, jobs)
+    finally:
+        ours.close()
+        process.wait()
+
+
+def _available_memory_bytes() -> int:
+    """Return the memory that the machine has to spare, within the limit of a container."""
+    lines = Path("/proc/meminfo").read_text(encoding="ascii").splitlines()
+    available = next(int(line.split()[1]) << 10 for line in lines if line.startswith("MemAvailable:"))
+    for name in ("memory.max", "memory/memory.limit_in_bytes"):
+        with contextlib.suppress(OSError, ValueError):
+            available = min(available, int(Path("/sys/fs/cgroup", name).read_text(encoding="ascii")))
+    return available * 3 // 4

@@ -1,0 +1,57 @@
+"""Shows an exploration's progress: as one updated line on a terminal, and as occasional lines in a log."""
+
+from __future__ import annotations
+
+import shutil
+from typing import Final, Self, TextIO
+
+from argosy.explore.core.report import Report, describe_finding
+from argosy.explore.explorer import Listener
+
+LOG_INTERVAL_S: Final = 15.0
+MAX_STEPS_SHOWN: Final = 20
+_CLEAR_LINE: Final = "\r\x1b[K"
+
+
+class TerminalProgress(Listener):
+    """Prints progress to a stream. As a context manager, it removes its unfinished line at the end."""
+
+    def __init__(self, stream: TextIO) -> None:
+        self._stream = stream
+        self._clear = _CLEAR_LINE if stream.isatty() else ""
+        self._logged_s = 0.0
+        self._announced = 0
+
+    def __enter__(self) -> Self:
+        self.on_note("Running the scenario without faults to learn what the operator does.")
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        print(self._clear, file=self._stream, flush=True)
+
+    def on_note(self, text: str) -> None:
+        print(f"{self._clear}{text}", file=self._stream, flush=True)
+
+    def on_plan(self, report: Report) -> None:
+        self._announced = 0
+        for index, step in enumerate(report.steps[:MAX_STEPS_SHOWN]):
+            self.on_note(f"  step {index}: {step}")
+        if len(report.steps) > MAX_STEPS_SHOWN:
+            self.on_note(f"  and {len(report.steps) - MAX_STEPS_SHOWN} more steps")
+        self.on_note(
+            f"Replaying {report.points[0]}." if report.is_replay else f"Planned {len(report.points)} fault points."
+        )
+
+    def on_progress(self, report: Report, waiting_runs: int) -> None:
+        for finding in report.findings[self._announced :]:
+            self.on_note(f"Found: {describe_finding(finding, report)}")
+        self._announced = len(report.findings)
+        line = f"[{report.duration_s:3.0f} s] {report.tested}/{len(report.points)} points, {self._announced} found"
+        if waiting_runs:
+            line += f", {waiting_runs} waiting up to {report.patience_s:g} s for the operator"
+        if self._clear:
+            width = shutil.get_terminal_size().columns - 1
+            print(f"{self._clear}{line[:width]}", end="", file=self._stream, flush=True)
+        elif report.duration_s - self._logged_s >= LOG_INTERVAL_S:
+            self._logged_s = report.duration_s
+            self.on_note(line)

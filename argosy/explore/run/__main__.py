@@ -1,0 +1,180 @@
+"""`python -m argosy.explore.run` imports the control plane once, and forks a process for each run.
+
+Its standard input is a socket, on which it receives one further socket per run. It runs in its own session. When the
+explorer goes away for any reason, it ends all runs, kills what they left running and removes their files.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import fcntl
+import importlib
+import os
+import select
+import shutil
+import signal
+import socket
+import tempfile
+import traceback
+from pathlib import Path
+from typing import Final, NoReturn
+
+import msgspec
+
+from argosy import logs
+from argosy.daemon import fast_imports, process_memory
+from argosy.deploy.linux import children
+from argosy.explore.core.findings import Failure
+from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
+
+PREFIX: Final = "argosy-explore-"
+MAX_ROOT_CHARS: Final = 70
+"""The longest directory that leaves room for the runs' Unix sockets, whose paths are limited to 107 bytes."""
+REAP_INTERVAL_S: Final = 0.1
+GRACE_CHECKS: Final = 50
+"""How many times to check whether the runs have ended by themselves before killing them."""
+PRELOADED: Final = (
+    "uvloop",
+    "argosy.explore.run.run",
+    "argosy.etcd.local",
+    "argosy.control_plane.apiserver.edges.rest.start",
+    "argosy.control_plane.controllers.manager",
+    "argosy.control_plane.scheduler.scheduler",
+    "argosy.node_agent.hollow.nodes",
+    "argosy.deploy.lifecycle.store.store_reader",
+)
+
+
+def main() -> None:
+    link = socket.socket(fileno=os.dup(0))
+    for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+        signal.signal(number, lambda *_: link.shutdown(socket.SHUT_RDWR))
+    children.become_subreaper()
+    parent = tempfile.gettempdir()
+    parent = parent if len(parent) + len(PREFIX) + 9 <= MAX_ROOT_CHARS else "/tmp"  # noqa: S108
+    _remove_abandoned(parent)
+    root, runs = tempfile.mkdtemp(prefix=PREFIX, dir=parent), set[int]()
+    try:
+        fcntl.flock(os.open(root, os.O_RDONLY), fcntl.LOCK_EX)
+        _prepare(root)
+        link.sendall(os.fsencode(root) + b"\n")
+        _serve(link, root, runs)
+    except ConnectionError:
+        pass  # The explorer is gone.
+    finally:
+        for _ in range(GRACE_CHECKS):
+            if _reap(root, runs):
+                select.select([], [], [], REAP_INTERVAL_S)
+        _kill_children(set())
+        shutil.rmtree(root, ignore_errors=True)
+
+
+def _remove_abandoned(parent: str) -> None:
+    """Remove the directories of this user's explorations whose processes were all killed at once."""
+    for path in Path(parent).glob(f"{PREFIX}*/pki"):
+        with contextlib.suppress(OSError), contextlib.ExitStack() as closing:
+            handle = os.open(path.parent, os.O_RDONLY | os.O_NOFOLLOW)
+            closing.callback(os.close, handle)
+            fcntl.flock(handle, fcntl.LOCK_EX | fcntl.LOCK_NB)
+            if os.fstat(handle).st_uid == os.geteuid() and (path / "ca.key").exists():
+                shutil.rmtree(path.parent)
+
+
+def _prepare(root: str) -> None:
+    with fast_imports.fast_imports():
+        for name in PRELOADED:
+            importlib.import_module(name)
+        from argosy.explore.run import sandbox
+
+        sandbox.issue_certificates(root)
+
+
+def _serve(link: socket.socket, root: str, runs: set[int]) -> None:
+    while True:
+        if select.select([link], [], [], REAP_INTERVAL_S)[0]:
+            descriptors = socket.recv_fds(link, 1, 1)[1]
+            if not descriptors:
+                return
+            with socket.socket(fileno=descriptors[0]) as connection:
+                connection.set_inheritable(False)
+                if (pid := os.fork()) == 0:
+                    link.close()
+                    _become_run(connection, f"{root}/{os.getpid()}")
+                runs.add(pid)
+        _reap(root, runs)
+
+
+def _reap(root: str, runs: set[int]) -> bool:
+    """Clean up after the runs that have ended, and return whether any are left."""
+    for pid in [pid for pid in runs if os.waitpid(pid, os.WNOHANG)[0]]:
+        runs.remove(pid)
+        _kill_children(runs)
+        shutil.rmtree(f"{root}/{pid}", ignore_errors=True)
+    return bool(runs)
+
+
+def _kill_children(spared: set[int]) -> None:
+    """Kill this process's other children, and then theirs, which it inherits as a subreaper."""
+    while True:
+        pids = map(int, filter(str.isdecimal, os.listdir("/proc")))
+        found = [pid for pid in pids if pid not in spared and children.read_parent_pid(pid) == os.getpid()]
+        if not found:
+            return
+        for pid in found:
+            os.kill(pid, signal.SIGKILL)
+            os.waitpid(pid, 0)
+
+
+def _become_run(connection: socket.socket, directory: str) -> NoReturn:
+    import uvloop
+
+    from argosy.explore.run import sandbox
+
+    try:
+        for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
+            signal.signal(number, signal.SIG_DFL)
+        children.become_subreaper()
+        os.mkdir(directory)
+        logs.setup("warning", f"{directory}/control-plane.log")
+        process_memory.reduce_gc_frequency()
+        with connection.makefile("rb") as stream:
+            job = msgspec.json.decode(stream.readline(MAX_MESSAGE_BYTES), type=Job)
+        if job.is_isolated:
+            sandbox.isolate_network()
+        uvloop.new_event_loop().run_until_complete(_perform(job, directory, connection))
+    except BaseException:
+        with contextlib.suppress(OSError):
+            _send(connection, Outcome(error=f"the run broke down:\n{traceback.format_exc()}"))
+    finally:
+        os._exit(0)
+
+
+async def _perform(job: Job, directory: str, connection: socket.socket) -> None:
+    from argosy.explore.run import run
+
+    sent: list[Waiting] = []
+
+    def report_idle(failure: Failure | None) -> None:
+        if not sent or (failure is not None and sent[-1].failure is None):
+            sent.append(Waiting(failure))
+            _send(connection, sent[-1])
+
+    def cancel() -> None:
+        loop.remove_reader(connection.fileno())
+        task.cancel()
+
+    loop, task = asyncio.get_running_loop(), asyncio.create_task(run.perform(job, directory, report_idle))
+    loop.add_reader(connection.fileno(), cancel)  # The explorer sends nothing more, so this means that it hung up.
+    outcome = await task
+    loop.remove_reader(connection.fileno())
+    _send(connection, outcome)
+
+
+def _send(connection: socket.socket, message: Waiting | Outcome) -> None:
+    connection.setblocking(True)
+    connection.sendall(msgspec.json.encode(message) + b"\n")
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,73 @@
+"""Measures for how long the operator and the cluster have been quiet, in a way that holds on a loaded machine.
+
+Time passes in ticks. A tick that arrives late counts only a little more than one on time, because this process serves
+the cluster and was not running. A tick in which the operator is waiting for a CPU does not count as quiet.
+"""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.explore.run.objects import Change, ClusterObjects
+from argosy.explore.run.programs import Program
+from argosy.explore.run.tracer import Tracer
+from argosy.host import RealClock
+
+TICK_S: Final = 0.025
+SLOW_TICK_S: Final = 0.2
+SLOW_AFTER_S: Final = 3.0
+BUSY_WEIGHT: Final = 0.2
+"""How much the time counts while the operator computes. It is above 0 so that a busy loop cannot stop the clock."""
+MAX_PAUSES: Final = 1000
+
+
+class Activity:
+    """Clocks that `tick` advances, and that activity resets."""
+
+    def __init__(self, tracer: Tracer, objects: ClusterObjects, operators: Sequence[Program]) -> None:
+        self._tracer, self._objects, self._operators = tracer, objects, operators
+        self._requests = self._writes = 0
+        self._ticked = asyncio.Event()
+        self.elapsed_s = 0.0
+        """The time that the operator has had. It is never reset."""
+        self.quiet_s = 0.0
+        """The time without any change, request or computation."""
+        self.unchanged_s = 0.0
+        """The time without a change that matters."""
+        self.unwritten_s = 0.0
+        """The time without any attempt to write."""
+        self.pauses: list[tuple[float, set[Change]]] = []
+        """The changes that came after a silence, with its length."""
+        self._was_unfinished = False
+
+    def reset(self) -> None:
+        self.quiet_s = self.unchanged_s = self.unwritten_s = 0.0
+
+    async def next_tick(self) -> None:
+        await self._ticked.wait()
+
+    async def tick(self) -> None:
+        """Sleep for one tick and update the clocks. One task calls this in a loop, and others use `next_tick`."""
+        interval_s, began_s = SLOW_TICK_S if self.unchanged_s > SLOW_AFTER_S else TICK_S, RealClock.monotonic()
+        await asyncio.sleep(interval_s)
+        tracer, version = self._tracer, self._objects.version
+        changes = self._objects.refresh()
+        is_busy = tracer.in_flight.total() > 0 or any(program.is_busy() for program in self._operators)
+        passed_s = min(RealClock.monotonic() - began_s, 1.5 * interval_s) * (BUSY_WEIGHT if is_busy else 1)
+        if changes and self.unchanged_s > 4 * TICK_S and not self._was_unfinished and len(self.pauses) < MAX_PAUSES:
+            self.pauses.append((self.unchanged_s, changes))
+        if changes:
+            self._was_unfinished = self._objects.count_unfinished() > 0
+        is_active = is_busy or tracer.requests != self._requests or version != self._objects.version
+        self.elapsed_s += passed_s
+        self.quiet_s = 0.0 if is_active else self.quiet_s + passed_s
+        self.unchanged_s = 0.0 if changes else self.unchanged_s + passed_s
+        self.unwritten_s = 0.0 if tracer.writes != self._writes else self.unwritten_s + passed_s
+        self._requests, self._writes = tracer.requests, tracer.writes
+
+    def wake_waiters(self) -> None:
+        """Resume the tasks in `next_tick`."""
+        self._ticked.set()
+        self._ticked = asyncio.Event()

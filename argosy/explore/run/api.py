@@ -1,0 +1,78 @@
+"""Makes a run's own API requests directly in the API server's pipeline, which is in the same process."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Collection
+from typing import Any, Final
+
+import orjson
+
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType, User, WriteOptions
+from argosy.control_plane.apiserver.state.resources import ServedResource
+from argosy.objects import errors, meta
+from argosy.objects.types import JsonObject
+
+OWN_USER: Final = "argosy-explore"
+POLL_S: Final = 0.01
+KIND_ATTEMPTS: Final = 500
+"""How many times to look for a kind whose CRD exists but is not served yet."""
+
+
+class Api:
+    """An administrator's client."""
+
+    def __init__(self, pipeline: RequestPipeline, user: str = OWN_USER) -> None:
+        self._pipeline = pipeline
+        self._user = User(user, ("system:masters", "system:authenticated"))
+
+    async def apply(self, obj: JsonObject) -> None:
+        """Apply an object on the server, and wait until the watch cache has it. Raises ApiError."""
+        options = WriteOptions(field_manager=OWN_USER, field_validation="Strict", force=True)
+        await self._send("patch", obj, body=orjson.dumps(obj), patch_type=PatchType.APPLY, write_options=options)
+
+    async def create(self, obj: JsonObject) -> None:
+        """Create an object, and wait until the watch cache has it. Raises ApiError."""
+        await self._send("create", obj, body=orjson.dumps(obj))
+
+    async def delete(self, obj: JsonObject) -> None:
+        """Delete an object and its dependents as kubectl does, without waiting for finalizers. Raises ApiError."""
+        await self._send("delete", obj, delete_options={"propagationPolicy": "Background"})
+
+    async def delete_if_present(self, obj: JsonObject) -> None:
+        with contextlib.suppress(errors.ApiError):
+            await self.delete(obj)
+
+    def list_cached(self, group: str, plural: str) -> Collection[JsonObject]:
+        """Return a built-in resource's objects from the watch cache."""
+        served = self._pipeline.context.resources.storage_resource(group, plural)
+        return [entry.obj for entry in served.cache.entries()] if served else ()
+
+    async def wait_for_definitions(self) -> None:
+        """Wait until every CRD is served. A CRD that cannot be is left for its first use to report."""
+        for _ in range(KIND_ATTEMPTS):
+            specs = map(meta.spec, self.list_cached("apiextensions.k8s.io", "customresourcedefinitions"))
+            resources = self._pipeline.context.resources
+            if all(resources.storage_resource(spec["group"], spec["names"]["plural"]) for spec in specs):
+                return
+            await asyncio.sleep(POLL_S)
+
+    async def _send(self, verb: str, obj: JsonObject, **fields: Any) -> None:
+        served = await self._find_resource(obj)
+        namespace = (meta.namespace(obj) or "default") if served.kind.namespaced else ""
+        name = "" if verb == "create" else meta.name(obj)
+        await self._pipeline.handle(ApiRequest(self._user, verb, served, namespace, name, **fields))
+        await self._pipeline.context.feeder.wait_until_consistent()
+
+    async def _find_resource(self, obj: JsonObject) -> ServedResource:
+        group, _, version = str(obj["apiVersion"]).rpartition("/")
+        resources = self._pipeline.context.resources
+        if resources.by_kind(group, version, obj["kind"]) is None:
+            await self.wait_for_definitions()
+        served = resources.by_kind(group, version, obj["kind"])
+        if served is None:
+            message = f"the cluster has no kind {obj['kind']} in {obj['apiVersion']}; pass its CRD with --setup"
+            raise errors.status_error(404, "NotFound", message)
+        return served

@@ -1,0 +1,153 @@
+"""Injects a run's fault: creates and deletes its ApiFaults, and kills and restarts the operator."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.explore.core.points import LAG_S, STALLS, Point, build_api_faults
+from argosy.explore.run.world import World
+from argosy.host import RealClock
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+BRIEF_QUIET_S: Final = 0.15
+"""How long a cluster in the expected state must be quiet before the scenario goes on."""
+RECOVERY_QUIET_S: Final = 1.5
+"""The same after a fault. Most libraries first retry after a second or less."""
+MAX_HOLD_S: Final = 4.0
+"""The longest time for which a step holds back events from an operator that keeps writing."""
+MAX_CRASH_TICKS: Final = 40
+"""How long a crash waits for the operator's last write to finish."""
+
+
+class Injection:
+    """The fault of one run. Without a point, it does nothing."""
+
+    def __init__(self, world: World, point: Point | None) -> None:
+        self._world, self._point = world, point
+        self.faults: list[JsonObject] = []
+        """The ApiFaults that were created."""
+        self.fired_s = 0.0
+        """When the fault first fired, in Unix seconds, or 0."""
+        self.is_holding = False
+        """Whether the operator is being kept from seeing the scenario's steps."""
+        self._is_armed = self._has_crashed = False
+        self._disturbed_step = -1
+        self._stale_revision = self._crash_ticks = 0
+
+    @property
+    def is_disturbed(self) -> bool:
+        """Whether the fault has struck or ended during the current step."""
+        return self._disturbed_step == self._world.tracer.step
+
+    @property
+    def is_crashing(self) -> bool:
+        """Whether the operator is cut off and about to be killed."""
+        return self._point is not None and self._point.fault == "crash" and self.fired_s > 0 and not self._has_crashed
+
+    @property
+    def required_quiet_s(self) -> float:
+        """How long the cluster must be quiet before the operator can be taken to have finished a step."""
+        if self._point is not None and self._point.fault == "lag" and self._is_armed:
+            return LAG_S + 3 * BRIEF_QUIET_S
+        return RECOVERY_QUIET_S if self.is_disturbed else BRIEF_QUIET_S
+
+    async def before_step(self, index: int) -> None:
+        """Arm the fault if it begins with this step."""
+        point = self._point
+        if point is None or self._is_armed or index < point.step or point.fault == "stale-restart":
+            return
+        self._is_armed = True
+        self.is_holding = point.fault in (*STALLS, "downtime")
+        if point.fault == "downtime":
+            self._note_firing()
+            await self._world.kill_operators()
+        await self._create_faults()
+
+    async def after_action(self, index: int, revision: int) -> None:
+        """Let a step take effect while events are held back, and release them after the fault's last step.
+
+        `revision` is that of the scenario's write.
+        """
+        point = self._point
+        if point is not None and index == point.step:
+            self._stale_revision = revision
+        if point is None or not self.is_holding:
+            return
+        # While only one watch is stalled, the operator keeps working with a partly outdated view.
+        await self._wait_until_unchanged(RECOVERY_QUIET_S if point.resource else BRIEF_QUIET_S)
+        if index >= point.until or self._world.objects.awaits_finalizer():
+            await self.release()
+
+    async def release(self) -> None:
+        """End a fault that holds back events."""
+        self.is_holding = False
+        self._disturbed_step = self._world.tracer.step
+        await self._delete_faults()
+        if not all(program.is_started for program in self._world.operators):
+            self._world.start_operators()
+        self._world.activity.reset()
+
+    async def restart_on_stale_view(self, index: int) -> bool:
+        """Restart the operator on an old view if the fault calls for that after this step. Return whether it did."""
+        point, world = self._point, self._world
+        if point is None or point.fault != "stale-restart" or index != point.until or self._is_armed:
+            return False
+        revisions = world.tracer.deletion_revisions.get(point.step, [])[point.nth - 1 :]
+        revision = next(iter(revisions), 0) if point.verb else self._stale_revision
+        if not revision:
+            return False
+        self._is_armed = True
+        watched = set(+world.tracer.watches)
+        await world.kill_operators()
+        await self._create_faults(revision)
+        world.start_operators()
+        deadline_s = world.activity.elapsed_s + 5 * MAX_HOLD_S
+        while world.activity.elapsed_s < deadline_s and not (
+            world.tracer.is_connected and (watched <= set(+world.tracer.watches) or world.activity.quiet_s > LAG_S)
+        ):
+            await world.activity.next_tick()
+        await self._wait_until_unchanged(RECOVERY_QUIET_S)
+        await self.release()
+        return True
+
+    async def on_tick(self) -> None:
+        """Note whether the fault has fired, and turn a cut-off into a crash and a restart."""
+        if self._point is None or not self.faults:
+            return
+        if not self.fired_s and self._has_fired():
+            self._note_firing()
+        if self.is_crashing:
+            self._crash_ticks += 1
+            if self._world.tracer.in_flight[self._point.verb] and self._crash_ticks < MAX_CRASH_TICKS:
+                return
+            await self._world.kill_operators()
+            await self.release()
+            self._has_crashed = True
+
+    def _has_fired(self) -> bool:
+        return any(
+            meta.status(item).get("fired") for item in self._world.api.list_cached("chaos.argosy.dev", "apifaults")
+        )
+
+    def _note_firing(self) -> None:
+        self.fired_s, self._disturbed_step = RealClock.now(), self._world.tracer.step
+
+    async def _create_faults(self, revision: int = 0) -> None:
+        assert self._point is not None
+        self.faults = build_api_faults(self._point, self._world.operator_users, revision)
+        for fault in self.faults:
+            await self._world.api.create(fault)
+
+    async def _delete_faults(self) -> None:
+        if not self.fired_s and self._has_fired():
+            self._note_firing()
+        for fault in self.faults:
+            await self._world.api.delete_if_present(fault)
+
+    async def _wait_until_unchanged(self, window_s: float) -> None:
+        activity = self._world.activity
+        deadline_s = activity.elapsed_s + MAX_HOLD_S
+        activity.reset()
+        while activity.unchanged_s < window_s and activity.elapsed_s < deadline_s:
+            await activity.next_tick()

@@ -1,0 +1,56 @@
+"""The messages between the explorer and the process of one run."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from msgspec import Struct
+
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.points import Point
+from argosy.explore.core.trace import Trace
+from argosy.explore.settings import Settings
+from argosy.objects.types import JsonObject
+
+MAX_MESSAGE_BYTES: Final = 512 << 20
+
+
+class Job(Struct, kw_only=True):
+    """What one run does. Without `baseline_file` it is a clean run, which waits for silence after each step."""
+
+    settings: Settings
+    baseline_file: str = ""
+    """A JSON file with the traces of the clean runs."""
+    point: Point | None = None
+    restless: set[tuple[str, str]] = set()
+    """The constantly changing fields that earlier clean runs found."""
+    revision_offset: int = 0
+    """How many writes precede the run. It differs between clean runs, so that stored resourceVersions do too."""
+    linger_step: int | None = None
+    """A step after which to wait as long as a faulty run would, to see what the operator does by itself."""
+    starts_late: bool = False
+    """Whether the operator starts only after the script has installed its CRDs."""
+    is_isolated: bool = False
+    """Whether the run gets its own network namespace, because the operator listens on a fixed port."""
+    recording_path: str = ""
+    """Where to save the recording if the run fails, without a suffix."""
+
+
+class Waiting(Struct, tag=True):
+    """Says that a run is idle and uses almost no CPU. `failure` is what it will report if nothing changes."""
+
+    failure: Failure | None = None
+
+
+class Outcome(Struct, tag=True):
+    """The result of a run, and its last message."""
+
+    failure: Failure | None = None
+    error: str = ""
+    """Why the run could not be carried out."""
+    is_tested: bool = True
+    """False if the fault never fired, or if the scenario gave up before the operator could recover."""
+    trace: Trace | None = None
+    """The trace of a clean run."""
+    faults: list[JsonObject] = []
+    recording: str = ""

@@ -1,0 +1,120 @@
+"""Follows the cluster's objects in the API server's watch caches, and tells which of their changes matter."""
+
+from __future__ import annotations
+
+from collections import Counter
+from typing import Final
+
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.state.resources import ServedResource
+from argosy.explore.core.states import flatten
+from argosy.explore.core.trace import Ref, Trace, is_bookkeeping
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+
+RESTLESS_CHANGES: Final = 5
+"""How often a field must change in one long step to count as a heartbeat."""
+Change = tuple[str, str]
+"""A resource and the path of a changed field. The path is empty for a creation or deletion."""
+
+
+def resource_name(served: ServedResource) -> str:
+    return f"{served.plural}.{served.group}" if served.group else served.plural
+
+
+def ref_of(served: ServedResource, obj: JsonObject) -> Ref:
+    return Ref(served.kind.kind, resource_name(served), meta.namespace(obj), meta.name(obj))
+
+
+class ClusterObjects:
+    """The cluster's objects as of the last `refresh`, without Events, Leases and faults."""
+
+    def __init__(self, pipeline: RequestPipeline, trace: Trace) -> None:
+        self._context, self._trace = pipeline.context, trace
+        self._by_resource: dict[str, dict[Ref, JsonObject]] = {}
+        self._seen_revision = self.version = 0
+        """`version` grows whenever any of the objects changes."""
+        self._field_changes: Counter[tuple[Ref, str]] = Counter()
+
+    def refresh(self) -> set[Change]:
+        """Catch up with the caches, and return the changes other than those to times and heartbeats."""
+        changes: set[Change] = set()
+        since, self._seen_revision = self._seen_revision, self._context.feeder.revision
+        if since == self._seen_revision:
+            return changes
+        for served in {id(item.cache): item for item in self._context.resources.all()}.values():
+            resource = resource_name(served)
+            if served.cache.changed_revision <= since or is_bookkeeping(resource):
+                continue
+            old = self._by_resource.get(resource, {})
+            new = self._by_resource[resource] = {
+                ref_of(served, item.obj): item.obj for item in served.cache.entries()
+            }
+            self.version += 1
+            for ref in old.keys() | new.keys():
+                if old.get(ref) is not new.get(ref):
+                    changes |= {(resource, path) for path in self._compare(ref, old.get(ref), new.get(ref))}
+        return changes - self._trace.restless
+
+    def _compare(self, ref: Ref, old: JsonObject | None, new: JsonObject | None) -> set[str]:
+        if new is not None:
+            self.remember(ref, new)
+        if old is None or new is None or meta.uid(old) != meta.uid(new):
+            return {""}
+        if ref.kind == "CustomResourceDefinition":  # Its schema is too large to compare on every change.
+            return {"spec"}
+        paths = {path for path, _ in set(flatten(old)) ^ set(flatten(new))}
+        self._field_changes.update((ref, path) for path in paths)
+        return paths
+
+    def remember(self, ref: Ref, obj: JsonObject) -> None:
+        """Note an object's UID and generated name in the trace, since other objects may mention them later."""
+        self._trace.uids[meta.uid(obj)] = ref
+        prefix = meta.metadata(obj).get("generateName")
+        if prefix and ref.name != prefix and ref.name.startswith(prefix[:58]) and not _has_ordinal(obj):
+            self._trace.generated[ref.name] = prefix
+
+    def is_gone(self, uid: str) -> bool:
+        """Return whether the object with a UID has existed, and is now deleted or terminating."""
+        ref = self._trace.uids.get(uid)
+        if ref is None:
+            return False
+        plural, _, group = ref.resource.partition(".")
+        served = self._context.resources.storage_resource(group, plural)
+        entry = served.cache.get(served.cache_key(ref.namespace, ref.name)) if served else None
+        return entry is None or meta.uid(entry.obj) != uid or meta.is_deleting(entry.obj)
+
+    def begin_step(self) -> None:
+        self._field_changes.clear()
+
+    def mark_restless_fields(self) -> None:
+        """Stop counting the fields that have changed over and over during this step."""
+        often = (field for field, count in self._field_changes.items() if count >= RESTLESS_CHANGES)
+        self._trace.restless |= {(ref.resource, path) for ref, path in often if ref in self._trace.written}
+
+    def snapshot(self) -> list[tuple[Ref, JsonObject]]:
+        return [item for objects in self._by_resource.values() for item in objects.items()]
+
+    def count_unfinished(self) -> int:
+        """Return how many objects will change without any cause: those that terminate, and pods that start or run a
+        Job.
+        """
+        return sum(
+            meta.is_deleting(obj) or (ref.resource == "pods" and _is_starting(obj)) for ref, obj in self.snapshot()
+        )
+
+    def awaits_finalizer(self) -> bool:
+        """Return whether an object cannot go away until a finalizer that is not Kubernetes' own is removed."""
+        terminating = (obj for _, obj in self.snapshot() if meta.is_deleting(obj))
+        return any("kubernetes.io/" not in name for obj in terminating for name in meta.finalizers(obj))
+
+
+def _has_ordinal(obj: JsonObject) -> bool:
+    """Return whether an object is a StatefulSet's pod, which has `generateName` but a fixed name."""
+    return "statefulset.kubernetes.io/pod-name" in meta.labels(obj)
+
+
+def _is_starting(pod: JsonObject) -> bool:
+    if meta.status(pod).get("phase") in ("Succeeded", "Failed") or not meta.spec(pod).get("nodeName"):
+        return False
+    return meta.spec(pod).get("restartPolicy") != "Always" or not conditions.is_true(pod, "Ready")

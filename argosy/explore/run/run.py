@@ -1,0 +1,248 @@
+"""Performs one run: starts a control plane, applies the setup, and plays the scenario against the operator."""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import signal
+from collections.abc import Callable
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from argosy.base.errors import UserError, describe_error
+from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
+from argosy.control_plane.apiserver.state.request import ApiRequest
+from argosy.deploy.lifecycle import recording
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.trace import Step, Trace
+from argosy.explore.run.api import POLL_S, Api
+from argosy.explore.run.injection import Injection
+from argosy.explore.run.job import Job, Outcome
+from argosy.explore.run.programs import Program
+from argosy.explore.run.recording import save_recording
+from argosy.explore.run.sandbox import SCENARIO_USER, Sandbox
+from argosy.explore.run.settling import Settling
+from argosy.explore.run.steps import Steps
+from argosy.explore.run.test_link import TestLink
+from argosy.explore.run.world import RunFailed, World
+from argosy.explore.settings import TEST_LINK_VARIABLE, Action, SetupError
+from argosy.objects import conditions, meta
+from argosy.objects.errors import ApiError
+
+BOOT_TIMEOUT_S: Final = 120.0
+SCRIPT_TIMEOUT_S: Final = 300.0
+"""How long a script may run without a step."""
+CLEANUP_TICKS: Final = 200
+"""How many times to check whether an interrupted script or test has finished its cleanup."""
+
+
+class _Finished(Exception):
+    """Ends a run that has not failed."""
+
+
+async def perform(job: Job, directory: str, report_idle: Callable[[Failure | None], None]) -> Outcome:
+    """Perform a run with its files in `directory`. Its programs are dead when this returns or is cancelled."""
+    baseline = None
+    if job.baseline_file:
+        traces = msgspec.json.decode(await asyncio.to_thread(Path(job.baseline_file).read_bytes), type=list[Trace])
+        baseline = Baseline(traces, job.settings.ignored)
+    sandbox = Sandbox(directory, job.settings.nodes)
+    trace = Trace(restless=set(baseline.restless if baseline else job.restless))
+    world = World(sandbox, await sandbox.start(), trace)
+    try:
+        return await _Run(world, job, baseline, report_idle).perform()
+    except UserError as error:
+        return Outcome(error=describe_error(error))
+    finally:
+        await _stop_programs(world)
+
+
+async def _stop_programs(world: World) -> None:
+    """Kill the operator, and give the scenario a moment to clean up what it has created outside the cluster."""
+    scripts = [program for program in world.programs if program.name != "operator" and program.is_started]
+    for program in scripts:
+        program.send_signal(signal.SIGINT)
+        program.send_signal(signal.SIGCONT)
+    for _ in range(CLEANUP_TICKS):
+        if any(program.poll() is None for program in scripts):
+            await asyncio.sleep(POLL_S)
+    for program in world.programs:
+        program.kill()
+
+
+class _Run:
+    def __init__(
+        self, world: World, job: Job, baseline: Baseline | None, report_idle: Callable[[Failure | None], None]
+    ) -> None:
+        self._world, self._job, self._baseline = world, job, baseline
+        self._injection = Injection(world, job.point)
+        self._tasks = asyncio.TaskGroup()
+        settling = Settling(world, job, self._injection, report_idle)
+        self._steps = Steps(world, job, baseline, self._injection, settling, self._tasks)
+        self._scenario_api = Api(world.pipeline, SCENARIO_USER)
+        self._kubeconfig = world.sandbox.write_scenario_kubeconfig()
+        self._is_conclusive = True
+
+    async def perform(self) -> Outcome:
+        world, job, failure = self._world, self._job, None
+        await self._wait_for_cluster()
+        if job.recording_path:
+            await asyncio.to_thread(recording.start, world.sandbox.layout)
+        self._intercept_requests()
+        try:
+            async with self._tasks:
+                self._tasks.create_task(self._watch())
+                self._tasks.create_task(self._play())
+        except ExceptionGroup as ended:
+            cause = ended.exceptions[0]
+            if not isinstance(cause, RunFailed | _Finished):
+                raise cause from None
+            failure = cause.failure if isinstance(cause, RunFailed) else None
+        fired_s = self._injection.fired_s
+        outcome = Outcome(failure, is_tested=self._is_conclusive and fired_s > 0, faults=self._injection.faults)
+        if self._baseline is None:
+            pauses = (pause_s for pause_s, changes in world.activity.pauses if changes - world.trace.restless)
+            world.trace.longest_pause_s = max(pauses, default=0.0)
+            world.trace.refusals = list(world.tracer.refusals)
+            outcome.trace = world.trace
+        if failure is not None and job.point is not None and job.recording_path:
+            for program in world.operators:
+                program.kill()
+            arguments = (world, job.recording_path, job.point, failure, fired_s, self._steps.times)
+            outcome.recording = await asyncio.to_thread(save_recording, *arguments)
+        return outcome
+
+    async def _wait_for_cluster(self) -> None:
+        """Wait for the nodes and the default service account, then move the revision by the job's offset."""
+        api = self._world.api
+        async with asyncio.timeout(BOOT_TIMEOUT_S):
+            while True:
+                nodes = api.list_cached("", "nodes")
+                ready = [
+                    node for node in nodes if conditions.is_true(node, "Ready") and not meta.spec(node).get("taints")
+                ]
+                accounts = map(meta.key, api.list_cached("", "serviceaccounts"))
+                if len(ready) >= self._job.settings.nodes and "default/default" in accounts:
+                    break
+                await asyncio.sleep(POLL_S)
+        marker = {
+            "apiVersion": "v1",
+            "kind": "ConfigMap",
+            "metadata": {"name": "revision", "namespace": "kube-system"},
+        }
+        for _ in range(self._job.revision_offset):
+            await api.create(marker)
+            await api.delete(marker)
+
+    def _intercept_requests(self) -> None:
+        """Route the operator's and the scenario's requests through this run.
+
+        The method is replaced on this one pipeline, so that other API servers pay nothing for a hook.
+        """
+        world, handle = self._world, self._world.pipeline.handle
+
+        async def intercept(request: ApiRequest) -> PipelineResult:
+            if request.user.name in world.operator_users:
+                return await world.tracer.handle_operator(request)
+            if request.user.name == SCENARIO_USER:
+                return await self._steps.handle_scenario(request)
+            return await handle(request)
+
+        world.pipeline.handle = intercept  # type: ignore[method-assign]
+
+    async def _watch(self) -> None:
+        """Advance the run's clocks, and fail the run if the operator exits."""
+        world = self._world
+        while True:
+            await world.activity.tick()
+            await self._injection.on_tick()
+            self._steps.on_tick()
+            for program in world.operators:
+                if program.poll() is not None and not self._injection.is_crashing:
+                    detail = f"the operator {program.describe_exit()}"
+                    raise RunFailed(Failure("exit", world.tracer.step, [], detail, program.last_lines()))
+            world.activity.wake_waiters()
+
+    async def _play(self) -> None:
+        settings, steps = self._job.settings, self._steps
+        try:
+            for action in settings.setup:
+                await (self._run_program(action) if action.command else self._send_objects(action, self._world.api))
+        except RunFailed as failed:
+            lines = [f"the setup fails: {failed.failure.detail}", *failed.failure.output]
+            raise SetupError("\n    ".join(lines)) from None
+        if self._job.starts_late:
+            steps.before_first_write = self._start_operator
+        elif settings.operator:
+            await self._start_operator()
+        for action in settings.actions:
+            is_last = action is settings.actions[-1]
+            if action.command:
+                await self._play_program(action)
+            else:
+                send = partial(self._send_objects, action, self._scenario_api)
+                await steps.take(Step(f"{action.verb} {action.name}"), send, is_last=is_last)
+        raise _Finished
+
+    async def _start_operator(self) -> None:
+        settings = self._job.settings
+        self._world.add_operator(["/bin/sh", "-c", settings.operator], settings.service_account)
+        await self._steps.start_operators()
+
+    async def _send_objects(self, action: Action, api: Api) -> None:
+        for where, obj in action.objects:
+            try:
+                await (api.apply(obj) if action.verb == "apply" else api.delete(obj))
+            except ApiError as error:
+                detail = f"{where}: cannot {action.verb} {obj['kind']} {meta.name(obj)}: {error.message}"
+                await self._fail_scenario(detail, [], was_unsettled=self._steps.is_unsettled)
+
+    async def _play_program(self, action: Action) -> None:
+        """Run a script or a test, whose writes are steps. A script's end is one too."""
+        steps = self._steps
+        steps.splits_writes = True
+        await self._run_program(action)
+        steps.splits_writes = False
+        if action.verb == "run" and self._world.operators and action is self._job.settings.actions[-1]:
+            await steps.take(Step(f"end of {action.name}"), partial(asyncio.sleep, 0), is_last=True)
+
+    async def _run_program(self, action: Action) -> None:
+        world, steps, link = self._world, self._steps, TestLink(self._world, self._steps)
+        # kubectl starts much faster with fewer garbage collections.
+        environment = world.build_environment(self._kubeconfig, {"GOGC": "400", **os.environ})
+        if action.verb == "test":
+            environment[TEST_LINK_VARIABLE] = f"{world.sandbox.layout.directory}/test.sock"
+            await link.serve(environment[TEST_LINK_VARIABLE])
+        program = Program(action.name, action.command, environment)
+        world.programs.append(program)
+        try:
+            program.start()
+        except OSError as error:
+            raise SetupError(f"cannot run {action.name}: {action.command[0]}: {error.strerror}") from None
+        steps.script = program if action.verb == "run" else None
+        step_s = world.activity.elapsed_s
+        while program.poll() is None:
+            await world.activity.next_tick()
+            if steps.is_unsettled:
+                step_s = world.activity.elapsed_s
+            if world.activity.elapsed_s - step_s > SCRIPT_TIMEOUT_S:
+                detail = f"{action.name} hangs for {SCRIPT_TIMEOUT_S:g} s"
+                await self._fail_scenario(detail, program.last_lines(), was_unsettled=False)
+        if link.failure:
+            lines = link.failure.splitlines()
+            await self._fail_scenario("the test fails", lines, was_unsettled=link.failed_while_unsettled)
+        if program.poll():
+            detail = f"{action.name} {program.describe_exit()}"
+            await self._fail_scenario(detail, program.last_lines(), was_unsettled=steps.is_unsettled)
+
+    async def _fail_scenario(self, detail: str, output: list[str], *, was_unsettled: bool) -> None:
+        """End the run because the scenario failed. That is no finding if it only did not wait for the operator."""
+        if self._job.point is not None and (was_unsettled or self._steps.saw_unsettled_cluster):
+            await self._steps.finish()
+            self._is_conclusive = False
+            raise _Finished
+        raise RunFailed(Failure("scenario", self._world.tracer.step, [], detail, output))

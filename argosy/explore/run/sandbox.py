@@ -1,0 +1,162 @@
+"""The control plane of one run: API-only, in memory, on free ports, with its files in a temporary directory."""
+
+from __future__ import annotations
+
+import asyncio
+import base64
+import contextlib
+import fcntl
+import os
+import socket
+import struct
+from dataclasses import dataclass
+from typing import Final
+
+import orjson
+
+from argosy.api_only.control_plane import ControlPlane
+from argosy.base import syscalls
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.deploy.lifecycle.credentials import certificates, kubeconfig
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
+from argosy.host import real_host
+from argosy.tasks import background
+from argosy.wire import pki
+from argosy.wire.http2.network import Http2Network
+
+CLUSTER_NAME: Final = "explore-run"
+OPERATOR_USER: Final = "operator"
+SCENARIO_USER: Final = "kubernetes-admin"
+PORT_ATTEMPTS: Final = 100
+_CLONE_NEWUSER, _CLONE_NEWNET = 0x10000000, 0x40000000
+_SIOCSIFFLAGS, _IFF_UP = 0x8914, 1
+
+
+@dataclass(frozen=True)
+class RunLayout(Layout):
+    """The paths of one run's cluster. The runs of an exploration share the certificates in the parent directory."""
+
+    directory: str = ""
+
+    @property
+    def state_dir(self) -> str:
+        return self.directory
+
+    @property
+    def run_dir(self) -> str:
+        return self.directory
+
+    @property
+    def log_dir(self) -> str:
+        return self.directory
+
+    @property
+    def pki_dir(self) -> str:
+        return f"{os.path.dirname(self.directory)}/pki"
+
+
+def issue_certificates(root: str) -> None:
+    """Issue the certificates that all runs below a directory use."""
+    config = _build_config(port=6443, nodes=1)
+    layout = RunLayout(CLUSTER_NAME, f"{root}/shared")
+    certificates.ensure_certificates(layout, config, build_host_topology(config, HostDnsConfig()), real_host())
+
+
+def isolate_network() -> None:
+    """Move this process, which must have no threads, into a new network namespace. Raises OSError if it may not."""
+    user, group = os.geteuid(), os.getegid()
+    syscalls.check_libc_result(syscalls.libc.unshare(_CLONE_NEWNET | (_CLONE_NEWUSER if user else 0)), "unshare")
+    maps = {"setgroups": "deny", "uid_map": f"{user} {user} 1", "gid_map": f"{group} {group} 1"}
+    for name, text in maps.items() if user else ():
+        with open(f"/proc/self/{name}", "w", encoding="ascii") as file:
+            file.write(text)
+    with socket.socket() as handle:
+        fcntl.ioctl(handle, _SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", _IFF_UP))
+
+
+class Sandbox:
+    """One run's cluster. It is never stopped, because its process exits when the run ends."""
+
+    def __init__(self, directory: str, nodes: int) -> None:
+        self.layout = RunLayout(CLUSTER_NAME, directory)
+        self._listener, self._grpc_reservation = _bind_port_pair()
+        self._port: int = self._listener.getsockname()[1]
+        self._config = _build_config(self._port, nodes)
+        cluster.save_config(self._config, self.layout)
+
+    async def start(self) -> RequestPipeline:
+        """Start the control plane, and return the API server's pipeline once it serves."""
+        plane = ControlPlane(self.layout, self._config, self._listener.fileno(), real_host(), Http2Network())
+        self._running = background.spawn(plane.run(), "control plane")
+        ready = background.spawn(plane.ready.wait(), "control plane readiness")
+        await asyncio.wait((self._running, ready), return_when=asyncio.FIRST_COMPLETED)
+        if self._running.done():
+            self._running.result()
+        assert plane.api_server is not None
+        return plane.api_server.pipeline
+
+    def write_scenario_kubeconfig(self) -> str:
+        """Write the administrator's kubeconfig and return its path."""
+        return self._write_kubeconfig("scenario", pki.KeyPair.read(f"{self.layout.pki_dir}/admin"), "default")
+
+    def write_operator_kubeconfig(self, service_account: str) -> tuple[str, str]:
+        """Write a kubeconfig for `NAMESPACE/NAME`, or else for a second administrator. Return its path and user."""
+        namespace, _, name = service_account.rpartition("/")
+        namespace = namespace or "default"
+        user, groups = OPERATOR_USER, ["system:masters"]
+        if name:
+            user = f"system:serviceaccount:{namespace}:{name}"
+            groups = ["system:serviceaccounts", f"system:serviceaccounts:{namespace}"]
+        authority = pki.CertificateAuthority(pki.KeyPair.read(f"{self.layout.pki_dir}/ca"), real_host())
+        key_pair = authority.issue(user, organizations=groups)
+        return self._write_kubeconfig(f"operator-{namespace}-{name}", key_pair, namespace), user
+
+    def _write_kubeconfig(self, name: str, key_pair: pki.KeyPair, namespace: str) -> str:
+        content = kubeconfig.build_admin_kubeconfig(CLUSTER_NAME, f"https://{LOOPBACK}:{self._port}", self.layout)
+        content["users"][0]["user"] = {
+            "client-certificate-data": base64.b64encode(key_pair.certificate).decode(),
+            "client-key-data": base64.b64encode(key_pair.key).decode(),
+        }
+        content["contexts"][0]["context"]["namespace"] = namespace
+        path = f"{self.layout.directory}/{name}.kubeconfig"
+        pki.write_file(path, orjson.dumps(content), 0o600)
+        return path
+
+
+def _build_config(port: int, nodes: int) -> ClusterConfig:
+    # The first address is served in memory, for the other components. The second is for operators that use gRPC.
+    grpc = f"{LOOPBACK}:{port + 1},localhost:{port + 1}"
+    flags = {
+        "apiserver": ["--listen-grpc", grpc],
+        "controllers": ["--no-leader-elect"],
+        "scheduler": ["--no-leader-elect"],
+        "hollow": ["--job-s", "0.3"],
+    }
+    return ClusterConfig(
+        CLUSTER_NAME,
+        stores=1,
+        api_only=True,
+        in_memory=True,
+        hollow_nodes=nodes,
+        address=LOOPBACK,
+        port=port,
+        flags=flags,
+    )
+
+
+def _bind_port_pair() -> tuple[socket.socket, socket.socket]:
+    """Return a listener on a free port, and a socket that reserves the next port for gRPC. Raises OSError."""
+    for _ in range(PORT_ATTEMPTS):
+        with contextlib.ExitStack() as closing, contextlib.suppress(OSError, OverflowError):
+            listener, reservation = (closing.enter_context(socket.socket()) for _ in range(2))
+            listener.bind((LOOPBACK, 0))
+            reservation.bind((LOOPBACK, listener.getsockname()[1] + 1))
+            # Set only now, so that the bind above fails on a port that is in use, but the API server's succeeds.
+            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+            listener.listen(socket.SOMAXCONN)
+            closing.pop_all()
+            return listener, reservation
+    raise OSError(f"found no two adjacent free ports on {LOOPBACK}")

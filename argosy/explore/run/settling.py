@@ -1,0 +1,134 @@
+"""Waits after a step: in a clean run until nothing happens, and in other runs until the clean state is reached."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.findings import Difference, Failure
+from argosy.explore.run.injection import RECOVERY_QUIET_S, Injection
+from argosy.explore.run.job import Job
+from argosy.explore.run.world import RunFailed, World
+from argosy.explore.settings import PATIENCE_S
+
+CONNECT_TIMEOUT_S: Final = 30.0
+"""How long the operator may take to make its first request. Time spent compiling counts only a little."""
+SLOW_CHANGE_S: Final = 15.0
+"""How long to wait for a pod to start, an object to terminate, or an operator without watches to poll."""
+POLLING_MARGIN_S: Final = 2.0
+RESTLESS_AFTER_S: Final = 8.0
+RECONNECT_S: Final = 6.0
+"""How long to wait for a watch to be opened or a failed request to be retried, if the state is already right."""
+HOT_LOOP_GAP_S: Final = 0.4
+"""An operator that never pauses its writes for this long is in a hot loop."""
+IDLE_AFTER_S: Final = 2.0
+
+
+class Settling:
+    """Decides when a step is over. `report_idle` is told when the run only waits, and what is wrong so far."""
+
+    def __init__(
+        self, world: World, job: Job, injection: Injection, report_idle: Callable[[Failure | None], None]
+    ) -> None:
+        self._world, self._job, self._injection, self._report_idle = world, job, injection, report_idle
+        self._patience_s = job.settings.patience_s or PATIENCE_S
+        self._compared: tuple[int, int, list[Difference]] = (-1, 0, [])
+        """The version of the objects, the step, and the result of their latest comparison."""
+
+    async def wait_for_silence(self) -> None:
+        """Wait until nothing has happened for a while. Raises RunFailed if that never comes."""
+        world, activity, tracer = self._world, self._world.activity, self._world.tracer
+        settle_s, began_s, requests = self._job.settings.settle_s, activity.elapsed_s, tracer.requests
+        while True:
+            await activity.next_tick()
+            waited_s, window_s = activity.elapsed_s - began_s, settle_s
+            if not tracer.is_connected:
+                if waited_s > CONNECT_TIMEOUT_S:
+                    raise self._fail(f"the operator makes no request to the cluster within {CONNECT_TIMEOUT_S:g} s")
+                activity.reset()
+                continue
+            if activity.unchanged_s < window_s:
+                if waited_s > RESTLESS_AFTER_S:
+                    world.objects.mark_restless_fields()
+                if waited_s > PATIENCE_S + 5 * settle_s:
+                    raise self._fail(f"the cluster is still changing after {waited_s:.0f} s")
+                continue
+            has_reacted = tracer.requests != requests or not world.trace.steps[-1].written
+            if world.objects.count_unfinished() or not (has_reacted or +tracer.watches):
+                window_s = max(window_s, SLOW_CHANGE_S)
+            elif not has_reacted:
+                window_s += min(settle_s, POLLING_MARGIN_S)
+            if activity.quiet_s >= window_s:
+                return
+            if activity.unchanged_s >= window_s + POLLING_MARGIN_S:
+                world.trace.is_polling = True
+                return
+            if activity.unchanged_s > IDLE_AFTER_S:
+                self._report_idle(None)
+
+    async def wait_for_state(self, baseline: Baseline, index: int) -> None:
+        """Wait until the cluster is as after the clean step `index`. Raises RunFailed if it is not in time."""
+        activity = self._world.activity
+        deadline_s, fewest = activity.elapsed_s + self._patience_s, 0
+        while True:
+            await activity.next_tick()
+            if not self._is_calm(baseline, self._injection.required_quiet_s):
+                if activity.elapsed_s > deadline_s + RECONNECT_S:
+                    detail = f"the operator is still busy after {self._patience_s:g} s"
+                    raise self._fail(detail, self._compare(baseline, index))
+                continue
+            differences = self._compare(baseline, index)
+            extra = baseline.find_extra_effects(self._world.trace, self._job.point)
+            failure = Failure("differs", self._world.tracer.step, extra + differences)
+            if not failure.differences and self._is_ready(baseline, index):
+                return
+            # Waiting cannot undo a creation or a deletion.
+            if extra and activity.unchanged_s >= RECOVERY_QUIET_S:
+                raise RunFailed(failure)
+            if len(differences) < fewest:  # The operator is recovering, and its next retry may take as long again.
+                deadline_s = activity.elapsed_s + self._patience_s
+            fewest = min(fewest, len(differences)) if fewest else len(differences)
+            if differences and activity.elapsed_s > deadline_s:
+                raise RunFailed(failure)
+            if activity.unchanged_s > IDLE_AFTER_S:
+                self._report_idle(failure if differences else None)
+
+    async def linger(self, baseline: Baseline, index: int) -> None:
+        """Wait as long as a failing run does, and raise RunFailed with whatever the operator changed meanwhile."""
+        activity = self._world.activity
+        deadline_s = activity.elapsed_s + self._patience_s
+        self._report_idle(None)
+        while activity.elapsed_s < deadline_s:
+            await activity.next_tick()
+        differences = baseline.find_extra_effects(self._world.trace, None) + self._compare(baseline, index)
+        raise RunFailed(Failure("differs", self._world.tracer.step, differences))
+
+    def _is_calm(self, baseline: Baseline, window_s: float) -> bool:
+        activity = self._world.activity
+        if self._injection.is_crashing or not self._world.tracer.is_connected:
+            activity.reset()
+            return False
+        is_looping = activity.unwritten_s < HOT_LOOP_GAP_S and not baseline.is_polling
+        return activity.quiet_s >= window_s or (activity.unchanged_s >= window_s + HOT_LOOP_GAP_S and not is_looping)
+
+    def _is_ready(self, baseline: Baseline, index: int) -> bool:
+        """Return whether the operator and the pods are as ready for the next step as in the clean runs."""
+        world, expected = self._world, baseline.steps[index]
+        unchanged_s = world.activity.unchanged_s
+        if world.objects.count_unfinished() > expected.unfinished and unchanged_s < SLOW_CHANGE_S:
+            return False
+        is_retrying = self._injection.is_disturbed and world.tracer.awaits_retry
+        if is_retrying or not expected.watches <= set(+world.tracer.watches):
+            return world.activity.quiet_s >= RECONNECT_S or unchanged_s >= SLOW_CHANGE_S
+        return True
+
+    def _compare(self, baseline: Baseline, index: int) -> list[Difference]:
+        objects = self._world.objects
+        if self._compared[:2] != (objects.version, index):
+            self._compared = objects.version, index, baseline.compare(index, objects.snapshot(), self._world.trace)
+        return self._compared[2]
+
+    def _fail(self, detail: str, differences: list[Difference] | None = None) -> RunFailed:
+        output = [line for program in self._world.operators for line in program.last_lines()]
+        return RunFailed(Failure("unsettled", self._world.tracer.step, differences or [], detail, output))

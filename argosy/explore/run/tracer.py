@@ -1,0 +1,174 @@
+"""Traces the operator's requests as the API server handles them, over REST and gRPC alike."""
+
+from __future__ import annotations
+
+import contextlib
+import re
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from dataclasses import replace
+from typing import Final
+
+import orjson
+
+from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchItem, WatchResult
+from argosy.explore.core.trace import LEASES, READS, Call, Effect, Ref, Trace, is_bookkeeping
+from argosy.explore.run.objects import ClusterObjects, ref_of, resource_name
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+MAX_CALLS: Final = 20_000
+MAX_EFFECTS: Final = 20_000
+MAX_REFUSALS: Final = 5
+_VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d|/metadata/resourceVersion')
+Handler = Callable[[ApiRequest], Awaitable[PipelineResult]]
+
+
+class Tracer:
+    """Fills in a trace from requests, and keeps the figures that tell whether the operator is at work."""
+
+    def __init__(self, pipeline: RequestPipeline, trace: Trace, objects: ClusterObjects) -> None:
+        self._handle, self._feeder = pipeline.handle, pipeline.context.feeder
+        self._trace, self._objects = trace, objects
+        self._orphans: set[str] = set()
+        self.step = 0
+        self.is_connected = False
+        """Whether the operator has made a request since it was last started."""
+        self.requests = self.writes = 0
+        """The number of the operator's requests and writes that have ended, without Events and Leases."""
+        self.in_flight: Counter[str] = Counter()
+        """The number of requests in progress, by verb."""
+        self.watches: Counter[str] = Counter()
+        """The number of open watches, by resource."""
+        self.awaits_retry = False
+        """Whether the operator's latest request failed in a way that calls for a retry."""
+        self.leases: set[tuple[str, str]] = set()
+        self.refusals: dict[str, None] = {}
+        """The first messages with which RBAC denied the operator's requests."""
+        self.deletion_revisions: dict[int, list[int]] = {}
+        """The revision before each of the operator's deletions, by step."""
+
+    async def handle_scenario(self, request: ApiRequest) -> tuple[PipelineResult, list[Ref]]:
+        """Handle a request of the scenario, and also return the objects that it changed."""
+        before = _cached(request)
+        result = await self._handle(request)
+        return result, [ref for ref, _ in self._note_changes(request, before, result)]
+
+    async def handle_operator(self, request: ApiRequest) -> PipelineResult:
+        """Handle and record a request of the operator."""
+        self.is_connected = True
+        self._trace.user_agent = self._trace.user_agent or request.user_agent
+        if is_bookkeeping(resource_name(request.resource)):
+            result = await self._handle(request)
+            if resource_name(request.resource) == LEASES and request.verb not in READS:
+                self.leases |= {(request.namespace, meta.name(obj)) for obj in _objects_of(result)}
+            return result
+        before, revision, step = _cached(request), self._feeder.revision, self.step
+        code, changed = 500, []
+        self.in_flight[request.verb] += 1
+        try:
+            result = await self._handle(request)
+            code, changed = 200, self._note_changes(request, before, result)
+            self._note_effects(request, before, changed, revision)
+        except ApiError as error:
+            code = error.code
+            if code == 403 and len(self.refusals) < MAX_REFUSALS:
+                self.refusals[error.message] = None
+            raise
+        finally:
+            self.in_flight[request.verb] -= 1
+            self.requests += 1
+            self.writes += request.verb not in READS
+            self.awaits_retry = code in (409, 429) or code >= 500
+            if len(self._trace.calls) < MAX_CALLS:
+                self._trace.calls.append(_describe_call(request, step, code, [obj for _, obj in changed]))
+        if isinstance(result, WatchResult):
+            return replace(result, batches=self._follow_watch(resource_name(request.resource), result.batches))
+        return result
+
+    async def _follow_watch(
+        self, resource: str, batches: AsyncIterator[Sequence[WatchItem]]
+    ) -> AsyncIterator[Sequence[WatchItem]]:
+        self.watches[resource] += 1
+        try:
+            async with contextlib.aclosing(batches):  # type: ignore[type-var]
+                async for batch in batches:
+                    yield batch
+        finally:
+            self.watches[resource] -= 1
+
+    def _note_changes(
+        self, request: ApiRequest, before: JsonObject | None, result: PipelineResult
+    ) -> list[tuple[Ref, JsonObject]]:
+        """Return the objects that a successful request changed, and add them to the trace."""
+        served = request.resource
+        if request.verb in READS or request.write_options.dry_run or is_bookkeeping(resource_name(served)):
+            return []
+        if _is_deletion(request) and request.name:
+            changed = [before] if before and not meta.is_deleting(before) else []
+        elif request.subresource == "token":
+            changed = []
+        else:
+            version = meta.resource_version(before or {})
+            changed = [obj for obj in _objects_of(result) if meta.resource_version(obj) != version]
+        found = [(ref_of(served, obj), obj) for obj in changed if meta.uid(obj)]
+        for ref, obj in found:
+            self._objects.remember(ref, obj)
+            self._trace.written.add(ref)
+        return found
+
+    def _note_effects(
+        self, request: ApiRequest, before: JsonObject | None, changed: list[tuple[Ref, JsonObject]], revision: int
+    ) -> None:
+        for ref, obj in changed if len(self._trace.effects) < MAX_EFFECTS else ():
+            if _is_deletion(request):
+                self._trace.effects.append(Effect("deleted", self.step, ref, meta.uid(obj) in self._orphans))
+                self.deletion_revisions.setdefault(self.step, []).append(revision)
+            elif not request.subresource and meta.uid(obj) != meta.uid(before or {}):
+                owners = [str(owner.get("uid")) for owner in meta.owner_references(obj)]
+                if is_orphan := bool(owners) and all(map(self._objects.is_gone, owners)):
+                    self._orphans.add(meta.uid(obj))
+                self._trace.effects.append(Effect("created", self.step, ref, is_orphan))
+
+
+def _is_deletion(request: ApiRequest) -> bool:
+    return request.verb in ("delete", "deletecollection") or request.subresource == "eviction"
+
+
+def _cached(request: ApiRequest) -> JsonObject | None:
+    """Return the object that a write is about to change."""
+    served = request.resource
+    if request.verb in READS or not request.name:
+        return None
+    entry = served.cache.get(served.cache_key(request.namespace, request.name))
+    return entry.obj if entry else None
+
+
+def _objects_of(result: PipelineResult) -> list[JsonObject]:
+    if isinstance(result, ListResult):
+        return list(result.iter_objects())
+    if not isinstance(result, ObjectResult):
+        return []
+    is_list = str(result.obj.get("kind")).endswith("List") and "items" in result.obj
+    return result.obj["items"] or [] if is_list else [result.obj]
+
+
+def _describe_call(request: ApiRequest, step: int, code: int, changed: list[JsonObject]) -> Call:
+    served, name = request.resource, request.name
+    if request.verb == "create" and not name:
+        with contextlib.suppress(ValueError, AttributeError):
+            name = meta.name(changed[0] if changed else orjson.loads(request.body))
+    is_binary = "protobuf" in request.content_type
+    has_version = bool(_VERSION_FIELD.search(request.body)) or (is_binary and request.verb == "update")
+    return Call(
+        step,
+        request.verb,
+        Ref(served.kind.kind, resource_name(served), request.namespace, name),
+        request.subresource,
+        code,
+        is_change=bool(changed),
+        can_conflict=has_version and request.verb in ("update", "patch", "delete"),
+        can_be_stale=request.verb in READS and request.options.resource_version == "0",
+    )

@@ -1,0 +1,94 @@
+"""The parts of a run that its stages share: the cluster, the operator, and what has been observed of both."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Mapping, Sequence
+from typing import Final
+
+from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.trace import Trace
+from argosy.explore.run.activity import Activity
+from argosy.explore.run.api import Api
+from argosy.explore.run.objects import ClusterObjects
+from argosy.explore.run.programs import Program
+from argosy.explore.run.sandbox import Sandbox
+from argosy.explore.run.tracer import Tracer
+from argosy.explore.settings import SetupError
+from argosy.objects import meta
+
+_IN_CLUSTER: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
+"""The variables that would send a program to the cluster in which a CI job runs."""
+
+
+class RunFailed(Exception):
+    """Ends a run with a failure."""
+
+    def __init__(self, failure: Failure) -> None:
+        super().__init__(failure.reason)
+        self.failure = failure
+
+
+class World:
+    def __init__(self, sandbox: Sandbox, pipeline: RequestPipeline, trace: Trace) -> None:
+        self.sandbox, self.pipeline, self.trace = sandbox, pipeline, trace
+        self.api = Api(pipeline)
+        self.objects = ClusterObjects(pipeline, trace)
+        self.tracer = Tracer(pipeline, trace, self.objects)
+        self.operators: list[Program] = []
+        """The programs that should be running. A test may spawn several, which then crash together."""
+        self.programs: list[Program] = []
+        """Every program of the run, including the scenario's."""
+        self.operator_users: list[str] = []
+        self.activity = Activity(self.tracer, self.objects, self.operators)
+
+    def build_environment(self, kubeconfig: str, base: Mapping[str, str] = os.environ) -> dict[str, str]:
+        """Return a program's environment, in which its temporary files and kubectl's cache belong to this run."""
+        scratch = f"{self.sandbox.layout.directory}/scratch"
+        os.makedirs(scratch, exist_ok=True)
+        own = {
+            "KUBECONFIG": kubeconfig,
+            "TMPDIR": scratch,
+            "KUBECACHEDIR": f"{scratch}/kube",
+            "PYTHONUNBUFFERED": "1",
+        }
+        return {name: value for name, value in base.items() if name not in _IN_CLUSTER} | own
+
+    def add_operator(
+        self,
+        command: Sequence[str],
+        service_account: str,
+        environment: Mapping[str, str] = os.environ,
+        cwd: str = "",
+        log_file: str = "",
+    ) -> Program:
+        """Give an operator its identity, without starting it. Raises SetupError if the service account is missing."""
+        wanted = service_account if "/" in service_account else f"default/{service_account}"
+        if service_account and wanted not in map(meta.key, self.api.list_cached("", "serviceaccounts")):
+            raise SetupError(f"the service account {wanted} does not exist; pass its manifest and RBAC with --setup")
+        kubeconfig, user = self.sandbox.write_operator_kubeconfig(service_account)
+        program = Program("operator", command, self.build_environment(kubeconfig, environment), cwd, log_file)
+        self.operator_users += [user] * (user not in self.operator_users)
+        self.operators.append(program)
+        self.programs.append(program)
+        return program
+
+    def start_operators(self) -> None:
+        """Start the operators that are not running."""
+        self.tracer.is_connected = False
+        self.activity.reset()
+        for program in self.operators:
+            if not program.is_started:
+                program.start()
+
+    async def kill_operators(self) -> None:
+        """Kill the operators. Their Leases are deleted, so that a restart need not wait for them to expire."""
+        for program in self.operators:
+            program.kill()
+        while self.tracer.leases:
+            namespace, name = self.tracer.leases.pop()
+            metadata = {"namespace": namespace, "name": name}
+            await self.api.delete_if_present(
+                {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata}
+            )
