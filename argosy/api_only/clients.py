@@ -45,7 +45,7 @@ async def run_scheduler(flags: Sequence[str], host: Host, network: Network) -> N
 async def run_hollow_nodes(flags: Sequence[str], host: Host, network: Network) -> None:
     nodes = await _import_in_thread("argosy.node_agent.hollow.nodes")
     config = parse_component_flags(nodes.Config, "hollow-nodes", flags)
-    client = nodes.ModestClient(network, config.api_servers, _identity(config))
+    client = nodes.ConcurrencyLimitedClient(network, config.api_servers, _identity(config))
     try:
         await nodes.run(config, host, client)
     finally:
