@@ -20,6 +20,7 @@ from typing import Final
 
 import msgspec
 
+from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.explore.core.findings import Failure
 from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
 from argosy.explore.settings import SetupError
@@ -101,9 +102,14 @@ def open_pool(jobs: int) -> Iterator[Pool]:
     """Start the process that forks runs. On exit, wait until it has removed everything. Raises SetupError."""
     ours, theirs = socket.socketpair()
     with theirs:
-        # -P instead of PYTHONSAFEPATH, which the operator would inherit.
-        command = [sys.executable, "-P", "-m", "argosy.explore.run"]
-        process = subprocess.Popen(command, stdin=theirs.fileno(), stdout=subprocess.DEVNULL, start_new_session=True)
+        # The command line sets PYTHONSAFEPATH for its own children, which would break an operator's imports.
+        process = subprocess.Popen(
+            [sys.executable, "-P", "-m", "argosy.explore.run"],
+            stdin=theirs.fileno(),
+            stdout=subprocess.DEVNULL,
+            env={name: value for name, value in os.environ.items() if name not in SAFE_PATH_ENV},
+            start_new_session=True,
+        )
     try:
         with ours.makefile("rb") as stream:
             directory = os.fsdecode(stream.readline().rstrip(b"\n"))

@@ -53,7 +53,7 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
         if call.verb in ("list", "watch"):
             counts["throttle"] = len(matching)
         if call.is_change:
-            counts |= {"crash": len(matching), "lost-response": sum(c.is_change for c in matching)}
+            counts |= {"crash": len(matching), "lost-response": sum(c.code < 400 for c in matching)}
         if call.can_conflict and call.code < 400:
             counts["conflict"] = sum(c.can_conflict for c in matching)
         for fault, nth in counts.items():

@@ -15,7 +15,7 @@ import msgspec
 from argosy.base.errors import UserError, describe_error
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.state.request import ApiRequest
-from argosy.deploy.lifecycle import recording
+from argosy.deploy.lifecycle import launch, recording
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Step, Trace
@@ -89,7 +89,11 @@ class _Run:
 
     async def perform(self) -> Outcome:
         world, job, failure = self._world, self._job, None
-        await self._wait_for_cluster()
+        try:
+            await self._wait_for_cluster()
+        except TimeoutError:
+            log = launch.format_log_tail(f"{world.sandbox.layout.directory}/control-plane.log")
+            raise SetupError(f"the control plane is not ready after {BOOT_TIMEOUT_S:g} s: {log}") from None
         if job.recording_path:
             await asyncio.to_thread(recording.start, world.sandbox.layout)
         self._intercept_requests()

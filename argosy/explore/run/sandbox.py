@@ -1,10 +1,9 @@
-"""The control plane of one run: API-only, in memory, on free ports, with its files in a temporary directory."""
+"""The control plane of one run: API-only, in memory, on a free port, with its files in a temporary directory."""
 
 from __future__ import annotations
 
 import asyncio
 import base64
-import contextlib
 import fcntl
 import os
 import socket
@@ -30,7 +29,6 @@ from argosy.wire.http2.network import Http2Network
 CLUSTER_NAME: Final = "explore-run"
 OPERATOR_USER: Final = "operator"
 SCENARIO_USER: Final = "kubernetes-admin"
-PORT_ATTEMPTS: Final = 100
 _CLONE_NEWUSER, _CLONE_NEWNET = 0x10000000, 0x40000000
 _SIOCSIFFLAGS, _IFF_UP = 0x8914, 1
 
@@ -82,7 +80,7 @@ class Sandbox:
 
     def __init__(self, directory: str, nodes: int) -> None:
         self.layout = RunLayout(CLUSTER_NAME, directory)
-        self._listener, self._grpc_reservation = _bind_port_pair()
+        self._listener = socket.create_server((LOOPBACK, 0), backlog=socket.SOMAXCONN)
         self._port: int = self._listener.getsockname()[1]
         self._config = _build_config(self._port, nodes)
         cluster.save_config(self._config, self.layout)
@@ -127,10 +125,7 @@ class Sandbox:
 
 
 def _build_config(port: int, nodes: int) -> ClusterConfig:
-    # The first address is served in memory, for the other components. The second is for operators that use gRPC.
-    grpc = f"{LOOPBACK}:{port + 1},localhost:{port + 1}"
     flags = {
-        "apiserver": ["--listen-grpc", grpc],
         "controllers": ["--no-leader-elect"],
         "scheduler": ["--no-leader-elect"],
         "hollow": ["--job-s", "0.3"],
@@ -145,18 +140,3 @@ def _build_config(port: int, nodes: int) -> ClusterConfig:
         port=port,
         flags=flags,
     )
-
-
-def _bind_port_pair() -> tuple[socket.socket, socket.socket]:
-    """Return a listener on a free port, and a socket that reserves the next port for gRPC. Raises OSError."""
-    for _ in range(PORT_ATTEMPTS):
-        with contextlib.ExitStack() as closing, contextlib.suppress(OSError, OverflowError):
-            listener, reservation = (closing.enter_context(socket.socket()) for _ in range(2))
-            listener.bind((LOOPBACK, 0))
-            reservation.bind((LOOPBACK, listener.getsockname()[1] + 1))
-            # Set only now, so that the bind above fails on a port that is in use, but the API server's succeeds.
-            reservation.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
-            listener.listen(socket.SOMAXCONN)
-            closing.pop_all()
-            return listener, reservation
-    raise OSError(f"found no two adjacent free ports on {LOOPBACK}")

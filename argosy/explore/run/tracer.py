@@ -5,12 +5,13 @@ from __future__ import annotations
 import contextlib
 import re
 from collections import Counter
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
+from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Final
 
 import orjson
 
+from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchItem, WatchResult
 from argosy.explore.core.trace import LEASES, READS, Call, Effect, Ref, Trace, is_bookkeeping
@@ -23,7 +24,6 @@ MAX_CALLS: Final = 20_000
 MAX_EFFECTS: Final = 20_000
 MAX_REFUSALS: Final = 5
 _VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d|/metadata/resourceVersion')
-Handler = Callable[[ApiRequest], Awaitable[PipelineResult]]
 
 
 class Tracer:
@@ -72,6 +72,11 @@ class Tracer:
             result = await self._handle(request)
             code, changed = 200, self._note_changes(request, before, result)
             self._note_effects(request, before, changed, revision)
+        except ConnectionDropped as dropped:
+            if dropped.result is not None:
+                changed = self._note_changes(request, before, dropped.result)
+                self._note_effects(request, before, changed, revision)
+            raise
         except ApiError as error:
             code = error.code
             if code == 403 and len(self.refusals) < MAX_REFUSALS:

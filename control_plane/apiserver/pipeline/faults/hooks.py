@@ -21,8 +21,10 @@ class ConnectionDropped(RpcError):
     UNAVAILABLE and no Kubernetes Status.
     """
 
-    def __init__(self, fault: str) -> None:
+    def __init__(self, fault: str, result: Result | None = None) -> None:
         super().__init__(Code.UNAVAILABLE, f"connection lost (injected by ApiFault {fault})")
+        self.result = result
+        """The response that was lost, or None if the request did not run."""
 
 
 class Interceptor(Protocol):

@@ -125,7 +125,7 @@ async def lose_response(fault: ActiveFault, name: str, run: Handler, request: Ap
     """Run a write and drop the connection once it has committed."""
     result = await run(request)
     if _changes_state(request) and await fault.fires(request, request.namespace, name):
-        raise ConnectionDropped(fault.name)
+        raise ConnectionDropped(fault.name, result)
     return result
 
 
