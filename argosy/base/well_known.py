@@ -18,6 +18,8 @@ IMPORT_ROOT: Final = os.path.dirname(os.path.dirname(os.path.dirname(os.path.abs
 SAFE_PATH_ENV: Final = {"PYTHONSAFEPATH": "1"}
 """The environment for `python -m argosy.…`, which keeps modules in the working directory from shadowing ours."""
 DEFAULT_CLUSTER_NAME: Final = "argosy"
+EXPLORE_SOCKET_ENV_VAR: Final = "ARGOSY_EXPLORE_SOCKET"
+"""The environment variable that tells a test that it is the scenario of a run, and how to reach that run."""
 CLUSTER_NAME_ENV_VAR: Final = "ARGOSY_CLUSTER"
 KUBECONFIG_ENV_VAR: Final = "ARGOSY_KUBECONFIG"
 """The environment variable that names the kubeconfig file to write a cluster's context to. Unlike KUBECONFIG, under

@@ -12,8 +12,6 @@ from argosy.objects.types import JsonObject
 PATIENCE_S: Final = 75.0
 """The default time that an operator gets to recover. kopf retries a failed handler after 60 seconds."""
 SETTLE_S: Final = 1.0
-TEST_LINK_VARIABLE: Final = "ARGOSY_EXPLORE_SOCKET"
-"""The environment variable that tells a test that it is the scenario of a run, and how to reach that run."""
 
 
 class SetupError(UserError):

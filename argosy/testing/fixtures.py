@@ -79,6 +79,13 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         pytestconfig.stash[OPTIONS_STASH_KEY],
         getattr(pytestconfig, "workerinput", {}).get("workerid", ""),
     )
+    if options.explore_socket:
+        from argosy.testing.explored import ExploredCluster
+
+        explored = ExploredCluster(options.explore_socket, cluster_kubectl)
+        yield explored
+        explored.leave()
+        return
     leftovers.remove_leftovers()
     name = options.cluster_name or (f"{KEPT_CLUSTER_NAME}-{worker}".rstrip("-") if options.keep_cluster else "")
     exists = bool(name) and _cluster_exists(name, options)
@@ -93,7 +100,7 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         add_summary_note(
             pytestconfig, "not running as root, so `cluster` was API-only and its nodes only simulated containers"
         )
-    api_only = is_rootless_fallback or options.cluster == "api"
+    api_only = is_rootless_fallback or options.cluster == "api" or (options.cluster == "auto" and options.explores)
     with contextlib.ExitStack() as stack:
         if exists:
             running = Cluster.use(name, kubectl=cluster_kubectl)

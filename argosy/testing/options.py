@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import os
 from collections.abc import Generator
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
 import pytest
+
+from argosy.base.well_known import EXPLORE_SOCKET_ENV_VAR
 
 _CHOICES: Final = {
     "cluster": (
@@ -45,6 +48,9 @@ class PluginOptions:
     results: Path
     keep_cluster: bool
     cluster_name: str
+    explores: bool = False
+    explore_socket: str = ""
+    """The socket of the exploration's run that started this pytest, if one did."""
 
 
 OPTIONS_STASH_KEY: Final = pytest.StashKey[PluginOptions]()
@@ -75,6 +81,25 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="Use the cluster with this name as the `cluster` fixture. A cluster that already exists is never"
         " deleted. Alias: --cluster-name.",
     )
+    _add_explore_options(group)
+
+
+def _add_explore_options(group: pytest.OptionGroup) -> None:
+    group.addoption(
+        "--argosy-explore",
+        action="store_true",
+        help="Repeat each passing test that uses `cluster.spawn` with one fault at a time, and fail it on findings.",
+    )
+    for name, metavar, text in (
+        ("budget", "DURATION", "Start no further fault points for a test after this time."),
+        ("patience", "DURATION", "How long the operator may take to recover from a fault. Default: 75s."),
+        ("replay", "POINT", "Test only this fault point. Implies --argosy-explore."),
+    ):
+        group.addoption(f"--argosy-explore-{name}", default="", metavar=metavar, help=text)
+    group.addoption("--argosy-explore-jobs", type=int, default=0, metavar="N", help="Most runs at a time.")
+    group.addoption(
+        "--argosy-explore-ignore", action="append", metavar="KIND[:PATH]", help="Do not compare this kind or field."
+    )
 
 
 @pytest.hookimpl(wrapper=True)
@@ -101,6 +126,8 @@ def read_options(config: pytest.Config) -> PluginOptions:
         results=results,
         keep_cluster=config.getoption("argosy_keep_cluster"),
         cluster_name=config.getoption("argosy_cluster_name"),
+        explores=bool(config.getoption("argosy_explore") or config.getoption("argosy_explore_replay")),
+        explore_socket=os.environ.get(EXPLORE_SOCKET_ENV_VAR, ""),
     )
 
 

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import pytest
 
+from argosy.base import optional_dependencies
 from argosy.host import RealClock
 from argosy.objects.errors import ApiError
 from argosy.testing import clusters, options, results
@@ -26,6 +27,16 @@ def pytest_configure(config: pytest.Config) -> None:
     Cluster.skips = chosen.containers == "skip"
     Cluster.records = chosen.recording != "never"
     config.pluginmanager.register(FailureReporter(chosen), _NOTES)
+    if chosen.explore_socket:
+        from argosy.testing.explored import ExploredTest
+
+        config.pluginmanager.register(ExploredTest(chosen.explore_socket))
+    elif chosen.explores:
+        if lacking := optional_dependencies.missing_dependency_message():
+            raise pytest.UsageError(lacking)
+        from argosy.testing.exploring import Exploring
+
+        config.pluginmanager.register(Exploring(config, chosen))
 
 
 def add_summary_note(config: pytest.Config, note: str) -> None:

@@ -46,6 +46,7 @@ NOT_SWEPT = {
     "chaos api": "It makes one API request, which creates an object or does not.",
     "envtest-assets": "It writes programs into a directory, and no cluster is involved.",
     "examples": "It copies files into a directory, and no cluster is involved.",
+    "explore": "Its clusters are in memory, and it changes no other.",
     "setup": "It installs packages, and no cluster is involved.",
     "image from-packages": "It builds an archive; `--load` then does what `image load` does.",
     "node exec": "It becomes the user's command.",

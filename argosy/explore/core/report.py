@@ -72,18 +72,22 @@ def format_report(report: Report, replay_command: ReplayCommand) -> str:
         f"{number}. {format_finding(finding, report, replay_command)}\n"
         for number, finding in enumerate(report.findings, start=1)
     ]
-    counts = Counter(report.results.values())
-    if counts["not confirmed"]:
+    if "not confirmed" in report.results.values():
         parts.append("These points failed once, but not in a replay, or also without a fault:")
         parts += [f"   {point}" for point, result in report.results.items() if result == "not confirmed"][:MAX_SHOWN]
+    return "\n".join([*parts, format_summary(report)])
+
+
+def format_summary(report: Report) -> str:
+    """Return the numbers of findings, points and runs as a sentence or two."""
     found = {0: "No findings", 1: "1 finding"}.get(len(report.findings), f"{len(report.findings)} findings")
-    results = ", ".join(f"{count} {result}" for result, count in counts.most_common())
+    results = ", ".join(f"{count} {result}" for result, count in Counter(report.results.values()).most_common())
     summary = f"{found} at {report.tested} of {len(report.points)} fault points{f' ({results})' if results else ''}"
-    parts.append(f"{summary}; {report.runs} runs in {report.duration_s:.0f} s.")
+    summary += f"; {report.runs} runs in {report.duration_s:.0f} s."
     if report.tested < len(report.points):
         reason = "the exploration was interrupted" if report.is_interrupted else "the budget ran out"
-        parts.append(f"The other points were not tested, because {reason}.")
-    return "\n".join(parts)
+        summary += f" The other points were not tested, because {reason}."
+    return summary
 
 
 def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:

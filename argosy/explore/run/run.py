@@ -13,6 +13,7 @@ from typing import Final
 import msgspec
 
 from argosy.base.errors import UserError, describe_error
+from argosy.base.well_known import EXPLORE_SOCKET_ENV_VAR
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.deploy.lifecycle import launch, recording
@@ -29,7 +30,7 @@ from argosy.explore.run.settling import Settling
 from argosy.explore.run.steps import Steps
 from argosy.explore.run.test_link import TestLink
 from argosy.explore.run.world import RunFailed, World
-from argosy.explore.settings import TEST_LINK_VARIABLE, Action, SetupError
+from argosy.explore.settings import Action, SetupError
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 
@@ -219,8 +220,8 @@ class _Run:
         # kubectl starts much faster with fewer garbage collections.
         environment = world.build_environment(self._kubeconfig, {"GOGC": "400", **os.environ})
         if action.verb == "test":
-            environment[TEST_LINK_VARIABLE] = f"{world.sandbox.layout.directory}/test.sock"
-            await link.serve(environment[TEST_LINK_VARIABLE])
+            environment[EXPLORE_SOCKET_ENV_VAR] = f"{world.sandbox.layout.directory}/test.sock"
+            await link.serve(environment[EXPLORE_SOCKET_ENV_VAR])
         program = Program(action.name, action.command, environment)
         world.programs.append(program)
         try:

@@ -1,0 +1,118 @@
+"""Runs one test as the scenario of an exploration's run, in a pytest process that the run has started.
+
+The `cluster` fixture is then the run's cluster, and the run starts what the test spawns, so that it can crash and
+restart it. `argosy.explore.run.test_link` is the other side.
+"""
+
+from __future__ import annotations
+
+import os
+import shlex
+import socket
+import sys
+import tempfile
+from collections.abc import Callable, Coroutine, Generator, Sequence
+from pathlib import Path
+from typing import TYPE_CHECKING, Any, Final, TypeVar
+
+import orjson
+import pytest
+
+from argosy.testing.clusters import Cluster, Word
+from argosy.testing.commands import Spawned
+from argosy.testing.failures import CommandFailed, should_hide_traceback
+
+if TYPE_CHECKING:
+    import subprocess
+
+    from argosy.client import Client
+
+T = TypeVar("T")
+MAX_FAILURE_CHARS: Final = 4000
+__tracebackhide__ = should_hide_traceback
+
+
+def _ask_run(path: str, action: str, **fields: object) -> None:
+    """Send a request to the run and wait until it is done. Raises CommandFailed if the run refuses it."""
+    with socket.socket(socket.AF_UNIX) as link, link.makefile("rb") as responses:
+        link.connect(path)
+        link.sendall(orjson.dumps({"action": action, **fields}) + b"\n")
+        if error := orjson.loads(responses.readline() or b'{"error": "the run has ended"}').get("error"):
+            raise CommandFailed(error)
+
+
+class ExploredProgram(Spawned):
+    """Stands for a program that the run has started. Its own process only passes on that program's output."""
+
+    def __init__(self, link: str, command: Sequence[str], environment: dict[str, str], account: str) -> None:
+        descriptor, self._log = tempfile.mkstemp(suffix=".log")
+        os.close(descriptor)
+        self._link = link
+        variables = {**os.environ, **environment}
+        _ask_run(
+            link, "spawn", command=command, environment=variables, account=account, cwd=os.getcwd(), log=self._log
+        )
+        super().__init__(["tail", "-n", "+1", "-f", self._log], {})
+        self.command = shlex.join(command)
+
+    def stop(self) -> None:
+        if not self.is_stopped:
+            super().stop()
+            _ask_run(self._link, "stop", log=self._log, is_failing=sys.exception() is not None)
+
+
+class ExploredCluster(Cluster):
+    """The cluster of a run. Its calls first wait until the run lets the test go on, so that they do not time out."""
+
+    def __init__(self, link: str, kubectl_binary: str) -> None:
+        super().__init__("explore-run", Path(os.environ["KUBECONFIG"]), kubectl_binary)
+        self.api_only, self._link = True, link
+
+    def client(self) -> Client:
+        from argosy.client import Client
+
+        return Client.from_kubeconfig(str(self.kubeconfig))
+
+    def ask(self, work: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
+        result = super().ask(work)
+        _ask_run(self._link, "wait")
+        return result
+
+    def kubectl_result(self, *arguments: Word, **options: Any) -> subprocess.CompletedProcess[str]:
+        result = super().kubectl_result(*arguments, **options)
+        _ask_run(self._link, "wait")
+        return result
+
+    def spawn(self, *command: Word, environment: dict[str, str] | None = None, service_account: str = "") -> Spawned:
+        words = [os.fspath(word) for word in command]
+        self.spawned.append(ExploredProgram(self._link, words, environment or {}, service_account))
+        return self.spawned[-1]
+
+    def argosy(self, command: str, *arguments: Word, timeout_s: float = 0.0, check: bool = True) -> str:
+        raise CommandFailed(f"`argosy {command}` cannot reach the private cluster of --argosy-explore")
+
+    def leave(self) -> None:
+        self._end_spawned()
+        self._blocking_client.close()
+
+
+class ExploredTest:
+    """The pytest plugin that tells the run when the test is over, and how it went."""
+
+    def __init__(self, link: str) -> None:
+        self._link = link
+
+    @pytest.hookimpl(tryfirst=True, optionalhook=True)
+    def pytest_timeout_set_timer(self) -> bool:
+        """Turn pytest-timeout off, because the run holds the test back while the operator recovers."""
+        return True
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_makereport(
+        self, call: pytest.CallInfo[None]
+    ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        report = yield
+        if report.when == "call" or not report.passed:
+            failure = call.excinfo.exconly()[:MAX_FAILURE_CHARS] if call.excinfo and not report.passed else ""
+            _ask_run(self._link, "end", failure=failure)
+        return report

@@ -1,0 +1,128 @@
+"""`pytest --argosy-explore`: repeats each passing test that spawns an operator, with one fault at a time."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import sys
+from collections.abc import Generator
+from functools import partial
+from typing import Final
+
+import pytest
+
+from argosy.base.errors import UserError
+from argosy.explore import explorer
+from argosy.explore.core.points import Point, parse_point
+from argosy.explore.core.report import format_report, format_summary
+from argosy.explore.progress import TerminalProgress
+from argosy.explore.settings import Action, Settings
+from argosy.objects.durations import parse_go_duration
+from argosy.testing import clusters, results
+from argosy.testing.options import PluginOptions
+
+SUMMARY_PROPERTY: Final = "argosy_explore"
+"""The report property for an exploration's summary, which reaches JUnit XML and passes through pytest-xdist."""
+
+
+class Exploring:
+    """The plugin that explores tests. Raises pytest.UsageError for an invalid option."""
+
+    def __init__(self, config: pytest.Config, options: PluginOptions) -> None:
+        self._config, self._options = config, options
+        self._budget_s, self._patience_s = (self._read_duration(name) for name in ("budget", "patience"))
+        self._summaries: dict[str, str] = {}
+        self._jobs: int = config.getoption("argosy_explore_jobs")
+        if self._jobs < 0:
+            raise pytest.UsageError(f"--argosy-explore-jobs {self._jobs}: must not be negative")
+        replay = config.getoption("argosy_explore_replay")
+        try:
+            self._replay = parse_point(replay) if replay else None
+        except ValueError as error:
+            raise pytest.UsageError(f"--argosy-explore-replay {replay}: {error}") from None
+
+    def _read_duration(self, name: str) -> float:
+        text = self._config.getoption(f"argosy_explore_{name}")
+        try:
+            seconds = parse_go_duration(text) if text else 0.0
+        except ValueError:
+            seconds = 0.0
+        if text and seconds <= 0:
+            raise pytest.UsageError(f"--argosy-explore-{name} {text}: must be a positive duration, such as 90s or 5m")
+        return seconds
+
+    @pytest.hookimpl(wrapper=True, tryfirst=True)
+    def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+        yield
+        cluster = getattr(item, "funcargs", {}).get("cluster")
+        if not isinstance(cluster, clusters.Cluster) or not cluster.spawned:
+            return
+        if item.get_closest_marker("containers") or cluster.name in clusters.harmed:
+            item.user_properties.append(
+                (SUMMARY_PROPERTY, "not explored: it needs containers or injects its own faults")
+            )
+            return
+        if cancel_timeout := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
+            cancel_timeout(item=item)
+        self._explore(item)
+
+    def _explore(self, item: pytest.Item) -> None:
+        settings = Settings(
+            actions=[Action("test", item.name, command=self._build_test_command(item))],
+            ignored=self._config.getoption("argosy_explore_ignore") or [],
+            patience_s=self._patience_s,
+            budget_s=self._budget_s,
+            jobs=self._jobs,
+            results_dir=f"{results.directory_for_test(self._options.results, item.nodeid)}/explore",
+        )
+        capture = self._config.pluginmanager.get_plugin("capturemanager")
+        try:
+            with capture.global_and_fixture_disabled() if capture else open(os.devnull, encoding="ascii"):
+                print(f"\n{item.nodeid}", file=sys.stderr)
+                with TerminalProgress(sys.stderr) as progress:
+                    report = explorer.explore(settings, progress, replay=self._replay)
+        except UserError as error:
+            raise pytest.fail.Exception(f"cannot explore this test: {error}", pytrace=False) from None
+        if report.is_interrupted and not report.findings:
+            raise KeyboardInterrupt
+        if report.is_interrupted:
+            item.session.shouldstop = "interrupted"
+        item.user_properties.append((SUMMARY_PROPERTY, format_summary(report)))
+        if report.findings:
+            pytest.fail(format_report(report, partial(self._build_replay_command, item)), pytrace=False)
+
+    def _list_options(self) -> list[str]:
+        """Return this pytest's arguments without the ones that select tests."""
+        return [word for word in self._config.invocation_params.args if word not in self._config.args]
+
+    def _locate(self, item: pytest.Item) -> str:
+        return "::".join(
+            (os.path.relpath(item.path, self._config.invocation_params.dir), *item.nodeid.split("::", 1)[1:])
+        )
+
+    def _build_test_command(self, item: pytest.Item) -> list[str]:
+        """Return the command that runs only this test, without writing this pytest's reports or cache."""
+        own = ["--argosy-keep=never", "--argosy-recording=never"]
+        for plugin, flags in {"junitxml": ["--junitxml="], "xdist": ["-n0"], "_cov": ["--no-cov"]}.items():
+            own += flags * self._config.pluginmanager.has_plugin(plugin)
+        # `python -m pytest` adds the current directory to the import path, and the `pytest` command does not.
+        safe_path = [] if str(self._config.invocation_params.dir) in sys.path else ["-P"]
+        return [sys.executable, *safe_path, "-m", "pytest", *self._list_options(), *own, self._locate(item)]
+
+    def _build_replay_command(self, item: pytest.Item, point: Point) -> str:
+        flags = [f"--argosy-explore-patience={self._patience_s:g}s"] * (self._patience_s > 0)
+        flags += [f"--argosy-explore-ignore={item}" for item in self._config.getoption("argosy_explore_ignore") or ()]
+        return shlex.join(["pytest", self._locate(item), *flags, f"--argosy-explore-replay={point}"])
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        found = (str(value) for name, value in report.user_properties if name == SUMMARY_PROPERTY)
+        self._summaries.update((report.nodeid, summary) for summary in found)
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        for test, summary in self._summaries.items():
+            terminalreporter.write_line(f"argosy: {test}: {summary}")
+        if not self._summaries:
+            terminalreporter.write_line(
+                "argosy: nothing was explored; a test must pass and start its operator with `cluster.spawn`",
+                yellow=True,
+            )
