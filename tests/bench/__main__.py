@@ -21,6 +21,7 @@
     proxy      the service rules of 1,000 services
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
     page       opening and dragging the page of 1,000 nodes and 10,000 pods
+    explore    runs a minute of `argosy explore`, and the time for 200 fault points
 
 One that cannot run here says why, and the others go on. Everything it started is gone at the end.
 """
@@ -41,7 +42,7 @@ from tests.bench.table import Table, machine_info
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
-    *("churn", "ingress", "proxy", "chain", "page"),
+    *("churn", "ingress", "proxy", "chain", "page", "explore"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
@@ -47,9 +48,6 @@ class Baseline:
             for index in (*range(self.shared_steps), -1)
         }
         self._varying = {field for states in self._states.values() for field in _varying_fields(states)}
-        self._most_effects: Counter[tuple[EffectKind, Ref]] = Counter()
-        for trace in traces:
-            self._most_effects |= self._count(trace.effects, trace)
 
     def match_step(self, index: int, step: Step, trace: Trace, *, is_last: bool = False) -> int | None:
         """Return the index of the clean step that a run's step repeats, -1 for the last, or None if there is none."""
@@ -92,16 +90,20 @@ class Baseline:
         return found + list(self._broken_copies(states, actual))
 
     def find_extra_effects(self, trace: Trace, point: Point | None) -> list[Difference]:
-        """Return what the operator created or deleted more often than in any clean run, and should not have."""
+        """Return what the operator has created or deleted more often than any clean run had after as many steps."""
+        usual: Counter[tuple[EffectKind, Ref]] = Counter()
+        steps = len(trace.steps) if len(trace.steps) <= self.shared_steps else math.inf
+        for clean in self.traces:
+            usual |= self._count((effect for effect in clean.effects if effect.step < steps), clean)
         counts, found = self._count(trace.effects, trace), []
         for (action, ref), count in sorted(counts.items()):
-            most = self._most_effects[action, ref]
+            most = usual[action, ref]
             if count <= most or self._is_ignored(ref):
                 continue
             if point is not None and point.shows_old_view:
                 # A correct operator that is shown an old view may restore an object and delete it again. If the name
                 # is generated, it can avoid that by remembering its writes, but not across a restart.
-                is_restored = counts["created", ref] > self._most_effects["created", ref] > 0
+                is_restored = counts["created", ref] > usual["created", ref] > 0
                 if is_restored and "*" in ref.name and point.fault == "stale-restart":
                     continue
                 if action == "created" and is_restored and "*" not in ref.name:

@@ -85,8 +85,12 @@ def _prepare(root: str) -> None:
     with fast_imports.fast_imports():
         for name in PRELOADED:
             importlib.import_module(name)
+        from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog
         from argosy.explore.run import sandbox
+        from argosy.kinds import BUILTIN_KINDS
+        from argosy.kinds.chaos import FAULT_KINDS
 
+        DefinitionCatalog.load((*BUILTIN_KINDS, *FAULT_KINDS))  # It is cached, and would cost each run 50 ms.
         sandbox.issue_certificates(root)
 
 

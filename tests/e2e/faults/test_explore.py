@@ -1,0 +1,136 @@
+"""`argosy explore` and `pytest --argosy-explore` as users run them, on a small operator with a known bug."""
+
+import json
+import os
+import shlex
+import signal
+import subprocess
+import sys
+import tempfile
+import time
+from collections.abc import Callable, Iterator
+from pathlib import Path
+from xml.etree import ElementTree
+
+import pytest
+
+from argosy.recording.file import read_recording
+from tests.ports import free_ports
+
+OPERATOR = shlex.join([sys.executable, str(Path(__file__).with_name("pair_operator.py"))])
+PAIR = "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web, labels: {pair: 'yes'}}\n"
+CRASH = "crash,step=1,verb=create,resource=secrets,namespace=default,name=web-left"
+EXPLORE = [sys.executable, "-m", "argosy.cli", "explore"]
+
+
+@pytest.fixture(autouse=True)
+def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[Path]:
+    """Work in a directory with a scenario, and check that the test leaves no temporary file or process behind."""
+    (tmp_path / "steps").mkdir()
+    (tmp_path / "steps" / "1-create.yaml").write_text(PAIR)
+    (tmp_path / "steps" / "2-delete.yaml").write_text(PAIR)
+    monkeypatch.chdir(tmp_path)
+    with tempfile.TemporaryDirectory() as scratch:
+        monkeypatch.setenv("TMPDIR", scratch)
+        yield tmp_path
+        wait_until(lambda: not list(Path(scratch).glob("argosy-explore-*")) and not list_processes(scratch))
+
+
+def wait_until(condition: Callable[[], object]) -> None:
+    deadline = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < deadline
+        time.sleep(0.05)
+
+
+def list_processes(scratch: str, containing: bytes = b"") -> list[int]:
+    """Return the other processes that have inherited the test's TMPDIR."""
+    found = []
+    for path in Path("/proc").glob("[0-9]*"):
+        try:
+            if f"TMPDIR={scratch}".encode() in (path / "environ").read_bytes():
+                found += [int(path.name)] * (containing in (path / "cmdline").read_bytes())
+        except OSError:
+            continue
+    return found
+
+
+def explore(operator: str, *flags: str, scenario: str = "steps") -> subprocess.CompletedProcess[str]:
+    command = [*EXPLORE, "--operator", operator, "--scenario", scenario, *flags]
+    return subprocess.run(command, capture_output=True, text=True, check=False)
+
+
+def test_a_crash_between_two_writes_is_found_confirmed_and_recorded(project: Path) -> None:
+    done = explore(f"{OPERATOR} buggy", "--fault=crash", "--patience=3s", "--json", "--junit=out/junit.xml")
+    assert done.returncode == 1, done.stderr
+    report = json.loads(done.stdout)
+    (finding,) = report["findings"]
+    assert finding["summary"] == (
+        "When the operator crashes after its creation of secrets default/web-left in step 1 (apply 1-create.yaml), "
+        "Secret default/web-right is missing."
+    )
+    assert report["points"] == {CRASH: "failed", CRASH.replace("left", "right"): "passed"}
+    assert shlex.split(finding["replay"])[-2:] == ["--replay", CRASH]
+    assert len(ElementTree.parse(project / "out/junit.xml").findall(".//failure")) == 1
+    lines = list(read_recording(finding["recording"].replace(".html", ".jsonl.gz")))
+    (fired,) = (line["t"] for line in lines if line["type"] == "api_fault")
+    (opens_at,) = (line["t"] for line in lines if line["type"] == "step" and line["state"] == "failed")
+    assert fired <= opens_at < lines[-1]["t"] - 3 and Path(finding["recording"]).is_file()
+
+
+@pytest.mark.soak
+def test_a_correct_operator_on_a_fixed_port_has_no_findings() -> None:
+    done = explore(f"{OPERATOR} port={free_ports(1)[0]}", "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert set(json.loads(done.stdout)["points"].values()) == {"passed"}
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("argument", "code"), [("buggy", 1), ("fixed", 0)])
+def test_a_script_needs_no_waits_of_its_own(project: Path, argument: str, code: int) -> None:
+    script = "kubectl apply -f steps/1-create.yaml\nkubectl get secret web-right\nkubectl delete configmap web\n"
+    (project / "scenario.sh").write_text(script)
+    done = explore(f"{OPERATOR} {argument}", "--patience=10s", scenario="scenario.sh")
+    assert done.returncode == code, done.stdout + done.stderr
+    assert ("Secret default/web-right is missing" in done.stdout) == bool(code)
+
+
+@pytest.mark.soak
+def test_pytest_fails_a_test_with_the_finding_and_a_replay_command(project: Path) -> None:
+    (project / "test_pair.py").write_text(
+        "def test_pair(cluster):\n"
+        f"    with cluster.spawn(*{shlex.split(OPERATOR)}, 'buggy'):\n"
+        "        cluster.kubectl('apply', '-f', 'steps/1-create.yaml')\n"
+        "        cluster.wait('secret/web-right', 'create')\n"
+    )
+    flags = ["--argosy-explore-patience=3s", f"--argosy-explore-replay={CRASH}"]
+    done = subprocess.run([sys.executable, "-m", "pytest", *flags], capture_output=True, text=True, check=False)
+    assert done.returncode == 1 and "Secret default/web-right is missing" in done.stdout, done.stdout
+    assert f"pytest test_pair.py::test_pair {' '.join(flags)}" in done.stdout
+
+
+@pytest.mark.parametrize(
+    ("operator", "manifest", "message"),
+    [
+        ("no-such-operator", PAIR, "no-such-operator: not found"),
+        (OPERATOR, PAIR.replace("ConfigMap", "Widget"), "has no kind Widget in v1; pass its CRD with --setup"),
+        pytest.param(OPERATOR, PAIR.replace("pair", "other"), "the operator changes nothing", marks=pytest.mark.soak),
+        pytest.param("sleep 1000", PAIR, "the operator makes no request", marks=pytest.mark.soak),
+    ],
+    ids=["missing operator", "missing CRD", "idle operator", "silent operator"],
+)
+def test_a_broken_setup_exits_with_2_and_says_why(project: Path, operator: str, manifest: str, message: str) -> None:
+    (project / "one.yaml").write_text(manifest)
+    done = explore(operator, "--junit=junit.xml", scenario="one.yaml")
+    assert done.returncode == 2 and message in done.stderr, done.stderr
+    assert message in ElementTree.parse(project / "junit.xml").findtext(".//error")
+
+
+@pytest.mark.parametrize(("number", "code"), [(signal.SIGINT, 130), (signal.SIGKILL, -signal.SIGKILL)])
+def test_an_interrupted_exploration_leaves_nothing_behind(number: int, code: int) -> None:
+    operator = f"setsid sleep 1000 & {OPERATOR}"
+    command = [*EXPLORE, "--operator", operator, "--scenario", "steps"]
+    with subprocess.Popen(command, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL, process_group=0) as process:
+        wait_until(lambda: list_processes(os.environ["TMPDIR"], b"sleep\x001000"))
+        os.killpg(process.pid, number)
+        assert process.wait() == code

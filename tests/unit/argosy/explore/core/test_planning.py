@@ -1,0 +1,99 @@
+"""Test which fault points a trace leads to, their order, and their IDs."""
+
+import pytest
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.planning import plan_points
+from argosy.explore.core.points import FAULTS, Point, build_api_faults, describe_point, parse_point
+from argosy.explore.core.trace import Call, Effect, Trace
+from argosy.kinds.chaos.api_fault_rules import validate
+from tests.unit.argosy.explore.core.traces import make, ref, trace_of
+
+APP = ref("App", "web")
+
+
+def busy_trace(run: int, *, can_be_stale: bool = True) -> Trace:
+    """Return a run in which an App gets two pods, is deleted with them, and gets a pod again."""
+    pods = [make("Pod", f"web-{run}{letter}xyz", {"generateName": "web-"}) for letter in "abc"]
+    first, second, third = (ref("Pod", pod["metadata"]["name"]) for pod in pods)
+    calls = [
+        Call(0, "list", ref("App", ""), can_be_stale=can_be_stale),
+        *[Call(1, "get", APP)] * 10,
+        Call(1, "create", first, is_change=True),
+        Call(1, "create", second, is_change=True),
+        Call(1, "update", APP, "status", is_change=True, can_conflict=True),
+        Call(1, "patch", APP),
+        Call(2, "delete", first, is_change=True),
+        Call(3, "create", third, is_change=True),
+    ]
+    return trace_of(pods[:2], [], pods[2:], calls=calls, effects=[Effect("deleted", 2, first)])
+
+
+POINTS = plan_points(Baseline([busy_trace(1), busy_trace(2)]))
+
+
+def ids(fault: str) -> set[str]:
+    return {str(point) for point in POINTS if point.fault == fault}
+
+
+def test_each_change_gets_a_crash_and_generated_names_are_counted_instead_of_named() -> None:
+    assert ids("crash") == {
+        "crash,step=1,verb=create,resource=pods,namespace=default",
+        "crash,step=1,verb=create,resource=pods,namespace=default,nth=2",
+        "crash,step=1,verb=update,resource=apps.example.com/status,namespace=default,name=web",
+        "crash,step=2,verb=delete,resource=pods,namespace=default",
+        "crash,step=3,verb=create,resource=pods,namespace=default",
+    }
+
+
+def test_only_writes_with_a_resource_version_get_a_conflict() -> None:
+    assert [point.verb for point in POINTS if point.fault == "conflict"] == ["update"]
+
+
+def test_a_repeated_read_gets_only_a_few_errors() -> None:
+    assert [point.nth for point in POINTS if point.verb == "get"] == [1, 2, 3]
+
+
+def test_events_are_missed_across_up_to_three_steps() -> None:
+    spans = {(point.step, point.until) for point in POINTS if point.fault == "missed-events"}
+    assert spans == {(1, 1), (1, 2), (1, 3), (2, 2), (2, 3), (3, 3)}
+
+
+def test_a_span_ends_before_a_step_that_edits_what_the_operator_created() -> None:
+    pod = make("Pod", "web")
+    trace = trace_of([pod], [pod], effects=[Effect("created", 1, ref("Pod", "web"))])
+    trace.steps[2].written = [ref("Pod", "web")]
+    assert {(p.step, p.until) for p in plan_points(Baseline([trace])) if p.fault == "downtime"} == {(1, 1), (2, 2)}
+
+
+def test_the_first_stale_restart_repeats_a_deletion_after_the_object_is_back() -> None:
+    first = next(point for point in POINTS if point.fault == "stale-restart")
+    assert str(first) == "stale-restart,step=2,until=3,verb=delete"
+
+
+def test_an_operator_that_reads_consistently_gets_no_stale_restart() -> None:
+    points = plan_points(Baseline([busy_trace(1, can_be_stale=False)]))
+    assert "stale-restart" not in {point.fault for point in points}
+
+
+def test_the_first_points_cover_every_fault() -> None:
+    assert {point.fault for point in POINTS[: len(FAULTS)]} == set(FAULTS)
+
+
+def test_every_point_has_an_id_a_description_and_valid_faults() -> None:
+    assert len({describe_point(point, list("abcd")) for point in POINTS}) == len(POINTS)
+    for point in POINTS:
+        assert parse_point(str(point)) == point
+        assert [error for fault in build_api_faults(point, ["operator"], 7) for error in validate(fault)] == []
+
+
+@pytest.mark.parametrize("text", ["", "fire,step=1", "crash", "crash,step=x", "crash,step=-1", "crash,step=1,a=b"])
+def test_an_invalid_id_is_rejected(text: str) -> None:
+    with pytest.raises(ValueError):
+        parse_point(text)
+
+
+def test_a_point_is_described_with_its_request_and_step() -> None:
+    point = Point("crash", 1, verb="create", resource="secrets", namespace="shop", name="key", nth=2)
+    expected = "the operator crashes after its 2nd creation of secrets shop/key in step 1 (apply a.yaml)"
+    assert describe_point(point, ["start", "apply a.yaml"]) == expected
