@@ -58,7 +58,7 @@ class _Exploration:
         self._pool, self._settings, self._listener, self._report = pool, settings, listener, report
         self._began_s = RealClock.monotonic()
         self._learning = Learning(pool, settings, self._note)
-        self._tasks = asyncio.TaskGroup()
+        self.tasks = asyncio.TaskGroup()
         self._controls: dict[int | None, asyncio.Task[Outcome]] = {}
         """The runs without a fault that failures are checked against, by the step after which they linger."""
         self._suspected: list[Failure] = []
@@ -74,15 +74,15 @@ class _Exploration:
         if plan_only:
             return
         try:
-            async with self._tasks:
-                progress = self._tasks.create_task(self._show_progress())
+            async with self.tasks:
+                progress = self.tasks.create_task(self._show_progress())
                 # The slow clean run rarely changes anything, so the faults need not wait for it.
-                testing = self._tasks.create_task(self._test_points())
+                testing = self.tasks.create_task(self._test_points())
                 if await self._learning.check_slowly():
                     testing.cancel()
                     await asyncio.wait([testing])
                     self._plan(replay)
-                    testing = self._tasks.create_task(self._test_points())
+                    testing = self.tasks.create_task(self._test_points())
                 await testing
                 for task in (progress, *self._controls.values()):
                     task.cancel()
@@ -120,10 +120,10 @@ class _Exploration:
         self._report.runs, self._report.duration_s = self._pool.finished, RealClock.monotonic() - self._began_s
 
     async def _test_points(self) -> None:
-        async with asyncio.TaskGroup() as tests:
+        async with asyncio.TaskGroup() as group:
             for point in self._report.points:
                 if point not in self._report.results:
-                    tests.create_task(self._test(point))
+                    group.create_task(self._test(point))
 
     async def _test(self, point: Point) -> None:
         """Run one point, and confirm its failure if it has one."""
@@ -137,7 +137,7 @@ class _Exploration:
             is_known = any(have_same_cause(failure, other) for other in self._suspected)
             if not is_known and len(self._suspected) < MAX_EARLY_REPLAYS and self._pool.max_runs > 1:
                 self._suspected.append(failure)
-                early_replays.append(self._tasks.create_task(self._replay(point)))
+                early_replays.append(self.tasks.create_task(self._replay(point)))
                 self._start_control(failure)
 
         try:
@@ -189,7 +189,7 @@ class _Exploration:
         has_waited = failure.reason == "differs" and all(d.aspect in ("count", "field") for d in failure.differences)
         step = failure.step if has_waited else None
         if step not in self._controls:
-            self._controls[step] = self._tasks.create_task(
+            self._controls[step] = self.tasks.create_task(
                 self._run(replace(self._build_job(None), linger_step=step))
             )
         return self._controls[step]

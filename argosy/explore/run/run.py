@@ -81,9 +81,9 @@ class _Run:
     ) -> None:
         self._world, self._job, self._baseline = world, job, baseline
         self._injection = Injection(world, job.point)
-        self._tasks = asyncio.TaskGroup()
+        self.tasks = asyncio.TaskGroup()
         settling = Settling(world, job, self._injection, report_idle)
-        self._steps = Steps(world, job, baseline, self._injection, settling, self._tasks)
+        self._steps = Steps(world, job, baseline, self._injection, settling, self.tasks)
         self._scenario_api = Api(world.pipeline, SCENARIO_USER)
         self._kubeconfig = world.sandbox.write_scenario_kubeconfig()
         self._is_conclusive = True
@@ -99,9 +99,9 @@ class _Run:
             await asyncio.to_thread(recording.start, world.sandbox.layout)
         self._intercept_requests()
         try:
-            async with self._tasks:
-                self._tasks.create_task(self._watch())
-                self._tasks.create_task(self._play())
+            async with self.tasks:
+                self.tasks.create_task(self._watch())
+                self.tasks.create_task(self._play())
         except ExceptionGroup as ended:
             cause = ended.exceptions[0]
             if not isinstance(cause, RunFailed | _Finished):

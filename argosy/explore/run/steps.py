@@ -44,7 +44,7 @@ class Steps:
         tasks: asyncio.TaskGroup,
     ) -> None:
         self._world, self._job, self._baseline = world, job, baseline
-        self._injection, self._settling, self._tasks = injection, settling, tasks
+        self._injection, self._settling, self.tasks = injection, settling, tasks
         self._one_write = asyncio.Lock()
         self._pending: asyncio.Task[None] | None = None
         self._written: list[Ref] = []
@@ -91,7 +91,7 @@ class Steps:
         """Release any events that are held back, and wait until the latest step has settled."""
         await self.wait()
         if self._injection.is_holding:
-            self._pending = self._tasks.create_task(self._release_early())
+            self._pending = self.tasks.create_task(self._release_early())
             await self.wait()
 
     async def handle_scenario(self, request: ApiRequest) -> PipelineResult:
@@ -124,7 +124,7 @@ class Steps:
         is_waiting = self._world.activity.elapsed_s - (self._first_read_s or float("inf")) > SCENARIO_WAIT_S
         if is_waiting and self._injection.is_holding and self._pending is not None and self._pending.done():
             self.saw_unsettled_cluster = True
-            self._pending = self._tasks.create_task(self._release_early())
+            self._pending = self.tasks.create_task(self._release_early())
 
     async def _pass_on(self, request: ApiRequest) -> PipelineResult:
         result, written = await self._world.tracer.handle_scenario(request)
@@ -151,7 +151,7 @@ class Steps:
         step.written = list(self._written)
         self._world.trace.steps.append(step)
         self._world.activity.reset()
-        self._pending = self._tasks.create_task(self._settle(is_last=is_last))
+        self._pending = self.tasks.create_task(self._settle(is_last=is_last))
 
     async def _settle(self, *, is_last: bool) -> None:
         index = len(self._world.trace.steps) - 1
