@@ -9,7 +9,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
-from argosy.explore.core.findings import Failure, Finding, find_group, have_same_cause, subtract
+from argosy.explore.core.findings import EFFECTS, Failure, Finding, find_group, have_same_cause, subtract
 from argosy.explore.core.planning import plan_points
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report
@@ -78,7 +78,7 @@ class _Exploration:
                 progress = self.tasks.create_task(self._show_progress())
                 # The slow clean run rarely changes anything, so the faults need not wait for it.
                 testing = self.tasks.create_task(self._test_points())
-                if await self._learning.check_slowly():
+                if await self._check_slowly(testing):
                     testing.cancel()
                     await asyncio.wait([testing])
                     self._plan(replay)
@@ -90,6 +90,14 @@ class _Exploration:
             raise _first_error(errors) from None
         finally:
             self._update_totals()
+
+    async def _check_slowly(self, testing: asyncio.Task[None]) -> bool:
+        """Make the slow clean run and return whether it changed the baseline. It does not outlast the budget."""
+        checking = self.tasks.create_task(self._learning.check_slowly())
+        await asyncio.wait((checking, testing), return_when=asyncio.FIRST_COMPLETED)
+        remaining_s = self._began_s + self._settings.budget_s - RealClock.monotonic()
+        await asyncio.wait([checking], timeout=max(0.0, remaining_s) if self._settings.budget_s else None)
+        return not checking.cancel() and checking.result()
 
     def _plan(self, replay: Point | None) -> None:
         """Plan the points from the current baseline, and forget any results from an earlier one."""
@@ -186,12 +194,10 @@ class _Exploration:
 
     def _start_control(self, failure: Failure) -> asyncio.Task[Outcome]:
         """Return a run without a fault that takes as long as the failing one, starting it unless one exists."""
-        has_waited = failure.reason == "differs" and all(d.aspect in ("count", "field") for d in failure.differences)
+        has_waited = failure.reason == "differs" and all(item.aspect not in EFFECTS for item in failure.differences)
         step = failure.step if has_waited else None
         if step not in self._controls:
-            self._controls[step] = self.tasks.create_task(
-                self._run(replace(self._build_job(None), linger_step=step))
-            )
+            self._controls[step] = self.tasks.create_task(self._run(replace(self._build_job(None), linger_step=step)))
         return self._controls[step]
 
     def _replay(self, point: Point) -> Coroutine[Any, Any, Outcome]:

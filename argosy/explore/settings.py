@@ -27,6 +27,7 @@ class Action(Struct):
     """The objects to apply or delete, each with its file and line."""
     command: list[str] = []
     """The command line of a script or a test."""
+    cwd: str = ""
 
 
 class Settings(Struct, kw_only=True):

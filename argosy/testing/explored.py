@@ -99,8 +99,11 @@ class ExploredCluster(Cluster):
 class ExploredTest:
     """The pytest plugin that tells the run when the test is over, and how it went."""
 
-    def __init__(self, link: str) -> None:
+    def __init__(self, config: pytest.Config, link: str) -> None:
         self._link = link
+        # This pytest has the arguments of the exploring one, whose files it must not replace.
+        config.option.basetemp = config.option.xmlpath = config.option.htmlpath = None
+        config.option.usepdb = config.option.trace = False
 
     @pytest.hookimpl(tryfirst=True, optionalhook=True)
     def pytest_timeout_set_timer(self) -> bool:

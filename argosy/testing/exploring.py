@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import shlex
 import sys
@@ -68,7 +69,14 @@ class Exploring:
 
     def _explore(self, item: pytest.Item) -> None:
         settings = Settings(
-            actions=[Action("test", item.name, command=self._build_test_command(item))],
+            actions=[
+                Action(
+                    "test",
+                    item.name,
+                    command=self._build_test_command(item),
+                    cwd=str(self._config.invocation_params.dir),
+                )
+            ],
             ignored=self._config.getoption("argosy_explore_ignore") or [],
             patience_s=self._patience_s,
             budget_s=self._budget_s,
@@ -77,7 +85,7 @@ class Exploring:
         )
         capture = self._config.pluginmanager.get_plugin("capturemanager")
         try:
-            with capture.global_and_fixture_disabled() if capture else open(os.devnull, encoding="ascii"):
+            with capture.global_and_fixture_disabled() if capture else contextlib.nullcontext():
                 print(f"\n{item.nodeid}", file=sys.stderr)
                 with TerminalProgress(sys.stderr) as progress:
                     report = explorer.explore(settings, progress, replay=self._replay)
@@ -101,10 +109,9 @@ class Exploring:
         )
 
     def _build_test_command(self, item: pytest.Item) -> list[str]:
-        """Return the command that runs only this test, without writing this pytest's reports or cache."""
-        own = ["--argosy-keep=never", "--argosy-recording=never"]
-        for plugin, flags in {"junitxml": ["--junitxml="], "xdist": ["-n0"], "_cov": ["--no-cov"]}.items():
-            own += flags * self._config.pluginmanager.has_plugin(plugin)
+        """Return the command that runs only this test, in one process and with a cache of its own."""
+        overrides = {"cacheprovider": "-ocache_dir=$TMPDIR/pytest-cache", "xdist": "-n0", "_cov": "--no-cov"}
+        own = [flag for plugin, flag in overrides.items() if self._config.pluginmanager.has_plugin(plugin)]
         # `python -m pytest` adds the current directory to the import path, and the `pytest` command does not.
         safe_path = [] if str(self._config.invocation_params.dir) in sys.path else ["-P"]
         return [sys.executable, *safe_path, "-m", "pytest", *self._list_options(), *own, self._locate(item)]

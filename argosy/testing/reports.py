@@ -26,12 +26,13 @@ def pytest_configure(config: pytest.Config) -> None:
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     Cluster.skips = chosen.containers == "skip"
     Cluster.records = chosen.recording != "never"
-    config.pluginmanager.register(FailureReporter(chosen), _NOTES)
     if chosen.explore_socket:
         from argosy.testing.explored import ExploredTest
 
-        config.pluginmanager.register(ExploredTest(chosen.explore_socket))
-    elif chosen.explores:
+        config.pluginmanager.register(ExploredTest(config, chosen.explore_socket))
+        return
+    config.pluginmanager.register(FailureReporter(chosen), _NOTES)
+    if chosen.explores:
         if lacking := optional_dependencies.missing_dependency_message():
             raise pytest.UsageError(lacking)
         from argosy.testing.exploring import Exploring

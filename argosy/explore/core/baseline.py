@@ -111,7 +111,16 @@ class Baseline:
                 if action == "deleted" and not self._deleted_needed_object(ref, trace):
                     continue
             found.append(Difference(action, ref, "", str(most), str(count)))
-        return found
+        return found + self._find_regenerated_values(trace)
+
+    def _find_regenerated_values(self, trace: Trace) -> list[Difference]:
+        """Return the random values, such as passwords, that the operator replaced although no clean run does."""
+
+        def overwritten(trace: Trace) -> set[Field]:
+            return {(self.names.of(ref, trace), path) for ref, path in trace.overwritten}
+
+        fields = (overwritten(trace) & self._varying).difference(*map(overwritten, self.traces))
+        return [Difference("replaced", *field, "", "") for field in sorted(fields) if not self._is_ignored(*field)]
 
     def _deleted_needed_object(self, ref: Ref, trace: Trace) -> bool:
         """Return whether the operator, unlike in clean runs, deleted an object in a step after which it exists."""
@@ -154,7 +163,7 @@ class Baseline:
             for ref, path in others:
                 values = _values_of(actual, original), _values_of(actual, (ref, path))
                 if all(values) and values[0] != values[1] and not self._is_ignored(ref, path):
-                    yield Difference("field", ref, path, f"the same as {original[1]} of {original[0]}", "different")
+                    yield Difference("copy", ref, path, f"{original[1]} of {original[0]}", "")
 
     def _is_ignored(self, ref: Ref, path: str = "") -> bool:
         kinds = ("*", ref.kind.lower(), ref.resource, ref.resource.partition(".")[0])

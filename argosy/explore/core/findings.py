@@ -13,6 +13,8 @@ from argosy.explore.core.trace import Ref
 from argosy.objects.types import JsonObject
 
 MAX_VALUE_CHARS: Final = 100
+EFFECTS: Final = ("created", "deleted", "replaced")
+"""The differences that record something the operator did, which no later retry can undo."""
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
 Symptoms = frozenset[tuple[str, ...]]
@@ -21,13 +23,17 @@ Symptoms = frozenset[tuple[str, ...]]
 class Difference(Struct, frozen=True):
     """One way in which a run differs from the clean runs: a field's value, or else a number of objects or effects."""
 
-    aspect: Literal["count", "field", "created", "deleted"]
+    aspect: Literal["count", "field", "copy", "created", "deleted", "replaced"]
     target: Ref
     path: str
     expected: str
     actual: str
 
     def __str__(self) -> str:
+        if self.aspect == "replaced":
+            return f"the operator replaced the generated value in {self.path} of {self.target}"
+        if self.aspect == "copy":
+            return f"{self.path} of {self.target} no longer equals {self.expected}"
         if self.aspect == "field":
             expected, actual = _shorten(self.expected, self.actual)
             if expected == actual:
@@ -68,7 +74,7 @@ class Failure(Struct):
             return frozenset({(self.reason, *words)})
         telling = [item for item in self.differences if not _PROGRESS.match(item.path)] or self.differences
         # A duplicate may or may not be cleaned up, so what was created or deleted identifies the failure alone.
-        for aspect in ("created", "deleted"):
+        for aspect in EFFECTS:
             if effects := [item for item in telling if item.aspect == aspect]:
                 return frozenset(map(_symptom, effects))
         return frozenset(map(_symptom, telling))
@@ -111,9 +117,10 @@ def _symptom(item: Difference) -> tuple[str, ...]:
     return item.aspect, direction, item.target.resource, re.sub(r"\d+", "", item.target.name), item.path
 
 
-def _rank(item: Difference) -> tuple[bool, int, bool]:
-    order = ("created", "deleted", "count", "field").index(item.aspect)
-    return bool(_PROGRESS.match(item.path)), order, item.path.startswith(("metadata.", "status."))
+def _rank(item: Difference) -> tuple[bool, int, bool, bool]:
+    order = (*EFFECTS, "count", "copy", "field").index(item.aspect)
+    is_secondary = item.path.startswith(("metadata.", "status."))
+    return bool(_PROGRESS.match(item.path)), order, is_secondary, item.path.endswith("message")
 
 
 def _times(count: str) -> str:

@@ -28,6 +28,7 @@ _HISTORY: Final = re.compile(
         | kopf\.zalando\.org/touch-dummy | endpoints\.kubernetes\.io/last-change-trigger-time
     )$
     | status\.(.*\.)?conditions\[[^\]]*\]\.(message|reason)$
+    | metadata\.annotations\.(pv|volume|volume\.beta)\.kubernetes\.io/ | spec\.(claimRef\.|volumeName$)
     | status\.kopf\.dummy$
     | spec\.(ports\[[^\]]*\]\.nodePort|healthCheckNodePort)$
     | (status\.|metadata\.annotations\.)(.*[./])?(?i:
@@ -37,7 +38,7 @@ _HISTORY: Final = re.compile(
     )$""",
     re.VERBOSE,
 )
-"""Matches the paths of fields that depend on how often the operator had to try."""
+"""Matches the paths of fields that depend on how often the operator had to try, or that Kubernetes assigns."""
 _VARYING: Final = (
     (re.compile(r"\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d([.,]\d+)?(Z|[+-]\d\d:?\d\d)?"), "<time>"),
     (re.compile(r"(?<![\w.])(1[7-9]|2[01])\d{8}(\d{3}){0,3}(\.\d+)?(?![\w.])"), "<time>"),

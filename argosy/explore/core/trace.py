@@ -92,6 +92,8 @@ class Trace(Struct):
     steps: list[Step] = []
     calls: list[Call] = []
     effects: list[Effect] = []
+    overwritten: set[tuple[Ref, str]] = set()
+    """The paths in Secrets and ConfigMaps whose values the operator has replaced."""
     written: set[Ref] = field(default_factory=set)
     """The objects that the operator or the scenario changed. Only these are compared."""
     generated: dict[str, str] = {}

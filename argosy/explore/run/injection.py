@@ -77,7 +77,7 @@ class Injection:
             return
         # While only one watch is stalled, the operator keeps working with a partly outdated view.
         await self._wait_until_unchanged(RECOVERY_QUIET_S if point.resource else BRIEF_QUIET_S)
-        if index >= point.until or self._world.objects.awaits_finalizer():
+        if index >= point.until or self._world.objects.awaits_finalizer(self._world.trace.steps[-1].written):
             await self.release()
 
     async def release(self) -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Collection
 from typing import Final
 
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
@@ -103,10 +104,13 @@ class ClusterObjects:
             meta.is_deleting(obj) or (ref.resource == "pods" and _is_starting(obj)) for ref, obj in self.snapshot()
         )
 
-    def awaits_finalizer(self) -> bool:
-        """Return whether an object cannot go away until a finalizer that is not Kubernetes' own is removed."""
-        terminating = (obj for _, obj in self.snapshot() if meta.is_deleting(obj))
-        return any("kubernetes.io/" not in name for obj in terminating for name in meta.finalizers(obj))
+    def awaits_finalizer(self, deleted: Collection[Ref]) -> bool:
+        """Return whether one of the `deleted` objects is still terminating, or any object waits for an operator."""
+        return any(
+            ref in deleted or any("kubernetes.io/" not in name for name in meta.finalizers(obj))
+            for ref, obj in self.snapshot()
+            if meta.is_deleting(obj)
+        )
 
 
 def _has_ordinal(obj: JsonObject) -> bool:

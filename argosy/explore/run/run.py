@@ -85,7 +85,6 @@ class _Run:
         settling = Settling(world, job, self._injection, report_idle)
         self._steps = Steps(world, job, baseline, self._injection, settling, self.tasks)
         self._scenario_api = Api(world.pipeline, SCENARIO_USER)
-        self._kubeconfig = world.sandbox.write_scenario_kubeconfig()
         self._is_conclusive = True
 
     async def perform(self) -> Outcome:
@@ -218,11 +217,11 @@ class _Run:
     async def _run_program(self, action: Action) -> None:
         world, steps, link = self._world, self._steps, TestLink(self._world, self._steps)
         # kubectl starts much faster with fewer garbage collections.
-        environment = world.build_environment(self._kubeconfig, {"GOGC": "400", **os.environ})
+        environment = world.build_environment(world.scenario_kubeconfig, {"GOGC": "400", **os.environ})
         if action.verb == "test":
             environment[EXPLORE_SOCKET_ENV_VAR] = f"{world.sandbox.layout.directory}/test.sock"
             await link.serve(environment[EXPLORE_SOCKET_ENV_VAR])
-        program = Program(action.name, action.command, environment)
+        program = Program(action.name, action.command, environment, action.cwd)
         world.programs.append(program)
         try:
             program.start()

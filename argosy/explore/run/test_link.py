@@ -76,4 +76,4 @@ class TestLink:
 
         await self._steps.finish()
         if self._world.operators and self._steps.splits_writes and not self.failure:
-            await self._steps.take(Step("end of the test"), nothing)
+            await self._steps.take(Step("end of the test"), nothing, is_last=True)

@@ -23,7 +23,7 @@ from argosy.objects.types import JsonObject
 MAX_CALLS: Final = 20_000
 MAX_EFFECTS: Final = 20_000
 MAX_REFUSALS: Final = 5
-_VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d|/metadata/resourceVersion')
+_VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d')
 
 
 class Tracer:
@@ -136,6 +136,9 @@ class Tracer:
                 if is_orphan := bool(owners) and all(map(self._objects.is_gone, owners)):
                     self._orphans.add(meta.uid(obj))
                 self._trace.effects.append(Effect("created", self.step, ref, is_orphan))
+            elif before is not None and ref.resource in ("secrets", "configmaps"):
+                old, new = before.get("data") or {}, obj.get("data") or {}
+                self._trace.overwritten |= {(ref, f"data.{key}") for key in old if new.get(key, old[key]) != old[key]}
 
 
 def _is_deletion(request: ApiRequest) -> bool:

@@ -33,6 +33,7 @@ class RunFailed(Exception):
 class World:
     def __init__(self, sandbox: Sandbox, pipeline: RequestPipeline, trace: Trace) -> None:
         self.sandbox, self.pipeline, self.trace = sandbox, pipeline, trace
+        self.scenario_kubeconfig = sandbox.write_scenario_kubeconfig()
         self.api = Api(pipeline)
         self.objects = ClusterObjects(pipeline, trace)
         self.tracer = Tracer(pipeline, trace, self.objects)
@@ -68,6 +69,8 @@ class World:
         if service_account and wanted not in map(meta.key, self.api.list_cached("", "serviceaccounts")):
             raise SetupError(f"the service account {wanted} does not exist; pass its manifest and RBAC with --setup")
         kubeconfig, user = self.sandbox.write_operator_kubeconfig(service_account)
+        # A test may pass its own kubeconfig as an argument, which would make the operator part of the scenario.
+        command = [word.replace(self.scenario_kubeconfig, kubeconfig) for word in command]
         program = Program("operator", command, self.build_environment(kubeconfig, environment), cwd, log_file)
         self.operator_users += [user] * (user not in self.operator_users)
         self.operators.append(program)

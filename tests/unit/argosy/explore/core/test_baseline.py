@@ -103,10 +103,16 @@ def test_copies_of_a_random_value_must_stay_equal() -> None:
 
     assert differences(clean, clean(7)) == []
     (found,) = differences(clean, [secret("a", "password-7"), secret("b", "password-8")])
-    assert (
-        found
-        == "Secret default/b has data.password different instead of the same as data.password of Secret default/a"
-    )
+    assert found == "data.password of Secret default/b no longer equals data.password of Secret default/a"
+
+
+def test_replacing_a_random_value_is_reported_unless_the_clean_runs_do_it_too() -> None:
+    *clean, run = (trace_of([secret("a", f"password-{number}")]) for number in range(3))
+    run.overwritten.add((ref("Secret", "a"), "data.password"))
+    (found,) = Baseline(clean).find_extra_effects(run, None)
+    assert str(found) == "the operator replaced the generated value in data.password of Secret default/a"
+    clean[0].overwritten = run.overwritten
+    assert Baseline(clean).find_extra_effects(run, None) == []
 
 
 def test_the_data_of_a_secret_is_never_shown() -> None:
