@@ -37,7 +37,9 @@ class Pool:
 
     def __init__(self, link: socket.socket, directory: str, jobs: int) -> None:
         self._link, self.directory = link, directory
-        self.max_runs = jobs or max(1, min(MAX_RUNS, _available_memory_bytes() // RUN_MEMORY_BYTES))
+        affordable = min(MAX_RUNS, _available_memory_bytes() // RUN_MEMORY_BYTES)
+        self.max_runs = 1 if jobs == 1 else max(1, jobs, affordable)
+        """The limit on runs, including the idle ones."""
         self._max_active = jobs or RUNS_PER_CPU * len(os.sched_getaffinity(0))
         self._queue: list[tuple[bool, int, asyncio.Future[None]]] = []
         self._tickets = itertools.count()

@@ -96,7 +96,7 @@ def _add_explore_options(group: pytest.OptionGroup) -> None:
         ("replay", "POINT", "Test only this fault point. Implies --argosy-explore."),
     ):
         group.addoption(f"--argosy-explore-{name}", default="", metavar=metavar, help=text)
-    group.addoption("--argosy-explore-jobs", type=int, default=0, metavar="N", help="Most runs at a time.")
+    group.addoption("--argosy-explore-jobs", type=int, default=0, metavar="N", help="Most busy runs at a time.")
     group.addoption(
         "--argosy-explore-ignore", action="append", metavar="KIND[:PATH]", help="Do not compare this kind or field."
     )

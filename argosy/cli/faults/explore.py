@@ -50,7 +50,10 @@ class Options:
         str, _option("NAMESPACE/NAME", "Run the operator with this service account instead of as an administrator.")
     ] = ""
     budget: Annotated[str, _option("DURATION", "Start no further fault points after this time, such as 5m.")] = ""
-    jobs: Annotated[int, _option("N", "Most runs at a time. By default, this depends on the CPUs and memory.")] = 0
+    jobs: Annotated[
+        int,
+        _option("N", "Most busy runs at a time. Runs that only wait are extra, unless N is 1. Default: 3 per CPU."),
+    ] = 0
     fault: Annotated[
         list[str] | None,
         _option(

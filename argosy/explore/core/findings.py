@@ -17,6 +17,7 @@ EFFECTS: Final = ("created", "deleted", "replaced")
 """The differences that record something the operator did, which no later retry can undo."""
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
+_KOPF_BACKOFF: Final = "by default it retries after 60 s, so --patience must be longer"
 Symptoms = frozenset[tuple[str, ...]]
 
 
@@ -59,11 +60,14 @@ class Failure(Struct):
 
     def summarize(self) -> str:
         """Return the most telling symptom as a clause."""
-        return self.detail or str(min(self.differences, key=_rank))
+        return self.detail or self.list_differences()[0].removesuffix(f"; {_KOPF_BACKOFF}")
 
     def list_differences(self) -> list[str]:
         """Return the differences as clauses, most telling first."""
-        return [str(item) for item in sorted(self.differences, key=_rank)]
+        telling = [item for item in self.differences if not _PROGRESS.match(item.path)]
+        lines = [str(item) for item in sorted(telling, key=_rank)]
+        unfinished = sorted({item.target for item in self.differences if item not in telling})
+        return lines + [f"kopf has not finished its handlers for {ref}; {_KOPF_BACKOFF}" for ref in unfinished]
 
     @property
     def symptoms(self) -> Symptoms:
@@ -117,10 +121,10 @@ def _symptom(item: Difference) -> tuple[str, ...]:
     return item.aspect, direction, item.target.resource, re.sub(r"\d+", "", item.target.name), item.path
 
 
-def _rank(item: Difference) -> tuple[bool, int, bool, bool]:
+def _rank(item: Difference) -> tuple[int, bool, bool]:
     order = (*EFFECTS, "count", "copy", "field").index(item.aspect)
     is_secondary = item.path.startswith(("metadata.", "status."))
-    return bool(_PROGRESS.match(item.path)), order, is_secondary, item.path.endswith("message")
+    return order, is_secondary, item.path.endswith("message")
 
 
 def _times(count: str) -> str:

@@ -5,7 +5,6 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.explore.core.points import LAG_S, STALLS, Point, build_api_faults
-from argosy.explore.run.objects import resource_name
 from argosy.explore.run.world import World
 from argosy.host import RealClock
 from argosy.objects import meta
@@ -84,12 +83,6 @@ class Injection:
         """End a fault that holds back events."""
         self.is_holding = False
         self._disturbed_step = self._world.tracer.step
-        if self._point is not None and self._point.fault == "missed-events":
-            # Some clients retry from the expired resourceVersion, which must fail again as after a real compaction.
-            feeder = self._world.pipeline.context.feeder
-            for served in self._world.pipeline.context.resources.all():
-                if resource_name(served) in self._world.tracer.watches:
-                    served.cache.history.clear(feeder.revision)
         await self._delete_faults()
         if not all(program.is_started for program in self._world.operators):
             self._world.start_operators()
