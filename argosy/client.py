@@ -62,6 +62,10 @@ def api_error(error: RpcError) -> errors.ApiError:
         return errors.unauthorized()
     if error.code is Code.RESOURCE_EXHAUSTED:
         return errors.too_large(error.message)
+    if error.code in (Code.UNIMPLEMENTED, Code.PERMISSION_DENIED):
+        # Argosy sends a Status with these codes, so the response came from an older release or another server.
+        message = f"the server does not offer this gRPC call ({error.message}); use the transport auto or rest"
+        return errors.status_error(501, "NotImplemented", message)
     return errors.internal(error.message)
 
 
@@ -124,7 +128,7 @@ class Client(BuiltinResources[Resource]):
 
     @staticmethod
     def connect(
-        kubeconfig: str | os.PathLike[str] = "",
+        kubeconfig: str | os.PathLike[str] | None = "",
         *,
         context: str = "",
         namespace: str = "",
@@ -146,7 +150,8 @@ class Client(BuiltinResources[Resource]):
         """
         from argosy.sdk import connection as connecting
 
-        config = connecting.server_config(os.fspath(kubeconfig), context, namespace, as_user, as_groups)
+        path = os.path.expanduser(kubeconfig or "")
+        config = connecting.server_config(path, context, namespace, as_user, as_groups)
         client = Client._for_server(config, transport, user_agent, field_manager, patience_s)
         client.implied_namespace = config.namespace
         return client

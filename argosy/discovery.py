@@ -82,9 +82,37 @@ async def discover(client: Documents) -> Discovery:
     stale: list[str] = []
     for path in PATHS:
         document = await client.get_raw(path)
-        for item in document.get("items") or ():
+        is_aggregated = "versions" not in document and "groups" not in document
+        for item in (document.get("items") or ()) if is_aggregated else await _aggregate(client, path, document):
             _collect_group(item, found, stale)
     return Discovery(tuple(found), tuple(stale))
+
+
+async def _aggregate(client: Documents, path: str, document: JsonObject) -> list[JsonObject]:
+    """Build the aggregated form from the documents of a server that lacks it, as Kubernetes before 1.27 does."""
+    core = {"name": "", "versions": [{"version": name} for name in document.get("versions") or ()]}
+    items = []
+    for group in document.get("groups") or [core]:
+        versions: list[JsonObject] = []
+        for name in (each["version"] for each in group["versions"]):
+            try:
+                listed = await client.get_raw("/".join(filter(None, (path, group["name"], name))))
+            except errors.ApiError:
+                versions.append({"version": name, "freshness": "Stale"})
+                continue
+            resources = [_aggregated_resource(each) for each in listed["resources"] if "/" not in each["name"]]
+            versions.append({"version": name, "resources": resources})
+        items.append({"metadata": {"name": group["name"]}, "versions": versions})
+    return items
+
+
+def _aggregated_resource(resource: JsonObject) -> JsonObject:
+    return resource | {
+        "resource": resource["name"],
+        "responseKind": {"kind": resource["kind"]},
+        "scope": "Namespaced" if resource["namespaced"] else "Cluster",
+        "singularResource": resource.get("singularName"),
+    }
 
 
 def _collect_group(item: JsonObject, found: list[ApiResource], stale: list[str]) -> None:

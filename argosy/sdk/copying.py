@@ -28,7 +28,7 @@ OpenExec = Callable[[Sequence[str], bool], Process]
 """Prepares a command in the container, with or without stdin."""
 
 
-async def upload(open_exec: OpenExec, source: Path, destination: str) -> None:
+async def upload(open_exec: OpenExec, source: str, destination: str) -> None:
     """Copy a local file or directory into a container. This implements `Pods.copy_to`."""
     if not destination:
         raise ValueError("the destination in the container may not be empty")
@@ -36,17 +36,18 @@ async def upload(open_exec: OpenExec, source: Path, destination: str) -> None:
     with tempfile.TemporaryFile() as archive:
         if not name or await _is_directory(open_exec, destination):
             directory, name = destination, _base_name(source)
-        await asyncio.to_thread(archives.pack, source, name, archive)
+        await asyncio.to_thread(archives.pack, Path(source), name, archive)
         await _run(open_exec(["tar", "-xmf", "-", "-C", directory or "."], True), stdin=archive)
 
 
-async def download(open_exec: OpenExec, source: str, destination: Path) -> Path:
+async def download(open_exec: OpenExec, source: str, local_path: str) -> Path:
     """Copy a file or directory out of a container, and return where it is now. This implements `Pods.copy_from`."""
     if not source:
         raise ValueError("the source in the container may not be empty")
     directory, name = posixpath.split(source.rstrip("/") or "/")
     if name in ("", ".", ".."):
         directory, name = source, "."
+    destination = Path(local_path)
     if await asyncio.to_thread(destination.is_dir):
         destination = destination / name
     # If the source itself is a symbolic link, as every file of a ConfigMap volume is, the second round follows it.
@@ -64,7 +65,7 @@ async def download(open_exec: OpenExec, source: str, destination: Path) -> Path:
     return destination
 
 
-def _base_name(path: Path) -> str:
+def _base_name(path: str) -> str:
     return os.path.basename(os.path.abspath(path)) or "."
 
 

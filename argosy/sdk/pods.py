@@ -12,8 +12,7 @@ import contextlib
 import os
 from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import dataclass
-from pathlib import Path
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import orjson
 
@@ -24,6 +23,9 @@ from argosy.sdk.process import stream_messages
 from argosy.sdk.resource import Resource
 from argosy.streaming.remotecommand import STDERR, STDOUT
 from argosy.tasks import background
+
+if TYPE_CHECKING:
+    from pathlib import Path
 
 MAX_LINE_BYTES: Final = 1 << 20
 """Log lines longer than this are split."""
@@ -196,7 +198,7 @@ class Pods(Resource):
         """
         from argosy.sdk import copying
 
-        await copying.upload(self._commands(name, namespace, container), Path(source), destination)
+        await copying.upload(self._commands(name, namespace, container), os.fspath(source), destination)
 
     async def copy_from(
         self, name: str, source: str, destination: str | os.PathLike[str], *, namespace: str = "", container: str = ""
@@ -209,7 +211,7 @@ class Pods(Resource):
         """
         from argosy.sdk import copying
 
-        return await copying.download(self._commands(name, namespace, container), source, Path(destination))
+        return await copying.download(self._commands(name, namespace, container), source, os.fspath(destination))
 
     def _commands(self, name: str, namespace: str, container: str) -> Callable[[Sequence[str], bool], Process]:
         return lambda command, stdin: self.open_exec(

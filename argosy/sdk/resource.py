@@ -469,12 +469,15 @@ class Resource:
         propagation: str = "",
         uid: str = "",
         resource_version: str = "",
+        dry_run: bool = False,
     ) -> JsonObject:
         """Delete an object without waiting for it to go. Return the object or a Status.
 
         `propagation` is `Background`, `Foreground` or `Orphan`. `uid` and `resource_version` are preconditions.
         """
         options = _delete_options(grace_period_s, propagation, uid, resource_version)
+        if dry_run:
+            options["dryRun"] = ["All"]
         target = await self._object_target(name, namespace)
         request = pb.DeleteRequest(target=target, options_json=orjson.dumps(options))
         return self._object(await self._client.call("Delete", request.SerializeToString(), read=False))

@@ -7,7 +7,7 @@ import json
 import pytest
 from aiohttp import web
 
-from argosy import ApiError
+from argosy import ApiError, discover
 from argosy.objects import errors
 from tests.scene import scene
 from tests.unit.argosy.sdk.transport.scripted_server import Script, ScriptedServer, disconnect
@@ -102,3 +102,15 @@ async def test_a_failed_discovery_is_not_mistaken_for_a_missing_object(server: S
     await planets.get("a")
     await planets.get("b", namespace="ignored")
     assert [request.path for request in server.seen[2:]] == [f"/apis/example.com/v1/planets/{name}" for name in "ab"]
+
+
+@scene("server.run")
+async def test_a_server_without_aggregated_discovery(server: ScriptedServer) -> None:
+    resources = [{"name": name, "kind": "Pod", "namespaced": True} for name in ("pods", "pods/log")]
+    groups = [{"name": "down.example.com", "versions": [{"version": "v1"}]}]
+    server.queued += map(web.json_response, ({"versions": ["v1"]}, {"resources": resources}, {"groups": groups}))
+    server.queued.append(web.Response(status=503))
+    found = await discover(server.connect())
+    assert [(each.api_version, each.plural, each.namespaced) for each in found.resources] == [("v1", "pods", True)]
+    assert found.stale == ("down.example.com/v1",)
+    assert [request.path for request in server.seen] == ["/api", "/api/v1", "/apis", "/apis/down.example.com/v1"]
