@@ -37,7 +37,7 @@ def _user_state_dir(kind: str) -> str:
     return os.path.join(state, "argosy", kind)
 
 
-_IS_ROOT: Final = os.geteuid() == 0
+_IS_ROOT: Final = hasattr(os, "geteuid") and os.geteuid() == 0  # Windows has no user IDs.
 STATE_ROOT: Final = "/var/lib/argosy" if _IS_ROOT else _user_state_dir("clusters")
 RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _user_state_dir("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _user_state_dir("logs")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Mapping
 from dataclasses import dataclass
 from typing import Any, Final
@@ -51,6 +52,7 @@ class RestRequest:
         return [("Accept", self.accept), *([("Content-Type", self.content_type)] if self.body else ())]
 
 
+@functools.lru_cache(maxsize=1024)
 def path_segment(text: str, description: str) -> str:
     """Percent-encode one segment. Raises ApiError 400 if it would address something else, as client-go does."""
     return quote(checked_name(text, description), safe=":")
