@@ -25,6 +25,7 @@ from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.devices import plugins as device_plugins
+from argosy.node_agent.faults.injector_client import InjectorClient
 from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.statistics import KubeletStats, MachineStats, StatsProvider
@@ -140,7 +141,8 @@ async def main(config: Config) -> None:
     client = Client(calls.instrument_network(network), config.api_servers, tls, field_manager="kubelet")
     machine, runtime, cgroups = build_real_machine(config, host, network)
     managers = _managers(config, host, network, machine, cgroups)
-    agent = NodeAgent(config, host, client, replace(machine, assignments=managers))
+    injector = InjectorClient(os.path.join(config.root_dir, "pod-faults"))
+    agent = NodeAgent(config, host, client, replace(machine, assignments=managers), injector=injector)
     pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active_pods)
     jobs = [agent.run(), pod_resources.run(config.root_dir, network)]
     if isinstance(runtime, sandbox_check.CheckedRuntime):

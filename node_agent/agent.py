@@ -20,6 +20,9 @@ from argosy.node_agent.config import Config
 from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
 from argosy.node_agent.eviction.storage_limits import StorageLimitEnforcer
+from argosy.node_agent.faults.injection import HollowInjector, Injector
+from argosy.node_agent.faults.manager import PodFaultManager
+from argosy.node_agent.faults.planning import Planner
 from argosy.node_agent.machine.machine import Machine, NodeContext
 from argosy.node_agent.network.stale_pod_cidr import stop_sandboxes_outside_cidrs
 from argosy.node_agent.node.informers import AnyInformer, DedicatedInformers, InformerFactory
@@ -50,6 +53,7 @@ from argosy.node_agent.volumes.local.freezer import PodFreezer
 from argosy.node_agent.volumes.local_path import LocalPathProvisioner, LocalVolumeDirectory, single_node_scope
 from argosy.node_agent.volumes.tokens import TokenCache
 from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import BURSTABLE, qos_class
 from argosy.objects.types import JsonObject
@@ -65,11 +69,18 @@ SHUTDOWN_REPORT_TIMEOUT_S = 3.0
 
 class NodeAgent:
     def __init__(
-        self, config: Config, host: Host, client: Client, machine: Machine, informers: InformerFactory | None = None
+        self,
+        config: Config,
+        host: Host,
+        client: Client,
+        machine: Machine,
+        informers: InformerFactory | None = None,
+        injector: Injector | None = None,
     ) -> None:
         """Build the kubelet.
 
-        Pass `informers` to share watches within a process. Raises ValueError for invalid flags.
+        Pass `informers` to share watches within a process. Without an `injector`, the node rejects the PodFaults
+        that need one. Raises ValueError for invalid flags.
         """
         self._stop_periods_s = shutdown.parse_grace_periods(config)
         shutdown.load_shutdown_times(machine.shutdown_store, machine.metrics)
@@ -110,6 +121,15 @@ class NodeAgent:
             )
         )
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
+        self._fault_informer = informers.pod_faults()
+        self._faults = PodFaultManager(
+            self.context,
+            self.pods.workers,
+            self._fault_informer,
+            client.resource(*pod_faults.RESOURCE),
+            Planner(self.context.settings, machine.pod_cgroup_dirs, bool(config.other_cni)),
+            injector or HollowInjector(),
+        )
         self._pod_cidrs: list[str] = []
         self._network_error = ""
         self._pod_cidrs_changed = asyncio.Event()
@@ -132,6 +152,9 @@ class NodeAgent:
             ("left addresses", free_leaked_addresses(self.machine.runtime, self.machine.network)),
             ("evictions", StorageLimitEnforcer(self.context).run(self.pods.workers)),
             ("shortages", self.evictions.run(self.pods.workers)),
+            ("pod fault watch", self._run_after_registration(self._fault_informer)),
+            ("pod faults", self._faults.run()),
+            ("pod fault reports", self._faults.run_reporter()),
         ]
         if self.machine.shims is not None:
             jobs.append(("shims", reap_shims(self.machine.runtime, self.machine.shims, self._wanted_containers)))
@@ -146,6 +169,9 @@ class NodeAgent:
         tasks = [background.spawn(job, name) for name, job in jobs]
         self._pod_informer.add_handler(
             added=self.objects.register_pod, updated=lambda _old, new: self.objects.register_pod(new)
+        )
+        self._pod_informer.add_handler(
+            updated=lambda _old, _new: self._faults.pod_changed(), deleted=lambda _pod: self._faults.pod_changed()
         )
         self._node_informer.add_handler(
             added=self._node_changed, updated=lambda _old, new: self._node_changed(new), deleted=self._node_changed

@@ -12,7 +12,9 @@ import re
 import sys
 from typing import Final
 
+from argosy.base.errors import describe_error
 from argosy.base.well_known import POD_BRIDGE
+from argosy.node_agent.faults import packet_rules
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network.host_ports import HOSTPORT_DNAT_CHAIN, SHARED_CHAINS
 from argosy.node_agent.network_policy.policy_table import PolicyTable
@@ -36,11 +38,12 @@ async def clean_up_network() -> list[str]:
         delete_proxy_rules(),
         delete_port_mappings(),
         delete_accept_chains(),
+        asyncio.to_thread(packet_rules.remove_rules),
     ):
         try:
             await step
-        except (CommandError, KernelError) as error:
-            problems.append(str(error))
+        except (CommandError, KernelError, OSError) as error:
+            problems.append(describe_error(error))
     return problems
 
 

@@ -27,6 +27,7 @@ from argosy.control_plane.controllers.namespace.resource_quota import ResourceQu
 from argosy.control_plane.controllers.node.ipam import NodeIpamController
 from argosy.control_plane.controllers.node.lifecycle import NodeLifecycleController
 from argosy.control_plane.controllers.node.taint_eviction import TaintEvictionController
+from argosy.control_plane.controllers.pod_fault.controller import PodFaultController
 from argosy.control_plane.controllers.replicaset.controller import (
     ReplicaSetController,
     ReplicationControllerController,
@@ -86,6 +87,7 @@ ALL_CONTROLLERS: tuple[type[Controller], ...] = (
     ResourceQuotaController,
     ServiceCidrController,
     ServiceLbController,
+    PodFaultController,
     GarbageCollector,
 )
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Handler, Informer
-from argosy.node_agent.node.informers import AnyInformer, strip_service
+from argosy.node_agent.node.informers import AnyInformer, build_pod_fault_informer, strip_service
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -150,6 +150,7 @@ class SharedInformers:
         self._nodes = SharedInformer(Informer(client.nodes.lean(), host), meta.name)
         services = Informer(client.services, host, transform=strip_service)
         self._services = SharedInformer(services, lambda _service: "")
+        self._pod_faults = SharedInformer(build_pod_fault_informer(client, host), lambda _fault: "")
 
     def pods(self, node: str) -> AnyInformer:
         return InformerView(self._pods, node)
@@ -159,6 +160,9 @@ class SharedInformers:
 
     def services(self) -> AnyInformer:
         return InformerView(self._services, "")
+
+    def pod_faults(self) -> AnyInformer:
+        return InformerView(self._pod_faults, "")
 
     def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
         return EmptyInformer()
@@ -170,5 +174,5 @@ class SharedInformers:
     async def run(self) -> None:
         """Run the informers until cancelled."""
         async with asyncio.TaskGroup() as group:
-            for shared in (self._nodes, self._pods, self._services):
+            for shared in (self._nodes, self._pods, self._services, self._pod_faults):
                 group.create_task(shared.informer.run())

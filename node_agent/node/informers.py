@@ -1,4 +1,4 @@
-"""The kubelet's informers: its pods, its Node, the Services, and the objects that its pods refer to.
+"""The kubelet's informers: its pods, its Node, the Services, the PodFaults, and the objects that its pods refer to.
 
 A real kubelet has its own watches (`DedicatedInformers`). The many hollow nodes of one process share one watch per
 resource (`hollow/shared_informers.py`).
@@ -12,8 +12,13 @@ from typing import Protocol
 from argosy.client import Client
 from argosy.host import Host
 from argosy.informer import Handler, Informer
+from argosy.lookup.optional_informer import OptionalInformer
 from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
+
+PODS_BY_NODE = "podsByNode"
+"""The field that is added to a cached PodFault, with the UIDs of its pods by node name."""
 
 
 class AnyInformer(Protocol):
@@ -50,6 +55,8 @@ class InformerFactory(Protocol):
 
     def services(self) -> AnyInformer: ...
 
+    def pod_faults(self) -> AnyInformer: ...
+
     def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
         """Return an informer for one ConfigMap, Secret or PVC."""
 
@@ -70,9 +77,24 @@ class DedicatedInformers:
     def services(self) -> AnyInformer:
         return Informer(self._client.services, self._host, transform=strip_service)
 
+    def pod_faults(self) -> AnyInformer:
+        return build_pod_fault_informer(self._client, self._host)
+
     def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
         source = self._client.resource("", "v1", plural)
         return Informer(source, self._host, namespace=namespace, fields=f"metadata.name={name}")
+
+
+def build_pod_fault_informer(client: Client, host: Host) -> Informer:
+    """Return an informer for PodFaults that groups their pods by node, so that no node has to scan them all."""
+
+    def group_pods(fault: JsonObject) -> JsonObject:
+        by_node: dict[str, list[str]] = {}
+        for pod in meta.status(fault).get("pods") or ():
+            by_node.setdefault(pod["node"], []).append(pod["uid"])
+        return {**fault, PODS_BY_NODE: by_node}
+
+    return OptionalInformer(client.resource(*pod_faults.RESOURCE).lean(), host, transform=group_pods)
 
 
 def strip_service(service: JsonObject) -> JsonObject:

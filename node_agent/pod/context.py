@@ -72,5 +72,7 @@ class PodContext:
     shims: ShimManager = field(default_factory=ShimManager)
     claims: ClaimPreparer = field(default_factory=ClaimPreparer)
     metrics: KubeletMetrics = field(default_factory=KubeletMetrics)
+    held_containers: dict[str, set[str]] = field(default_factory=dict)
+    """The names of the containers that a PodFault keeps from starting, by pod UID."""
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(MAX_PARALLEL_SANDBOX_STARTS))
     """Limits how many sandboxes are created concurrently."""

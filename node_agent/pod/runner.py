@@ -282,6 +282,9 @@ class PodRunner:
     ) -> float | None:
         """Start a container unless it is in backoff. Return the seconds to wait, or None if it started."""
         local, name = self._local, container["name"]
+        if name in self._context.held_containers.get(local.uid, ()):
+            local.status.waiting[name] = WaitingState("PodFault", "a PodFault keeps the container from starting")
+            return IDLE_RESYNC_S
         now = self._context.host.clock.now()
         latest = pod_state.latest_container(name)
         ended_at = latest.finished_at if latest and latest.state is ContainerState.EXITED else self._started.get(name)

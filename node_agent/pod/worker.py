@@ -130,6 +130,11 @@ class PodWorker:
         return self._local.is_terminal
 
     @property
+    def is_stopping(self) -> bool:
+        """Whether the pod is being deleted, evicted or stopped for a node shutdown."""
+        return any(reason is not None for reason in (self._termination(), self._eviction, self._node_stop))
+
+    @property
     def grace_s(self) -> int:
         return self._local.grace_s
 

@@ -5,11 +5,11 @@ They are not part of Kubernetes, so they are not in `BUILTIN_KINDS` and have the
 
 from __future__ import annotations
 
-from argosy.kinds.chaos import api_fault, api_fault_schema
+from argosy.kinds.chaos import api_fault, api_fault_schema, pod_fault, pod_fault_schema
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
 
-FAULT_KINDS: tuple[Kind, ...] = (api_fault.API_FAULT,)
+FAULT_KINDS: tuple[Kind, ...] = (api_fault.API_FAULT, pod_fault.POD_FAULT)
 
-DEFINITIONS: dict[str, JsonObject] = {**api_fault_schema.DEFINITIONS}
+DEFINITIONS: dict[str, JsonObject] = {**api_fault_schema.DEFINITIONS, **pod_fault_schema.DEFINITIONS}
 """The OpenAPI definitions of `FAULT_KINDS` and their parts, by full name."""

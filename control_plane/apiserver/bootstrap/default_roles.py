@@ -113,6 +113,10 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create delete get patch update", "snapshot.storage.k8s.io", "volumesnapshotcontents"),
         rule("update", "snapshot.storage.k8s.io", "volumesnapshots/status volumesnapshotcontents/status"),
     ),
+    "argosy:pod-faults": (
+        rule("update", "chaos.argosy.dev", "podfaults podfaults/status"),
+        rule("delete", "", "pods"),
+    ),
     "argosy:ingress": (
         WRITE_EVENTS_RULE,
         *leader_election_rules("argosy-ingress"),
@@ -137,6 +141,8 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("create delete get list update watch", "", "persistentvolumes"),
         rule("get", "storage.k8s.io", "storageclasses"),
         rule("get", "node.k8s.io", "runtimeclasses"),
+        rule("list watch", "chaos.argosy.dev", "podfaults"),
+        rule("patch", "chaos.argosy.dev", "podfaults/status"),
     ),
     "argosy:network-policy": (
         rule("list watch", "", "pods namespaces"),
@@ -352,6 +358,7 @@ CLUSTER_ROLE_BINDINGS: Final[dict[str, tuple[str, tuple[str, ...]]]] = {
     "argosy:dns": ("argosy:dns", ("User:system:kube-dns",)),
     "argosy:ingress": ("argosy:ingress", ("User:system:argosy-ingress",)),
     "argosy:snapshots": ("argosy:snapshots", ("User:system:kube-controller-manager",)),
+    "argosy:pod-faults": ("argosy:pod-faults", ("User:system:kube-controller-manager",)),
     "argosy:hollow-nodes": ("argosy:hollow-nodes", ("User:system:argosy-hollow-nodes",)),
     "argosy:network-policy": ("argosy:network-policy", ("User:system:kube-proxy",)),
     "argosy:metrics": ("argosy:metrics", ("User:system:metrics-server",)),

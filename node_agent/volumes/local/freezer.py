@@ -72,10 +72,7 @@ class PodFreezer:
     def thaw_all(self) -> None:
         """Thaw all pods, in case a kubelet died while they were frozen. Raises OSError on failure."""
         for uid in self.cgroup_pod_uids():
-            for directory in self.pod_cgroup_dirs(uid):
-                for interface in (_V2, _V1):
-                    if os.path.exists(f"{directory}/{interface.switch}"):
-                        _write(directory, interface.switch, interface.thawed)
+            thaw(self.pod_cgroup_dirs(uid))
 
     def _users(self, claim_key: str) -> dict[str, tuple[str, _Interface]]:
         """Return the cgroup to freeze, by UID, for each of the PVC's pods that has processes."""
@@ -88,7 +85,22 @@ class PodFreezer:
         return {uid: found for uid in uids if (found := _freezable(self.pod_cgroup_dirs(uid))) is not None}
 
 
-def _freezable(folders: list[str]) -> tuple[str, _Interface] | None:
+def freeze(directories: Iterable[str]) -> None:
+    """Start freezing a cgroup, given its directory in every hierarchy. Raises OSError on failure."""
+    if (found := _freezable(directories)) is not None:
+        directory, interface = found
+        _write(directory, interface.switch, interface.frozen)
+
+
+def thaw(directories: Iterable[str]) -> None:
+    """Thaw a cgroup, given its directory in every hierarchy. Raises OSError on failure."""
+    for directory in directories:
+        for interface in (_V2, _V1):
+            if os.path.exists(f"{directory}/{interface.switch}"):
+                _write(directory, interface.switch, interface.thawed)
+
+
+def _freezable(folders: Iterable[str]) -> tuple[str, _Interface] | None:
     """Return the cgroup to freeze, preferring v2, as v1-frozen processes cannot be killed. May raise OSError."""
     used = [directory for directory in folders if _has_processes(directory)]
     for interface in (_V2, _V1):
@@ -96,7 +108,7 @@ def _freezable(folders: list[str]) -> tuple[str, _Interface] | None:
             if os.path.exists(f"{directory}/{interface.switch}"):
                 return directory, interface
     if used:
-        raise OSError(errno.ENOTSUP, "this node has no cgroup freezer to pause the volume's pods with")
+        raise OSError(errno.ENOTSUP, "this node has no cgroup freezer to pause pods with")
     return None
 
 

@@ -56,6 +56,8 @@ NODE_RULES: Final[tuple[JsonObject, ...]] = (
     {"verbs": ["get", "list", "watch"], "apiGroups": ["storage.k8s.io"], "resources": ["csidrivers"]},
     {"verbs": ["get"], "apiGroups": ["storage.k8s.io"], "resources": ["storageclasses"]},
     {"verbs": ["get", "list", "watch"], "apiGroups": ["node.k8s.io"], "resources": ["runtimeclasses"]},
+    {"verbs": ["list", "watch"], "apiGroups": ["chaos.argosy.dev"], "resources": ["podfaults"]},
+    {"verbs": ["patch"], "apiGroups": ["chaos.argosy.dev"], "resources": ["podfaults/status"]},
 )
 
 

@@ -99,7 +99,8 @@ def _load(wanted: frozenset[GroupVersionKind] | None) -> DefinitionCatalog:
 def _field_references(definition: JsonObject) -> list[str]:
     """Return the definitions that the fields of a built-in definition refer to, faster than `_references` does."""
     fields = definition.get("properties", {}).values()
-    values = (field.get("items") or field.get("additionalProperties") or field for field in fields)
+    elements = (field.get("additionalProperties") or field for field in fields)
+    values = (element.get("items") or element for element in elements)
     return [ref_name(value["$ref"]) for value in values if "$ref" in value]
 
 

@@ -165,13 +165,14 @@ class Cluster:
                 raise
 
 
-def run(body: Callable[[Cluster], Awaitable[None]], directory: Path | None = None, seed: int = 1) -> None:
+def run(
+    body: Callable[[Cluster], Awaitable[None]], directory: Path | None = None, seed: int = 1, **options: Any
+) -> None:
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), seed)
         network = MemoryNetwork(SeededRng(seed), latency_s=0.0005)
         store = await _STORES.new(host)
         await network.host("store").serve("store:2379", store.methods())
-        options: JsonObject = {}
         if directory is not None:
             key, _ = pki.generate_signing_keys()
             path = directory / "sa.key"

@@ -77,7 +77,7 @@ async def test_pods_that_must_not_be_root_run_too(api: NodeApi) -> None:
 
 @scene(run_with_hollow_nodes)
 async def test_hollow_nodes_share_one_watch_per_resource(api: NodeApi) -> None:
-    assert api.lists == 5, "pods, nodes, services, claims and volumes"
+    assert api.lists == 7, "pods, nodes, services, claims, volumes, and PodFaults after checking that they exist"
 
 
 @scene(run_with_hollow_nodes)

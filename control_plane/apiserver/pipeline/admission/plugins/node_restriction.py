@@ -72,6 +72,7 @@ class NodeRestriction(AdmissionPlugin):
             ("storage.k8s.io", "csinodes"): _check_csi_node,
             ("resource.k8s.io", "resourceslices"): _check_resource_slice,
             ("certificates.k8s.io", "certificatesigningrequests"): _check_certificate,
+            ("chaos.argosy.dev", "podfaults"): _check_pod_fault,
         }
         """The checks by resource. Token requests modify no object and are checked in `subresources/token.py`."""
 
@@ -139,6 +140,17 @@ def _check_resource_slice(node: str, attributes: AdmissionAttributes) -> None:
     if meta.spec(attributes.obj or attributes.old or {}).get("nodeName") != node:
         detail = f"can only {verb} ResourceSlice with the same NodeName as the requesting node"
         raise attributes.forbidden_error(detail)
+
+
+def _check_pod_fault(node: str, attributes: AdmissionAttributes) -> None:
+    """Allow a node to change only its own report, because the rest of the status decides which pods are hit."""
+
+    def without_own_report(fault: JsonObject) -> JsonObject:
+        status = meta.status(fault)
+        return {**status, "nodes": {name: each for name, each in (status.get("nodes") or {}).items() if name != node}}
+
+    if without_own_report(attributes.obj or {}) != without_own_report(attributes.old or {}):
+        raise attributes.forbidden_error(f'node "{node}" can only change its own entry in status.nodes')
 
 
 def _check_certificate(node: str, attributes: AdmissionAttributes) -> None:

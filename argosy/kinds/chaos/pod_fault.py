@@ -1,0 +1,71 @@
+"""The PodFault kind, which kills, pauses or stresses pods, or disturbs their network."""
+
+from __future__ import annotations
+
+from argosy.kinds import columns
+from argosy.kinds.chaos.api_fault import validate_update
+from argosy.kinds.chaos.group import GROUP, VERSION
+from argosy.kinds.chaos.pod_fault_rules import validate
+from argosy.kinds.kind import AGE_COLUMN, CLIENT_METADATA_FIELDS, Kind, preserve_status, status_subresource
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.types import JsonObject
+
+_DEFAULTS: dict[str, JsonObject] = {
+    "kill": {"gracePeriodSeconds": 0},
+    "dnsError": {"action": "Error"},
+    "cpuStress": {"workers": 1, "load": 100},
+}
+
+
+def default(obj: JsonObject) -> None:
+    spec, effects = meta.spec(obj), pod_faults.effects(obj)
+    for name, options in effects.items():
+        options.update({key: value for key, value in _DEFAULTS.get(name, {}).items() if options.get(key) is None})
+    network = spec.get("network") or {}
+    if pod_faults.effect_name(obj) in pod_faults.NETWORK and not network.get("direction"):
+        is_two_way = effects.keys() <= {"partition", "bandwidth"}
+        spec["network"] = {**network, "direction": "Both" if is_two_way else "Egress"}
+    for selector in filter(None, (spec.get("target"), *(network.get("peers") or ()))):
+        selector["namespaces"] = selector.get("namespaces") or ["default"]
+
+
+def prepare_create(obj: JsonObject) -> None:
+    obj["status"] = {"phase": pod_faults.PENDING}
+    if pod_faults.effect_name(obj) not in pod_faults.ONE_SHOT and pod_faults.FINALIZER not in meta.finalizers(obj):
+        obj.setdefault("metadata", {})["finalizers"] = [*meta.finalizers(obj), pod_faults.FINALIZER]
+
+
+def _describe_target(obj: JsonObject) -> str:
+    return pod_faults.describe_selector(meta.spec(obj).get("target") or {})
+
+
+def _count_applied(obj: JsonObject) -> str:
+    pods = columns.get_list(obj, "status", "pods")
+    return f"{sum(pod.get('state') == pod_faults.APPLIED for pod in pods)}/{len(pods)}"
+
+
+POD_FAULT = Kind(
+    group=GROUP,
+    version=VERSION,
+    kind="PodFault",
+    plural="podfaults",
+    singular="podfault",
+    namespaced=False,
+    categories=("faults",),
+    subresources=(status_subresource(GROUP, VERSION, "PodFault"),),
+    default=default,
+    validate=validate,
+    validate_update=validate_update,
+    prepare_create=prepare_create,
+    prepare_update=preserve_status,
+    status_readonly_metadata=CLIENT_METADATA_FIELDS,
+    columns=(
+        columns.computed_column("Effect", pod_faults.describe_effect, description="What happens to the pods."),
+        columns.computed_column("Target", _describe_target, description="The pods that the fault selects."),
+        columns.text_column("Phase", "status", "phase", description="Pending, Active, NoPods, Failed or Finished."),
+        columns.computed_column("Pods", _count_applied, description="How many of the selected pods are affected."),
+        AGE_COLUMN,
+        columns.text_column("Message", "status", "message", description="Why the fault is not active."),
+    ),
+)

@@ -1,0 +1,1 @@
+"""Helpers for the objects of chaos.argosy.dev."""

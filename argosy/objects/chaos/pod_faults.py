@@ -1,0 +1,128 @@
+"""Reads and describes PodFaults, for the controller, the kubelet, the command line and recordings."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.objects import durations, meta, selectors
+from argosy.objects.times import parse_rfc3339
+from argosy.objects.types import JsonObject
+
+RESOURCE: Final = ("chaos.argosy.dev", "v1alpha1", "podfaults")
+FINALIZER: Final = "chaos.argosy.dev/heal"
+MAX_PODS: Final = 1000
+"""The most pods that one fault can select, which bounds the size of its status."""
+
+PENDING, ACTIVE, NO_PODS, FAILED, FINISHED = "Pending", "Active", "NoPods", "Failed", "Finished"
+WAITING, APPLIED = "Waiting", "Applied"
+"""The states of one pod, besides PENDING and FAILED."""
+
+ONE_SHOT: Final = ("kill", "containerKill")
+SHAPING: Final = ("delay", "loss", "duplicate", "corrupt", "reorder", "bandwidth")
+"""The effects that one fault can combine."""
+NETWORK: Final = ("partition", *SHAPING)
+STRESS: Final = ("cpuStress", "memoryStress")
+ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS)
+EFFECTS: Final = ("kill", *ON_CONTAINERS, *NETWORK, "dnsError")
+
+_RATE: Final = re.compile(r"([0-9]{1,15}(?:\.[0-9]{1,9})?)([kmg]?)bit", re.IGNORECASE)
+_FACTORS: Final = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
+
+
+def effects(fault: JsonObject) -> dict[str, JsonObject]:
+    """Return the options of each effect that a fault sets, by the effect's name."""
+    given = meta.spec(fault).get("effect") or {}
+    return {name: given[name] for name in EFFECTS if given.get(name) is not None}
+
+
+def effect_name(fault: JsonObject) -> str:
+    """Return the name of a fault's effect, the first if it has several, or an empty string if it has none."""
+    return next(iter(effects(fault)), "")
+
+
+def has_peers(fault: JsonObject) -> bool:
+    """Return whether a network fault is limited to the traffic with certain pods or addresses."""
+    network = meta.spec(fault).get("network") or {}
+    return bool(network.get("peers") or network.get("cidrs"))
+
+
+def duration_s(fault: JsonObject) -> float | None:
+    """Return how long a fault lasts, or None if it lasts until it is deleted."""
+    text = meta.spec(fault).get("duration")
+    return durations.parse_go_duration(text) if text else None
+
+
+def remaining_s(fault: JsonObject, now_s: float) -> float | None:
+    """Return the seconds until a fault expires, which are negative afterwards, or None if it has no duration."""
+    total_s, started = duration_s(fault), meta.status(fault).get("startedAt")
+    return total_s if total_s is None or not started else parse_rfc3339(started) + total_s - now_s
+
+
+def took_effect(fault: JsonObject) -> bool:
+    """Return whether a fault has ever been fully applied."""
+    return any(item.get("status") == "True" for item in meta.status(fault).get("conditions") or ())
+
+
+def affected_pods(fault: JsonObject) -> list[str]:
+    """Return `namespace/name` for each pod that a fault is or was last applied to."""
+    pods = meta.status(fault).get("pods") or ()
+    return [f"{pod['namespace']}/{pod['name']}" for pod in pods if pod.get("state") == APPLIED]
+
+
+def bits_per_s(rate: str) -> int:
+    """Parse a rate such as `10mbit`. Raises ValueError if it is invalid."""
+    match = _RATE.fullmatch(rate)
+    if match is None:
+        raise ValueError("expected a rate such as 512kbit, 10mbit or 1gbit")
+    return int(float(match[1]) * _FACTORS[match[2].lower()])
+
+
+def list_briefly(items: Sequence[str], most: int = 3) -> str:
+    """Join the first few items with commas, and count the rest."""
+    return ", ".join(items[:most]) + (f" and {len(items) - most} more" if len(items) > most else "")
+
+
+def describe_selector(selector: JsonObject) -> str:
+    """Describe a target or a peer, such as `1 of pods app=web in shop`."""
+    names, labels = selector.get("names") or [], selector.get("labelSelector")
+    words = ["pod" if len(names) == 1 else "pods", list_briefly(names)]
+    words.append(str(selectors.from_label_selector(labels)) if labels else "")
+    words.append(f"of Service {selector['service']}" if selector.get("service") else "")
+    words.append(f"on {list_briefly(selector['nodes'])}" if selector.get("nodes") else "")
+    namespaces = selector.get("namespaces") or ["default"]
+    if not names or not all("/" in name for name in names):
+        words.append("in all namespaces" if "*" in namespaces else f"in {list_briefly(namespaces)}")
+    share = selector.get("count") or (selector.get("percent") and f"{selector['percent']}%")
+    return " ".join(filter(None, [f"{share} of" if share else "", *words]))
+
+
+def describe_effect(fault: JsonObject) -> str:
+    """Describe a fault's effects in a few words, such as `delay 100ms ± 10ms, loss 5%`."""
+    return ", ".join(" ".join(filter(None, (name, _amount(name, each)))) for name, each in effects(fault).items())
+
+
+def _amount(name: str, options: JsonObject) -> str:
+    if name == "delay":
+        return " ± ".join(filter(None, (options.get("latency"), options.get("jitter"))))
+    if name == "cpuStress":
+        return f"{options.get('workers')} x {options.get('load')}%"
+    if name == "dnsError":
+        action = "(random addresses)" if options.get("action") == "Random" else ""
+        return f"{list_briefly(options.get('patterns') or [])} {action}".strip()
+    return f"{options['percent']:g}%" if "percent" in options else options.get("rate") or options.get("size") or ""
+
+
+def describe(fault: JsonObject) -> str:
+    """Describe a fault in one line, such as `delay 100ms: pod web-0 in shop, to pods of Service db in shop`."""
+    spec = meta.spec(fault)
+    target, network = spec.get("target") or {}, spec.get("network") or {}
+    text = f"{describe_effect(fault)}: {describe_selector(target)}"
+    if target.get("containers"):
+        text += f", container {list_briefly(target['containers'])}"
+    peers = [*map(describe_selector, network.get("peers") or ()), *(network.get("cidrs") or ())]
+    way = {"Egress": "to", "Ingress": "from"}.get(network.get("direction", ""), "to and from")
+    if peers or way != "to and from":
+        text += f", {way} {list_briefly(peers) or 'any address'}"
+    return text

@@ -1,0 +1,1 @@
+"""The controller that chooses the pods of each PodFault."""

@@ -1,0 +1,149 @@
+"""Chooses the pods of each PodFault, deletes them for `kill`, and ends the fault when it expires or is deleted.
+
+The other effects are applied by each pod's kubelet (`node_agent/faults/`), which reads `status.pods` and reports in
+`status.nodes`.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.control_plane.controllers.base import (
+    LABEL_INDEX,
+    MIN_RECONCILE_INTERVAL_S,
+    Context,
+    Controller,
+    Loop,
+    ResourceName,
+    by_labels,
+)
+from argosy.control_plane.controllers.pod_fault.selection import Selection
+from argosy.control_plane.controllers.pod_fault.status import entry_of, phase_of, with_reports
+from argosy.lookup.optional_informer import OptionalInformer
+from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, MAX_PODS, ONE_SHOT, PENDING
+from argosy.objects.errors import ApiError
+from argosy.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
+from argosy.objects.types import JsonObject
+
+POD_FAULTS: Final = ResourceName(*pod_faults.RESOURCE)
+HEAL_TIMEOUT_S: Final = 30.0
+"""How long a deletion waits for a kubelet that does not respond. It heals its pods when it is back."""
+
+
+class PodFaultController(Controller):
+    name = "pod-fault-controller"
+    watches = (PODS, SERVICES, ENDPOINT_SLICES)
+    writes = (PODS, POD_FAULTS)
+    pause_s = MIN_RECONCILE_INTERVAL_S
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        self._faults = OptionalInformer(self.reader(POD_FAULTS), self.host)
+        self.enqueue_changes(self._faults)
+        self._pods = self.informer(PODS)
+        self._pods.add_index(LABEL_INDEX, by_labels)
+        self._selection = Selection(self._pods, self.informer(SERVICES), self.informer(ENDPOINT_SLICES))
+        for resource in self.watches:
+            self.informer(resource).add_handler(
+                added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._changed
+            )
+
+    def loops(self) -> tuple[Loop, ...]:
+        return (self._faults.run,)
+
+    def _changed(self, obj: JsonObject) -> None:
+        for fault in self._faults.list():
+            if meta.status(fault).get("phase") != FINISHED and _may_select(fault, obj):
+                self.enqueue(fault)
+
+    async def reconcile(self, key: str) -> float | None:
+        fault = self._faults.get(key)
+        if fault is None:
+            return None
+        try:
+            return await (self._release(fault) if meta.is_deleting(fault) else self._advance(fault))
+        except ApiError as error:
+            if error.code not in (404, 409):  # The newer version is on its way to the cache.
+                raise
+            return None
+
+    async def _advance(self, fault: JsonObject) -> float | None:
+        old, now_s = meta.status(fault), self.host.clock.now()
+        if old.get("phase") == FINISHED:
+            return None
+        left_s = pod_faults.remaining_s(fault, now_s)
+        if left_s is not None and left_s <= 0:
+            unused = f"it expired before it took effect: {old.get('message', '')}"
+            status = {**old, "phase": FINISHED, "message": "" if pod_faults.took_effect(fault) else unused}
+        else:
+            status = await self._observe(fault)
+            status.setdefault("startedAt", rfc3339_micro(now_s))
+            if status["phase"] in (ACTIVE, FINISHED) and not pod_faults.took_effect(fault):
+                ready = {"type": "Ready", "status": "True", "reason": APPLIED, "message": "The fault took effect."}
+                status["conditions"] = [{**ready, "lastTransitionTime": rfc3339(now_s)}]
+        status = {field: value for field, value in status.items() if value}
+        if status != {field: value for field, value in old.items() if value}:
+            await self.writer(POD_FAULTS).update_status({**fault, "status": status})
+        return None if status["phase"] == FINISHED else left_s
+
+    async def _observe(self, fault: JsonObject) -> JsonObject:
+        """Return a fault's new status. Pods are killed only after the choice is stored, so it is made just once."""
+        spec, old, effect = meta.spec(fault), meta.status(fault), pod_faults.effect_name(fault)
+        entries = old.get("pods") or []
+        if effect not in ONE_SHOT or not old.get("startedAt"):
+            chosen = self._selection.choose(spec["target"], meta.uid(fault), {entry["uid"] for entry in entries})
+            if len(chosen) > MAX_PODS:
+                message = f"the target matches {len(chosen)} pods, but the limit is {MAX_PODS}; set target.count"
+                return {**old, "phase": FAILED, "message": message, "pods": []}
+            entries = [entry_of(pod) for pod in chosen]
+        elif not entries:
+            return dict(old)
+        elif effect == "kill":
+            grace_s = pod_faults.effects(fault)["kill"]["gracePeriodSeconds"]
+            entries = [await self._kill(entry, grace_s) if entry["state"] == PENDING else entry for entry in entries]
+        entries = with_reports(fault, entries)
+        peers = self._selection.peer_addresses(spec.get("network") or {}, meta.uid(fault))
+        phase, message = phase_of(fault, entries, peers)
+        return {**old, "phase": phase, "message": message, "pods": entries, "peerAddresses": peers}
+
+    async def _kill(self, entry: JsonObject, grace_s: int) -> JsonObject:
+        pod = self._pods.get(f"{entry['namespace']}/{entry['name']}")
+        if pod is not None and meta.is_mirror(pod):
+            return {**entry, "state": FAILED, "message": "a static pod cannot be deleted; use containerKill"}
+        try:
+            await self.writer(PODS).delete(
+                entry["name"], namespace=entry["namespace"], uid=entry["uid"], grace_period_s=grace_s
+            )
+        except ApiError as error:
+            if error.code >= 429:
+                raise
+            if error.code not in (404, 409):
+                return {**entry, "state": FAILED, "message": error.message}
+        return {**entry, "state": APPLIED}
+
+    async def _release(self, fault: JsonObject) -> float | None:
+        """Remove a deleted fault's finalizer once every kubelet has healed its pods."""
+        if pod_faults.FINALIZER not in meta.finalizers(fault):
+            return None
+        left_s = parse_rfc3339(meta.metadata(fault)["deletionTimestamp"]) + HEAL_TIMEOUT_S - self.host.clock.now()
+        if meta.status(fault).get("nodes") and left_s > 0:
+            return left_s
+        kept = [name for name in meta.finalizers(fault) if name != pod_faults.FINALIZER]
+        await self.writer(POD_FAULTS).update({**fault, "metadata": {**meta.metadata(fault), "finalizers": kept}})
+        return None
+
+
+def _may_select(fault: JsonObject, obj: JsonObject) -> bool:
+    """Return whether a pod, Service or EndpointSlice can matter to a fault, judging by its namespace and name."""
+    spec = meta.spec(fault)
+    network = spec.get("network") or {}
+    if network.get("cidrs") and obj.get("kind") != "Pod":
+        return True
+    return any(
+        not {"*", meta.namespace(obj)}.isdisjoint(selector["namespaces"])
+        or meta.key(obj) in selector.get("names", ())
+        for selector in (spec["target"], *(network.get("peers") or ()))
+    )

@@ -1,0 +1,91 @@
+"""Resolves a PodFault's target and peers. This is done centrally because a kubelet can read only its own pods."""
+
+from __future__ import annotations
+
+import hashlib
+import ipaddress
+import math
+from collections.abc import Collection, Iterator
+from dataclasses import dataclass
+
+from argosy.informer import NAMESPACE_INDEX, Informer
+from argosy.lookup.pod_lookup import select_pods
+from argosy.objects import meta, selectors
+from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy.objects.types import JsonObject
+
+
+@dataclass(frozen=True)
+class Selection:
+    pods: Informer
+    services: Informer
+    slices: Informer
+
+    def choose(self, selector: JsonObject, seed: str, chosen: Collection[str] = ()) -> list[JsonObject]:
+        """Return the pods that a target or peer selects, preferring the UIDs in `chosen` if it takes only some.
+
+        A terminating pod stays selected until it is gone, but does not count, so that its replacement is chosen.
+        """
+        matching = {meta.uid(pod): pod for pod in self._matching(selector) if _can_run(pod, selector)}
+        leaving = [pod for uid, pod in matching.items() if meta.is_deleting(pod) and uid in chosen]
+        living = [uid for uid, pod in matching.items() if not meta.is_deleting(pod)]
+        living.sort(key=lambda uid: (uid not in chosen, hashlib.sha256(f"{seed}{uid}".encode()).digest()))
+        count = selector.get("count") or math.ceil(len(living) * (selector.get("percent") or 100) / 100)
+        return sorted([*leaving, *(matching[uid] for uid in living[:count])], key=meta.key)
+
+    def peer_addresses(self, network: JsonObject, seed: str) -> list[str]:
+        """Return the addresses and CIDRs at the other end of the traffic that `spec.network` selects."""
+        cidrs = [ipaddress.ip_network(text, strict=False) for text in network.get("cidrs") or ()]
+        found = set(map(str, cidrs))
+        for peer in network.get("peers") or ():
+            for pod in self.choose(peer, seed):
+                found.update(item["ip"] for item in meta.status(pod).get("podIPs") or ())
+            # A whole Service also stands for endpoints that are not pods, such as the API server and cluster DNS.
+            if peer.keys() == {"namespaces", "service"}:
+                found.update(address for service in self._services_of(peer) for address in self._endpoints(service))
+        # Nodes see packets after a ClusterIP has been translated to an endpoint's address.
+        for service in self.services.list() if cidrs else ():
+            ips = [ipaddress.ip_address(ip) for ip in meta.spec(service).get("clusterIPs") or () if ip != "None"]
+            if any(ip in cidr for ip in ips for cidr in cidrs):
+                found.update(self._endpoints(service))
+        return sorted(found)
+
+    def _namespaces(self, selector: JsonObject, informer: Informer) -> list[str]:
+        given: list[str] = selector["namespaces"]
+        return informer.index_values(NAMESPACE_INDEX) if "*" in given else given
+
+    def _services_of(self, selector: JsonObject) -> list[JsonObject]:
+        namespaces = self._namespaces(selector, self.services) if selector.get("service") else []
+        return list(filter(None, (self.services.get(f"{each}/{selector['service']}") for each in namespaces)))
+
+    def _matching(self, selector: JsonObject) -> Iterator[JsonObject]:
+        labels = selectors.from_label_selector(selector.get("labelSelector") or {})
+        behind = {meta.key(pod): pod for service in self._services_of(selector) for pod in self._pods_of(service)}
+        namespaces = self._namespaces(selector, self.pods)
+        if names := selector.get("names"):
+            keys = {name if "/" in name else f"{namespace}/{name}" for name in names for namespace in namespaces}
+            found = list(filter(None, map(self.pods.get, keys)))
+        elif selector.get("service"):
+            found = list(behind.values())
+        else:
+            found = [pod for namespace in namespaces for pod in select_pods(self.pods, namespace, labels)]
+        for pod in found:
+            if labels.matches(meta.labels(pod)) and (not selector.get("service") or meta.key(pod) in behind):
+                yield pod
+
+    def _pods_of(self, service: JsonObject) -> list[JsonObject]:
+        labels = meta.spec(service).get("selector")
+        return select_pods(self.pods, meta.namespace(service), selectors.from_labels(labels)) if labels else []
+
+    def _endpoints(self, service: JsonObject) -> Iterator[str]:
+        for item in self.slices.list(meta.namespace(service)):
+            if meta.labels(item).get(SERVICE_NAME_LABEL) == meta.name(service) and item.get("addressType") != "FQDN":
+                for endpoint in item.get("endpoints") or ():
+                    yield from endpoint.get("addresses") or ()
+
+
+def _can_run(pod: JsonObject, selector: JsonObject) -> bool:
+    """Return whether a pod is unfinished and bound to a node that the selector allows."""
+    node = meta.spec(pod).get("nodeName")
+    is_over = meta.status(pod).get("phase") in ("Succeeded", "Failed")
+    return bool(node) and not is_over and node in (selector.get("nodes") or [node])

@@ -1,0 +1,1 @@
+"""Applies PodFaults to the pods of one node."""

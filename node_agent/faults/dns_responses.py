@@ -1,0 +1,69 @@
+"""Replaces DNS responses on their way to a pod, which works for any name server and needs no change in the pod."""
+
+from __future__ import annotations
+
+import fnmatch
+import socket
+import struct
+from typing import Final
+
+from argosy.host import Rng
+from argosy.node_agent.faults.injection import Injection
+
+_UDP_HEADER_BYTES, _DNS_HEADER_BYTES = 8, 12
+_SERVFAIL: Final = 2
+_RANDOM_PREFIXES: Final = {1: (b"\xc6\x12", 4), 28: (b"\x20\x01\x0d\xb8", 16)}
+"""The prefix and size of random A and AAAA records. They are in reserved ranges, so no real host gets the traffic."""
+
+
+def falsify(packet: bytes, header_bytes: int, injection: Injection, rng: Rng) -> bytes:
+    """Return an IP packet with a false DNS response, or unchanged if it has no response that the fault selects."""
+    is_ipv6 = packet[0] >> 4 == 6
+    message = packet[header_bytes + _UDP_HEADER_BYTES :]
+    if packet[6 if is_ipv6 else 9] != socket.IPPROTO_UDP or packet[header_bytes : header_bytes + 2] != b"\0\x35":
+        return packet
+    options, question = injection.effects["dnsError"], _parse_question(message)
+    if question is None or not _matches(question[0], options.get("patterns") or ["*"], injection.search_domains):
+        return packet
+    _, record_type, end = question
+    is_random, answer = options.get("action") == "Random", b""
+    if is_random and record_type in _RANDOM_PREFIXES:
+        prefix, size = _RANDOM_PREFIXES[record_type]
+        answer = struct.pack(">HHHIH", 0xC00C, record_type, 1, 0, size) + prefix + rng.token(size - len(prefix))
+    flags = 0x8080 | (message[2] & 1) << 8 | (0 if is_random else _SERVFAIL)
+    counts = struct.pack(">HHHHH", flags, 1, bool(answer), 0, 0)
+    return _with_payload(packet, header_bytes, message[:2] + counts + message[_DNS_HEADER_BYTES:end] + answer)
+
+
+def _parse_question(message: bytes) -> tuple[str, int, int] | None:
+    """Return the name, record type and end offset of a response's question, or None if it is malformed."""
+    labels, offset = [], _DNS_HEADER_BYTES
+    while offset < len(message) and 0 < (length := message[offset]) < 64:
+        labels.append(message[offset + 1 : offset + 1 + length].decode("latin-1"))
+        offset += 1 + length
+    if offset + 5 > len(message) or message[offset] or not message[2] & 0x80:
+        return None
+    return ".".join(labels).lower(), int.from_bytes(message[offset + 1 : offset + 3]), offset + 5
+
+
+def _matches(name: str, patterns: list[str], search_domains: tuple[str, ...]) -> bool:
+    forms = {name, *(name.removesuffix(f".{domain}") for domain in search_domains)}
+    return any(fnmatch.fnmatchcase(form, pattern.lower().rstrip(".")) for form in forms for pattern in patterns)
+
+
+def _with_payload(packet: bytes, header_bytes: int, payload: bytes) -> bytes:
+    """Return a UDP packet with a new payload, and with its lengths and checksums updated."""
+    header, length = bytearray(packet[:header_bytes]), _UDP_HEADER_BYTES + len(payload)
+    if packet[0] >> 4 == 6:
+        header[4:6], addresses = length.to_bytes(2), packet[8:40]
+    else:
+        header[2:4], header[10:12], addresses = (header_bytes + length).to_bytes(2), bytes(2), packet[12:20]
+        header[10:12] = _checksum(bytes(header))
+    start = packet[header_bytes : header_bytes + 4] + length.to_bytes(2)
+    checksum = _checksum(addresses + struct.pack(">HH", socket.IPPROTO_UDP, length) + start + payload)
+    return bytes(header) + start + checksum + payload
+
+
+def _checksum(data: bytes) -> bytes:
+    """Return the Internet checksum (RFC 1071). It is never zero, which in UDP means that there is none."""
+    return (0xFFFF - int.from_bytes(data + bytes(len(data) % 2)) % 0xFFFF).to_bytes(2)

@@ -1,0 +1,103 @@
+"""Translates a PodFault into the injections for one pod, given what currently runs in it."""
+
+from __future__ import annotations
+
+import contextlib
+import os
+from collections.abc import Callable
+from dataclasses import dataclass
+
+from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.pod.context import PodSettings
+from argosy.node_agent.pod.worker import PodWorker
+from argosy.node_agent.pod_spec.containers import find_container, is_sidecar
+from argosy.node_agent.runtime.interface import ContainerStatus
+from argosy.objects import meta, quantity
+from argosy.objects.chaos import pod_faults
+from argosy.objects.types import JsonObject
+
+
+class NotApplicable(Exception):
+    """A fault cannot be applied to a pod. The message says why."""
+
+
+def container_names(fault: JsonObject, pod: JsonObject) -> list[str]:
+    """Return the names of the containers that a fault affects. Raises NotApplicable if the pod lacks one."""
+    spec = meta.spec(pod)
+    usual = [item["name"] for item in (*spec["containers"], *filter(is_sidecar, spec.get("initContainers") or ()))]
+    names: list[str] = meta.spec(fault)["target"].get("containers") or []
+    for name in names:
+        if find_container(pod, name) is None:
+            raise NotApplicable(f"it has no container {name!r}; choose from {', '.join(usual)}")
+    return names or (usual[:1] if pod_faults.effect_name(fault) in pod_faults.STRESS else usual)
+
+
+def running_containers(fault: JsonObject, worker: PodWorker) -> list[ContainerStatus]:
+    """Return the running containers that a fault affects. Raises NotApplicable if the pod lacks a named one."""
+    names = container_names(fault, worker.pod)
+    return [item for item in worker.observer.last_state.running_containers() if item.name in names]
+
+
+@dataclass(frozen=True)
+class Planner:
+    settings: PodSettings
+    pod_cgroup_dirs: Callable[[str], list[str]]
+    has_other_cni: bool
+
+    def plan(self, fault: JsonObject, worker: PodWorker, deadline_s: float | None) -> list[Injection]:
+        """Return a pod's injections, or none while it is not running. Raises NotApplicable."""
+        effects, key = pod_faults.effects(fault), f"{meta.uid(fault)}/{worker.uid}"
+        if pod_faults.effect_name(fault) not in pod_faults.ON_CONTAINERS:
+            return self._plan_network(fault, worker, key, deadline_s)
+        if worker.is_stopping:  # A frozen container could not handle SIGTERM.
+            return []
+        injections = []
+        for container in running_containers(fault, worker):
+            limits = (find_container(worker.pod, container.name) or {}).get("resources", {}).get("limits") or {}
+            limit_bytes = quantity.parse_value(limits.get("memory", 0))
+            cgroups = self._cgroups(worker.uid, container.id)
+            if not cgroups and self.pod_cgroup_dirs(worker.uid):
+                continue  # The container has just exited.
+            injection = Injection(
+                f"{key}/{container.id}",
+                effects,
+                deadline_s,
+                cgroups=cgroups,
+                memory_bytes=self._memory_bytes(effects, limit_bytes),
+                memory_limit_bytes=limit_bytes,
+            )
+            injections.append(injection)
+        return injections
+
+    def _plan_network(
+        self, fault: JsonObject, worker: PodWorker, key: str, deadline_s: float | None
+    ) -> list[Injection]:
+        name, domain = pod_faults.effect_name(fault), self.settings.cluster_domain
+        if meta.spec(worker.pod).get("hostNetwork"):
+            raise NotApplicable(f"{name} is not supported with hostNetwork, because it would affect the whole node")
+        if self.has_other_cni:
+            raise NotApplicable(f"{name} needs Argosy's own pod network, but this node uses another CNI plugin")
+        injection = Injection(
+            key,
+            pod_faults.effects(fault),
+            deadline_s,
+            addresses=tuple(worker.observer.last_state.ips),
+            direction=(meta.spec(fault).get("network") or {}).get("direction", "Ingress"),
+            peers=tuple(meta.status(fault).get("peerAddresses") or ()) if pod_faults.has_peers(fault) else None,
+            search_domains=(f"{meta.namespace(worker.pod)}.svc.{domain}", f"svc.{domain}", domain),
+        )
+        return [injection] if injection.addresses else []
+
+    def _cgroups(self, pod_uid: str, container_id: str) -> tuple[str, ...]:
+        found: list[str] = []
+        for directory in self.pod_cgroup_dirs(pod_uid):
+            with contextlib.suppress(FileNotFoundError):
+                names = [name for name in os.listdir(directory) if name in (container_id, f"crio-{container_id}")]
+                found += [f"{directory}/{name}" for name in names]
+        return tuple(found)
+
+    def _memory_bytes(self, effects: dict[str, JsonObject], limit_bytes: int) -> int:
+        size: str = effects.get("memoryStress", {}).get("size", "0")
+        if size.endswith("%"):
+            return max(1, int((limit_bytes or self.settings.memory_bytes) * float(size[:-1]) / 100))
+        return quantity.parse_value(size)

@@ -1,0 +1,238 @@
+"""PodFaults from creation to healing, with the real API server, the controller and hollow kubelets."""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+
+import pytest
+
+from argosy.client import Client
+from argosy.control_plane.apiserver.state.request import User
+from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
+from argosy.node_agent.runtime.fake import FakeRuntime
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+from tests.scene import scene
+from tests.unit.control_plane.controllers.cluster import Cluster, run
+
+WEB = {"labelSelector": {"matchLabels": {"app": "web"}}}
+
+
+class RecordingInjector:
+    def __init__(self) -> None:
+        self.active: list[Injection] = []
+
+    async def apply(self, injections: list[Injection]) -> dict[str, str]:
+        self.active = injections
+        return {}
+
+
+class World:
+    def __init__(self, cluster: Cluster, node_client: Client) -> None:
+        self.cluster, self.node_client = cluster, node_client
+        self.faults = cluster.client.resource(*pod_faults.RESOURCE)
+        self.runtime = FakeRuntime(cluster.host)
+        self.injector = RecordingInjector()
+
+    def start_kubelet(self, *, has_injector: bool = True) -> None:
+        agent = build_hollow_kubelet("a", "10.0.0.1", self.cluster.host, self.node_client, self.runtime)
+        if has_injector:
+            agent._faults._injector = self.injector
+        self.kubelet = asyncio.ensure_future(agent.run())
+
+    async def stop_kubelet(self) -> None:
+        self.kubelet.cancel()
+        await asyncio.gather(self.kubelet, return_exceptions=True)
+
+    async def add_pod(self, name: str, app: str = "web", **spec: object) -> JsonObject:
+        spec = {"nodeName": "a", "containers": [{"name": "main", "image": "app:1"}], **spec}
+        metadata = {"name": name, "namespace": "default", "labels": {"app": app}}
+        await self.cluster.create("pods", {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": spec})
+        await self.cluster.settle(2)
+        return await self.pod(name)
+
+    async def pod(self, name: str) -> JsonObject:
+        return await self.cluster.client.pods.get(name, namespace="default")
+
+    async def container(self, name: str) -> JsonObject:
+        return meta.status(await self.pod(name))["containerStatuses"][0]
+
+    async def inject(self, effect: JsonObject, target: JsonObject = WEB, **spec: object) -> JsonObject:
+        fault = {"apiVersion": "chaos.argosy.dev/v1alpha1", "kind": "PodFault", "metadata": {"name": "f"}}
+        await self.faults.create({**fault, "spec": {"target": target, "effect": effect, **spec}})
+        return await self.status()
+
+    async def status(self) -> JsonObject:
+        await self.cluster.settle(2)
+        return meta.status(await self.faults.get("f"))
+
+    async def heal(self) -> None:
+        await self.faults.delete("f")
+        await self.cluster.settle(2)
+        assert (await self.faults.list()).items == []
+
+    def addresses(self) -> list[str]:
+        return sorted(address for each in self.injector.active for address in each.addresses)
+
+
+def with_world(body: Callable[[World], Awaitable[None]]) -> None:
+    async def main(cluster: Cluster) -> None:
+        cluster.start_controllers("pod-fault-controller", "node-ipam-controller", cluster_cidr=("10.244.0.0/16",))
+        world = World(cluster, await cluster.start_api_server("api:6446", User("system:node:a", ("system:nodes",))))
+        world.start_kubelet()
+        await cluster.settle(3)
+        try:
+            await body(world)
+        finally:
+            await world.stop_kubelet()
+
+    run(main, fault_injection=True)
+
+
+def ip_of(pod: JsonObject) -> str:
+    return meta.status(pod)["podIP"]
+
+
+@scene(with_world)
+async def test_network_fault_follows_replaced_pods_and_peers_until_it_is_deleted(world: World) -> None:
+    web, db = await world.add_pod("web-0"), await world.add_pod("db-0", "db")
+    service = {"selector": {"app": "db"}, "ports": [{"port": 80}]}
+    await world.cluster.create(
+        "services",
+        {"apiVersion": "v1", "kind": "Service", "metadata": {"name": "db", "namespace": "default"}, "spec": service},
+    )
+    status = await world.inject({"partition": {}}, network={"peers": [{"service": "db"}]})
+    assert (status["phase"], world.addresses()) == ("Active", [ip_of(web)])
+    assert world.injector.active[0].peers == (ip_of(db),)
+    for name in ("web-0", "db-0"):
+        await world.cluster.delete("pods", f"default/{name}", grace_period_s=0)
+    assert (await world.status())["phase"] == "NoPods"
+    web, db = await world.add_pod("web-1"), await world.add_pod("db-1", "db")
+    assert ((await world.status())["phase"], world.addresses()) == ("Active", [ip_of(web)])
+    assert world.injector.active[0].peers == (ip_of(db),)
+    await world.heal()
+    assert world.addresses() == []
+
+
+@scene(with_world)
+async def test_count_keeps_its_choice_when_other_pods_appear(world: World) -> None:
+    first = await world.add_pod("web-0")
+    await world.inject({"loss": {"percent": 5}}, {**WEB, "count": 1})
+    for number in range(1, 5):
+        await world.add_pod(f"web-{number}")
+    assert world.addresses() == [ip_of(first)]
+
+
+@scene(with_world)
+async def test_fault_expires_while_the_api_server_is_down(world: World) -> None:
+    await world.add_pod("web-0")
+    await world.inject({"partition": {}}, duration="10s")
+    assert world.addresses()
+    world.cluster.network.crash("api")
+    await asyncio.sleep(10)
+    assert world.addresses() == []
+
+
+@scene(with_world)
+async def test_kill_spares_a_replacement_with_the_same_name(world: World) -> None:
+    await world.add_pod("web-0")
+    assert (await world.inject({"kill": {}}))["phase"] == "Finished"
+    assert await world.cluster.list("pods") == []
+    await world.add_pod("web-0")
+    await world.status()
+    assert (await world.container("web-0"))["ready"]
+
+
+@scene(with_world)
+async def test_container_kill_strikes_once_even_if_the_kubelet_restarts(world: World) -> None:
+    await world.add_pod("web-0")
+    assert (await world.inject({"containerKill": {}}))["phase"] == "Finished"
+    await world.stop_kubelet()
+    world.start_kubelet()
+    await world.cluster.settle(30)
+    container = await world.container("web-0")
+    assert (container["restartCount"], container["ready"]) == (1, True)
+
+
+@scene(with_world)
+async def test_failure_keeps_containers_down_until_it_expires(world: World) -> None:
+    await world.add_pod("web-0")
+    await world.inject({"failure": {}}, duration="30s")
+    await world.cluster.settle(20)
+    assert (await world.container("web-0"))["state"]["waiting"]["reason"] == "PodFault"
+    await world.cluster.settle(10)
+    status = await world.status()
+    assert (status["phase"], status.get("nodes") or {}) == ("Finished", {})
+    assert (await world.container("web-0"))["ready"]
+
+
+@scene(with_world)
+async def test_faults_that_cannot_take_effect_say_why(world: World) -> None:
+    await world.add_pod("web-0")
+    await world.add_pod("agent", "agent", hostNetwork=True)
+    await world.stop_kubelet()
+    world.start_kubelet(has_injector=False)
+    for effect, target, spec, phase, words in (
+        ({"kill": {}}, {"names": ["nobody"]}, {}, "NoPods", "matches no running pod: pod nobody in default"),
+        ({"partition": {}}, WEB, {"network": {"peers": [{"service": "db"}]}}, "NoPods", "the peers match no"),
+        ({"pause": {}}, WEB, {}, "Failed", "pod default/web-0: pause is not supported on a hollow node"),
+        ({"failure": {}}, {**WEB, "containers": ["x"]}, {}, "Failed", "no container 'x'; choose from main"),
+        ({"partition": {}}, {"names": ["agent"]}, {}, "Failed", "partition is not supported with hostNetwork"),
+        ({"pause": {}}, {"names": ["nobody"]}, {"duration": "1s"}, "Finished", "expired before it took effect"),
+    ):
+        status = await world.inject(effect, target, **spec)
+        assert (status["phase"], status.get("conditions")) == (phase, None) and words in status["message"], status
+        await world.heal()
+
+
+@scene(with_world)
+async def test_deletion_waits_for_a_kubelet_that_is_down_but_not_forever(world: World) -> None:
+    await world.add_pod("web-0")
+    await world.inject({"partition": {}})
+    await world.stop_kubelet()
+    await world.faults.delete("f")
+    assert (await world.status())["nodes"]["a"]
+    await world.cluster.settle(30)
+    assert (await world.faults.list()).items == []
+
+
+@scene(with_world)
+async def test_a_node_can_write_only_its_own_report(world: World) -> None:
+    await world.inject({"kill": {}})
+    faults = world.node_client.resource(*pod_faults.RESOURCE)
+    victim = {"namespace": "default", "name": "db-0", "uid": "1", "node": "b", "state": "Pending"}
+    for request in (
+        faults.patch("f", {"status": {"pods": [victim]}}, subresource="status"),
+        faults.patch("f", {"status": {"nodes": {"b": [{"uid": "1"}]}}}, subresource="status"),
+        faults.patch("f", {"metadata": {"labels": {"a": "b"}}}),
+        faults.delete("f"),
+    ):
+        with pytest.raises(ApiError) as refused:
+            await request
+        assert refused.value.code == 403
+
+
+@scene(with_world)
+async def test_invalid_faults_are_rejected_with_the_field(world: World) -> None:
+    for effect, target, spec, field in (
+        ({}, WEB, {}, "spec.effect: Required"),
+        ({"pause": {}}, {}, {}, "spec.target: Required"),
+        ({"pause": {}, "loss": {"percent": 1}}, WEB, {}, "pause and loss cannot be combined"),
+        ({"kill": {}}, WEB, {"duration": "1s"}, "spec.duration"),
+        ({"pause": {}}, WEB, {"duration": "5"}, "spec.duration"),
+        ({"pause": {}}, WEB, {"network": {"cidrs": ["10.0.0.0/8"]}}, "spec.network"),
+        ({"partition": {}}, {**WEB, "containers": ["a"]}, {}, "spec.target.containers"),
+        ({"partition": {}}, WEB, {"network": {"cidrs": ["10.0.0.1\n-F"]}}, "spec.network.cidrs[0]"),
+        ({"partition": {}}, WEB, {"network": {"peers": [{}]}}, "spec.network.peers[0]"),
+        ({"loss": {"percent": 0}}, WEB, {}, "spec.effect.loss.percent"),
+        ({"delay": {"latency": "2m"}}, WEB, {}, "spec.effect.delay.latency"),
+        ({"reorder": {"percent": 5}}, WEB, {}, "spec.effect.delay"),
+        ({"bandwidth": {"rate": "1mbps"}}, WEB, {}, "spec.effect.bandwidth.rate"),
+        ({"memoryStress": {"size": "nan%"}}, WEB, {}, "spec.effect.memoryStress.size"),
+        ({"cpuStress": {"workers": 0}}, WEB, {}, "spec.effect.cpuStress.workers"),
+    ):
+        with pytest.raises(ApiError) as refused:
+            await world.inject(effect, target, **spec)
+        assert refused.value.code == 422 and field in refused.value.message, refused.value.message
