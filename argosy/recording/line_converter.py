@@ -9,7 +9,7 @@ from typing import Final
 import msgspec
 
 from argosy.objects.types import JsonObject
-from argosy.recording import patches, redaction
+from argosy.recording import fault_lines, patches, redaction
 from argosy.recording.file_format import RecordingLine
 
 MAX_CONSECUTIVE_PATCHES: Final = 32
@@ -27,13 +27,22 @@ class LineConverter:
 
     def convert(self, lines: Iterable[RecordingLine]) -> Iterator[RecordingLine]:
         for line in self._redactor.redact(lines):
-            edited = self._convert_object_line(line) if line["type"] in ("object", "change") else line
+            is_object = line["type"] in ("object", "change")
+            is_fault = is_object and line["key"].startswith(fault_lines.PREFIX)
+            before = self._object(line["key"]) if is_fault else None
+            edited = self._convert_object_line(line) if is_object else line
             if edited is None:
                 continue
             if line["type"] == "log" and line["t"] < self.last_s:
                 edited["written"] = line["t"]
             edited["t"] = self.last_s = max(self.last_s, round(line["t"], 6))
             yield edited
+            if is_fault:
+                after, is_change = self._object(line["key"]), line["type"] == "change"
+                yield from fault_lines.derive(self.last_s, before, after, is_change=is_change)
+
+    def _object(self, etcd_key: str) -> JsonObject | None:
+        return self._objects[etcd_key][1] if etcd_key in self._objects else None
 
     def _convert_object_line(self, line: RecordingLine) -> RecordingLine | None:
         """Convert an `object` or `change` line. Return None if its etcd key does not hold an API object."""

@@ -8,6 +8,7 @@ from dataclasses import dataclass
 
 from argosy import kinds
 from argosy.control_plane.apiserver.pipeline.crd import columns
+from argosy.kinds.chaos import FAULT_KINDS
 from argosy.kinds.kind import Kind
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -42,7 +43,7 @@ def qualified_resource_name(kind: Kind) -> str:
 
 def known_kinds(history: History, t: float) -> list[Kind]:
     """Return the built-in kinds and those of every recorded CRD, as of time `t` or else in its last state."""
-    found = [kind for kind in kinds.BUILTIN_KINDS if not kind.virtual]
+    found = [kind for kind in (*kinds.BUILTIN_KINDS, *FAULT_KINDS) if not kind.virtual]
     for key in history.all_keys():
         if key.startswith(f"{CRD_RESOURCE}/"):
             moments = (t, *(line["t"] for line in reversed(history.lines_for_key(key))))

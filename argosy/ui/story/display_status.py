@@ -143,6 +143,11 @@ def _generic(obj: JsonObject, _tracks: ObjectTracker) -> DisplayStatus:
     return {"tone": _PHASES.get(phase, "none"), "word": phase}
 
 
+def _fault(fault: JsonObject, _tracks: ObjectTracker) -> DisplayStatus:
+    phase = meta.status(fault).get("phase", "")
+    return {"tone": {"Finished": "idle", "NoPods": "bad"}.get(phase) or _PHASES.get(phase, "none"), "word": phase}
+
+
 def _custom(obj: JsonObject, tracks: ObjectTracker) -> DisplayStatus:
     status = obj["status"] if isinstance(obj.get("status"), dict) else {}
     plain = {name: value for name, value in status.items() if not isinstance(value, dict | list)}
@@ -157,6 +162,8 @@ def _custom(obj: JsonObject, tracks: ObjectTracker) -> DisplayStatus:
 _RULES: Final[Mapping[str, Callable[[JsonObject, ObjectTracker], DisplayStatus]]] = {
     **dict.fromkeys(("Deployment", "ReplicaSet", "StatefulSet", "DaemonSet", "ReplicationController"), _workload),
     "Pod": _pod,
+    "ApiFault": _fault,
+    "PodFault": _fault,
     "Node": _node,
     "Job": _job,
     "CronJob": _cron_job,

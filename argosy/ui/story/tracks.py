@@ -7,6 +7,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 
 from argosy.kinds import KINDS
+from argosy.kinds.chaos.group import GROUP as FAULTS_GROUP
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.recording.file import RecordingLine
@@ -78,7 +79,7 @@ class ObjectTracker:
         track = self.by_key.get(key)
         if track is None:
             kind, group = str(obj.get("kind", "")), str(obj.get("apiVersion", "")).rpartition("/")[0]
-            is_custom = KINDS.get_by_kind(group, kind) is None
+            is_custom = KINDS.get_by_kind(group, kind) is None and group != FAULTS_GROUP
             track = TrackedObject(len(self.all), key, kind, meta.namespace(obj), meta.name(obj), is_custom)
             self.all.append(track)
             self.by_key[key] = track

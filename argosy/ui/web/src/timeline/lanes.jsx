@@ -10,6 +10,7 @@ const TICK_STEPS_S = [
 const TICK_PX = 70;
 const MARK_PX = 14;
 const BAR_PX = 4;
+const MAX_FAULT_ROWS = 4;
 
 /** Returns the lanes as `[{id, name, body}]` for a scale of `{from, span, width}`. Empty lanes are omitted. */
 export function lanesOf(story, chosen, scale) {
@@ -23,7 +24,12 @@ export function lanesOf(story, chosen, scale) {
   const lanes = [
     ["axis", "", true, () => ticks(scale)],
     ["steps", "Test", steps.length, () => bars(leaves, scale, story.end)],
-    ["faults", "Faults", faults.length, () => bars(faults, scale, story.end, "fault")],
+    ...rowsOf(faults).map((row, at) => [
+      at ? `faults-${at}` : "faults",
+      at ? "" : "Faults",
+      true,
+      () => bars(row, scale, story.end, "fault"),
+    ]),
     ["gaps", "Not recorded", gaps.length, () => bars(gaps, scale, story.end)],
     ["restarts", "Restarts", story.restarts.length, () => marks(story.restarts, scale, "restart", tell)],
     ["refusals", "Rejected", refusals.length, () => marks(refusals, scale, "bad", tell)],
@@ -43,6 +49,17 @@ export function lanesOf(story, chosen, scale) {
         </div>
       ),
     }));
+}
+
+/** Spreads spans over a few rows, so that those that overlap in time do not hide each other. */
+function rowsOf(spans) {
+  const rows = [];
+  for (const span of spans) {
+    const free = rows.find((row) => (row.at(-1).until ?? Infinity) < span.t);
+    if (free || rows.length === MAX_FAULT_ROWS) (free ?? rows.at(-1)).push(span);
+    else rows.push([span]);
+  }
+  return rows;
 }
 
 const xOf = (t, { from, span, width }) => ((t - from) / span) * width;

@@ -1,0 +1,55 @@
+"""Derives `fault` lines from the changes of ApiFaults and PodFaults, so that they show like faults on components."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from argosy.kinds.chaos import api_fault
+from argosy.kinds.chaos.group import GROUP
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.types import JsonObject
+from argosy.recording.file_format import RecordingLine
+
+PREFIX: Final = f"/registry/{GROUP}/"
+"""The start of the etcd key of every fault object."""
+
+
+def derive(t: float, old: JsonObject | None, new: JsonObject | None, *, is_change: bool) -> Iterator[RecordingLine]:
+    """Yield the lines for one version of a fault object. Without `is_change`, what it did earlier is left out."""
+    fault = new or old
+    if fault is None:
+        return
+    is_pod_fault = fault["kind"] == "PodFault"
+    text = pod_faults.describe(fault) if is_pod_fault else f"API {api_fault.describe(fault)}"
+    line = {"type": "fault", "t": t, "id": meta.uid(fault), "kind": fault["kind"], "targets": [], "text": text}
+    was_active, is_active = _is_active(old), _is_active(new)
+    if is_active and not was_active:
+        yield {**line, "state": "begun"}
+    if is_change and new is not None:
+        for strike in _strikes(old or {}, new):
+            yield {**line, "id": f"{line['id']}/struck", "state": "struck", "text": strike}
+    if was_active and not is_active:
+        yield {**line, "state": "healed"}
+
+
+def _is_active(fault: JsonObject | None) -> bool:
+    if fault is None or meta.status(fault).get("phase") == pod_faults.FINISHED:
+        return False
+    if fault["kind"] != "PodFault":
+        return meta.status(fault).get("phase") == pod_faults.ACTIVE
+    return pod_faults.effect_name(fault) not in pod_faults.ONE_SHOT and bool(pod_faults.affected_pods(fault))
+
+
+def _strikes(old: JsonObject, new: JsonObject) -> Iterator[str]:
+    """Describe the momentary things that a fault did between two versions."""
+    if new["kind"] == "PodFault":
+        is_one_shot = pod_faults.effect_name(new) in pod_faults.ONE_SHOT
+        if is_one_shot and pod_faults.took_effect(new) and not pod_faults.took_effect(old):
+            yield f"{pod_faults.describe_effect(new)}: {pod_faults.list_briefly(pod_faults.affected_pods(new))}"
+    for firing in meta.status(new).get("firings") or ():
+        if firing not in (meta.status(old).get("firings") or ()):
+            name = "/".join(filter(None, (firing.get("namespace"), firing.get("name"))))
+            request = " ".join(filter(None, (firing.get("verb"), firing.get("resource"), name)))
+            yield f"API {api_fault.describe_effect(new)} hit {request} from {firing.get('user')}"
