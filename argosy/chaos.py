@@ -1,4 +1,4 @@
-"""Fault injection for clusters on this machine. All faults but those of `Chaos.api` need root.
+"""Fault injection for clusters on this machine. All faults but those of `Chaos.api` and `Chaos.pod` need root.
 
     from argosy.chaos import Chaos
 
@@ -15,6 +15,8 @@ if TYPE_CHECKING:
     from argosy.deploy.chaos.api import Chaos, Injected
     from argosy.deploy.chaos.fault import Fault, FaultError
     from argosy.deploy.chaos.injected_api_fault import FaultNeverFired, InjectedApiFault
+    from argosy.deploy.chaos.pods.api import InjectedPodFault, PodChaos
+    from argosy.deploy.chaos.pods.probe import ProbeReport, TrafficProbe
     from argosy.deploy.chaos.schedule import Step
 
 __all__ = [
@@ -24,7 +26,11 @@ __all__ = [
     "FaultNeverFired",
     "Injected",
     "InjectedApiFault",
+    "InjectedPodFault",
+    "PodChaos",
+    "ProbeReport",
     "Step",
+    "TrafficProbe",
 ]
 
 _lazy_names.install_lazy_attributes(
@@ -36,6 +42,10 @@ _lazy_names.install_lazy_attributes(
         "FaultError": "argosy.deploy.chaos.fault",
         "FaultNeverFired": "argosy.deploy.chaos.injected_api_fault",
         "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
+        "InjectedPodFault": "argosy.deploy.chaos.pods.api",
+        "PodChaos": "argosy.deploy.chaos.pods.api",
+        "ProbeReport": "argosy.deploy.chaos.pods.probe",
+        "TrafficProbe": "argosy.deploy.chaos.pods.probe",
         "Step": "argosy.deploy.chaos.schedule",
     },
 )

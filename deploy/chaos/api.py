@@ -16,6 +16,8 @@ from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.healing import heal_all_kinds
 from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
 from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.pods.api import PodChaos
+from argosy.deploy.chaos.pods.probe import TrafficProbe
 from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
@@ -51,7 +53,7 @@ class Injected:
 
 
 class Chaos:
-    """Injects faults into the named cluster on this machine. All but `api` need root and a full cluster.
+    """Injects faults into the named cluster on this machine. All but `api` and `pod` need root and a full cluster.
 
     Targets are named as in `argosy status`, such as `etcd-1`, `apiserver-1` or `node-1`. Each method injects its
     fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. `one_way`
@@ -84,6 +86,23 @@ class Chaos:
         fault, _ = self._objects.inject(build_api_fault(options))
         self.api_faults.append(InjectedApiFault(self._objects, fault, must_fire=must_fire))
         return self.api_faults[-1]
+
+    @property
+    def pod(self) -> PodChaos:
+        """The injector for faults on pods, as in `chaos.pod.pause("web-0", for_s=10)`."""
+        return PodChaos(self._objects)
+
+    def probe(
+        self, target: str, *, source: str = "", namespace: str = "default", rate: float = 10.0, timeout_s: float = 1.0
+    ) -> TrafficProbe:
+        """Start sending `rate` requests a second, and return once the first has completed.
+
+        `target` is `service/NAME[:PORT][/PATH]`, `pod/NAME[:PORT][/PATH]`, or an http, https or tcp URL with a
+        Service's name or an IP address. `source` is a pod, a node or `host`; by default it is the first node.
+        """
+        self.before_component_fault()
+        name = self._layout.name
+        return TrafficProbe(name, target, source=source, namespace=namespace, rate=rate, timeout_s=timeout_s)
 
     def kill(self, *names: str, hold: bool = False, for_s: float = 0.0) -> Injected:
         """Kill processes with SIGKILL, or cut a node's power. With `hold` or `for_s`, they stay down until healed."""

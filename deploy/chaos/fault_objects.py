@@ -12,6 +12,7 @@ from argosy.deploy.chaos.fault import FaultError
 from argosy.kinds.chaos import FAULT_KINDS
 from argosy.kinds.chaos.group import DISABLED, GROUP, VERSION
 from argosy.objects import conditions, meta
+from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
@@ -53,7 +54,7 @@ class FaultObjects:
 
     def create(self, fault: JsonObject, *, dry_run: bool = False) -> JsonObject:
         """Create a fault and return it as stored."""
-        return self._call(lambda client: _resource(client, fault["kind"]).create(fault, dry_run=dry_run))
+        return self.call(lambda client: _resource(client, fault["kind"]).create(fault, dry_run=dry_run))
 
     def inject(self, manifest: JsonObject) -> tuple[JsonObject, str]:
         """Create an ApiFault, which is active on every API server when this returns. Return it and any warning."""
@@ -71,7 +72,7 @@ class FaultObjects:
             found = await _resource(client, fault["kind"]).list(fields=f"metadata.name={meta.name(fault)}")
             return next((item for item in found.items if meta.uid(item) == meta.uid(fault)), None)
 
-        return self._call(get)
+        return self.call(get)
 
     def list(self, timeout_s: float = TIMEOUT_S) -> Sequence[JsonObject]:
         """Return the faults of all kinds, oldest first. There are none if this machine runs no API server.
@@ -84,7 +85,7 @@ class FaultObjects:
             faults = [fault for listed in found for fault in listed.items]
             return sorted(faults, key=lambda fault: fault["metadata"]["creationTimestamp"])
 
-        return self._call(list_all, timeout_s) if self._is_running() else []
+        return self.call(list_all, timeout_s) if self._is_running() else []
 
     def delete(self, fault: JsonObject) -> JsonObject | None:
         """Delete a fault and return its final state, or None if it was already gone."""
@@ -98,9 +99,18 @@ class FaultObjects:
                 raise
             return final if final["kind"] == fault["kind"] else fault
 
-        return self._call(delete)
+        return self.call(delete)
 
-    def _call(self, work: Callable[[Client], Awaitable[T]], timeout_s: float = TIMEOUT_S) -> T:
+    def wait_until_healed(self, deleted: JsonObject) -> None:
+        """Wait until the kubelets have healed a fault that `delete` returned, if it is one on pods."""
+        from argosy.deploy.chaos.pods import waiting
+
+        if pod_faults.FINALIZER in meta.finalizers(deleted):
+            self.call(lambda client: waiting.wait_until_healed(client, deleted), 2 * waiting.HEAL_TIMEOUT_S)
+
+    def call(self, work: Callable[[Client], Awaitable[T]], timeout_s: float = TIMEOUT_S) -> T:
+        """Run `work` with a new client, and return its result."""
+
         async def call() -> T:
             async with self._connect() as client, asyncio.timeout(timeout_s):
                 return await work(client)

@@ -43,6 +43,8 @@ def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Seq
             raise
         return Healed(faults, warning=f"faults that are API objects, if there are any, were not healed: {error}")
     deleted = [objects.delete(fault) for fault in found if not ids or meta.name(fault) in names]
+    for fault in filter(None, deleted):
+        objects.wait_until_healed(fault)
     return Healed(faults, [fault for fault in deleted if fault is not None])
 
 

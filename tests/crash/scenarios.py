@@ -44,6 +44,14 @@ NOT_SWEPT = {
     "addons enable": "It is another name for `addons add`.",
     "addons disable": "It is another name for `addons remove`.",
     "chaos api": "It makes one API request, which creates an object or does not.",
+    "chaos probe": "It only sends requests to the user's pods.",
+    **{
+        f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."
+        for effect in (
+            *("kill", "kill-container", "fail", "pause", "cpu-stress", "memory-stress"),
+            *("partition", "delay", "loss", "bandwidth", "dns-error"),
+        )
+    },
     "envtest-assets": "It writes programs into a directory, and no cluster is involved.",
     "examples": "It copies files into a directory, and no cluster is involved.",
     "explore": "Its clusters are in memory, and it changes no other.",

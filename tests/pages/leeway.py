@@ -30,6 +30,7 @@ VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
     "images": (r"MiB +(node-1)$",),
     "ingress": (_APPLIED,),
     "networking": (_APPLIED,),
+    "pod-faults": (r"^(\d+) requests",),
     "recordings": (r"s +(\d+) +deployments",),
     "scale": (r"CrashLoopBackOff +(\d.*\))",),
     "storage": (r"^pod/scratch (configured)",),

@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 
 import typer
 
 from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 from argosy.cli.progress import Progress
+
+FAULTS_TIMEOUT_S = 2.0
 
 
 def register(app: typer.Typer) -> None:
@@ -17,7 +20,7 @@ def register(app: typer.Typer) -> None:
 def stop(name: NameOption = DEFAULT_NAME) -> None:
     """Stop a cluster and keep its data.
 
-    Objects, volumes and images are kept. Pods get up to 30 seconds to terminate.
+    Objects, volumes and images are kept. Pod faults are healed, and pods get up to 30 seconds to terminate.
     """
     from argosy.base.well_known import cluster_name_flag
     from argosy.deploy.lifecycle import cleanup, launch, systemd
@@ -26,6 +29,8 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
 
     layout = Layout(name)
     was_running = launch.is_running(layout)
+    if was_running:
+        _delete_pod_faults(name)
     if os.geteuid() == 0 and systemd.is_managed_by_systemd(layout):
         # Stop the unit before taking the lock, because the unit holds the lock while it starts.
         with Progress().step(f"{systemd.unit_name(layout)} is stopped"):
@@ -43,3 +48,15 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
             return
     again = "to start it again" if not config.in_memory else "to start it again, empty: its data was in memory"
     print(f"Run `{program_name()} start{cluster_name_flag(name)}` {again}.")
+
+
+def _delete_pod_faults(name: str) -> None:
+    """Delete the PodFaults, which would otherwise return on the next start. A broken API must not delay the stop."""
+    from argosy.base.errors import UserError
+    from argosy.deploy.chaos.fault_objects import FaultObjects
+
+    objects = FaultObjects.of_cluster(name)
+    with contextlib.suppress(UserError, OSError):
+        for fault in objects.list(FAULTS_TIMEOUT_S):
+            if fault["kind"] == "PodFault":
+                objects.delete(fault)

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 import sys
 from collections.abc import Callable
 from typing import TYPE_CHECKING, Annotated, Any
@@ -11,7 +10,7 @@ from typing import TYPE_CHECKING, Annotated, Any
 import typer
 
 from argosy.base.well_known import cluster_name_flag
-from argosy.cli.faults import api, target
+from argosy.cli.faults import api, pod, target
 from argosy.cli.faults.report import fault_to_json, object_to_json, print_faults
 from argosy.cli.options import (
     DEFAULT_NAME,
@@ -36,9 +35,6 @@ OneWayOption = Annotated[
     bool, typer.Option("--one-way", help="Affect only the traffic sent by the components that are named first.")
 ]
 
-_RATE = re.compile(r"(\d+(?:\.\d+)?)(k|m|g)?bit", re.IGNORECASE)
-_FACTORS = {"": 1, "k": 1_000, "m": 1_000_000, "g": 1_000_000_000}
-
 
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Inject faults into a running cluster and heal them.", no_args_is_help=True)
@@ -60,6 +56,7 @@ def register(app: typer.Typer) -> None:
     }
     for name, command in commands.items():
         group.command(name)(command)
+    pod.register(group)
     app.add_typer(group, name="chaos")
 
 
@@ -172,10 +169,12 @@ def limit_bandwidth(
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Limit components' network bandwidth."""
-    match = _RATE.fullmatch(to)
-    if match is None:
-        raise ValueError(f"--to {to}: expected a rate such as 512kbit, 10mbit or 1gbit")
-    bits_per_s = int(float(match.group(1)) * _FACTORS[(match.group(2) or "").lower()])
+    from argosy.objects.chaos import pod_faults
+
+    try:
+        bits_per_s = pod_faults.bits_per_s(to)
+    except ValueError as error:
+        raise ValueError(f"--to {to}: {error}") from None
     _inject(name, "rate", targets, {"bits_per_s": bits_per_s, "one_way": one_way}, for_, dry_run)
 
 

@@ -36,6 +36,8 @@ def object_to_json(fault: JsonObject) -> dict[str, Any]:
     from argosy.objects.durations import parse_go_duration
     from argosy.objects.times import parse_rfc3339
 
+    if fault["kind"] == "PodFault":
+        return _pod_fault_to_json(fault, RealClock().now())
     status, since = fault["status"], fault["metadata"]["creationTimestamp"]
     left_s = 0.0 if status["phase"] == "Finished" else None
     if left_s is None and (duration := (fault["spec"].get("trigger") or {}).get("duration")):
@@ -48,6 +50,23 @@ def object_to_json(fault: JsonObject) -> dict[str, Any]:
         "since": since,
         "heals_in_s": left_s,
         **{key: status[key] for key in ("phase", "matched", "fired")},
+    }
+
+
+def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
+    from argosy.objects.chaos import pod_faults
+
+    status, left_s = fault["status"], pod_faults.remaining_s(fault, now_s)
+    pods = pod_faults.affected_pods(fault)
+    outcome = status.get("message") or pod_faults.list_briefly(pods)
+    return {
+        "id": fault["metadata"]["name"],
+        "kind": "pod",
+        "what": pod_faults.describe(fault) + (f" ({outcome})" if outcome else ""),
+        "since": fault["metadata"]["creationTimestamp"],
+        "heals_in_s": None if left_s is None else round(max(0.0, left_s), 1),
+        "phase": status.get("phase"),
+        "pods": pods,
     }
 
 

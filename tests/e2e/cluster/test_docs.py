@@ -60,5 +60,5 @@ def test_commands_work_as_written(
     try:
         run_page(cluster, typed, page)
     finally:
-        if page.stem in PAGES_WITH_FAULTS:
+        if page.stem in (*PAGES_WITH_FAULTS, "pod-faults"):
             cluster.chaos.heal()

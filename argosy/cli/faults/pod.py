@@ -1,0 +1,236 @@
+"""`argosy chaos pod` and `argosy chaos probe`: inject faults into pods, and measure their effect on traffic."""
+
+from __future__ import annotations
+
+import inspect
+import json
+from collections.abc import Callable
+from typing import Annotated, Any
+
+import typer
+
+from argosy.cli.faults import target as cluster_flags
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
+from argosy.objects.types import JsonObject
+
+NamespaceOption = Annotated[str, typer.Option("-n", "--namespace", help="Namespace of the pods and Services.")]
+
+
+def _common(
+    targets: Annotated[
+        list[str] | None,
+        typer.Argument(help="Pod names, service/NAME, or a label selector such as app=web.", metavar="[TARGET…]"),
+    ] = None,
+    selector: Annotated[str, typer.Option("-l", "--selector", help="Label selector of the pods.")] = "",
+    service: Annotated[str, typer.Option(help="Select the pods of this Service.")] = "",
+    namespace: NamespaceOption = "default",
+    count: Annotated[int | None, typer.Option(help="Affect only this many of the pods, chosen at random.")] = None,
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Print the PodFault without creating it.")] = False,
+    name: cluster_flags.NameOption = "",
+    kubeconfig: cluster_flags.KubeconfigOption = "",
+    context: cluster_flags.ContextOption = "",
+) -> None:
+    """Declare the flags of every pod fault."""
+
+
+def _lasting(
+    for_: Annotated[str, typer.Option("--for", help="Heal the fault after this duration, such as 10s.")] = "",
+) -> None:
+    """Declare the flags of faults that last until they are healed."""
+
+
+def _on_containers(
+    containers: Annotated[
+        list[str] | None, typer.Option("-c", "--container", help="Container to affect. Can be repeated.")
+    ] = None,
+) -> None:
+    """Declare the flags of faults on processes."""
+
+
+def _on_network(
+    peers: Annotated[
+        list[str] | None,
+        typer.Option(
+            "--peer",
+            "--from",
+            "--with",
+            help="Affect only the traffic with this TARGET, NAMESPACE:TARGET or CIDR. Can be repeated.",
+        ),
+    ] = None,
+    direction: Annotated[
+        str,
+        typer.Option(help="egress, ingress or both. The default is both for partition and bandwidth, else egress."),
+    ] = "",
+) -> None:
+    """Declare the flags of network faults."""
+
+
+def kill(
+    grace_period: Annotated[int, typer.Option(help="Seconds that the pods may take to stop.")] = 0,
+) -> JsonObject:
+    """Delete pods, by default without a grace period."""
+    return {"kill": {"gracePeriodSeconds": grace_period}}
+
+
+def kill_container() -> JsonObject:
+    """Kill containers with SIGKILL. They restart as their restart policy says."""
+    return {"containerKill": {}}
+
+
+def fail() -> JsonObject:
+    """Kill containers and keep them from starting."""
+    return {"failure": {}}
+
+
+def pause() -> JsonObject:
+    """Freeze containers' processes. Their connections stay open."""
+    return {"pause": {}}
+
+
+def partition() -> JsonObject:
+    """Drop all of the pods' packets, or those exchanged with a peer."""
+    return {"partition": {}}
+
+
+def delay(
+    by: Annotated[str, typer.Option(help="Delay to add, such as 100ms.")],
+    jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 10ms.")] = "",
+) -> JsonObject:
+    """Add network latency to pods."""
+    return {"delay": {"latency": by, **({"jitter": jitter} if jitter else {})}}
+
+
+def loss(percent: Annotated[float, typer.Option(help="Percentage of packets to drop.")]) -> JsonObject:
+    """Drop a random share of pods' packets."""
+    return {"loss": {"percent": percent}}
+
+
+def bandwidth(
+    rate: Annotated[str, typer.Option("--to", "--rate", help="Limit for each pod, such as 512kbit or 10mbit.")],
+) -> JsonObject:
+    """Limit pods' network bandwidth."""
+    return {"bandwidth": {"rate": rate}}
+
+
+def dns_error(
+    pattern: Annotated[
+        list[str] | None, typer.Option(help="Fail only this name, which may contain * and ?. Can be repeated.")
+    ] = None,
+    random: Annotated[bool, typer.Option("--random", help="Return random addresses instead of SERVFAIL.")] = False,
+) -> JsonObject:
+    """Make pods' DNS lookups fail."""
+    return {"dnsError": {"patterns": pattern or [], "action": "Random" if random else "Error"}}
+
+
+def cpu_stress(
+    workers: Annotated[int, typer.Option(help="Number of busy processes.")] = 1,
+    load: Annotated[int, typer.Option(help="Percentage of one CPU that each process tries to use.")] = 100,
+) -> JsonObject:
+    """Use CPU time inside a container's cgroup."""
+    return {"cpuStress": {"workers": workers, "load": load}}
+
+
+def memory_stress(
+    size: Annotated[str, typer.Option(help="Memory to use, such as 256Mi, or 90% of the container's limit.")],
+) -> JsonObject:
+    """Use memory inside a container's cgroup."""
+    return {"memoryStress": {"size": size}}
+
+
+def register(chaos: typer.Typer) -> None:
+    group = typer.Typer(help="Inject faults into pods, selected by name, label or Service.", no_args_is_help=True)
+    effects: tuple[tuple[tuple[Callable[..., JsonObject], ...], tuple[Callable[..., None], ...]], ...] = (
+        ((kill,), ()),
+        ((kill_container,), (_on_containers,)),
+        ((fail, pause, cpu_stress, memory_stress), (_on_containers, _lasting)),
+        ((partition, delay, loss, bandwidth), (_on_network, _lasting)),
+        ((dns_error,), (_lasting,)),
+    )
+    for builders, flags in effects:
+        for build in builders:
+            group.command(build.__name__.replace("_", "-"))(_command(build, *flags, _common))
+    chaos.add_typer(group, name="pod")
+    chaos.command("probe")(probe)
+
+
+def _command(build: Callable[..., JsonObject], *shared: Callable[..., None]) -> Callable[..., None]:
+    """Return a command with the flags of `build`, which returns the effect, and of the `shared` declarations."""
+    own, *others = (inspect.signature(each, eval_str=True).parameters for each in (build, *shared))
+
+    def command(**flags: Any) -> None:
+        _inject(build(**{name: flags.pop(name) for name in own}), **flags)
+
+    command.__doc__ = build.__doc__
+    parameters = [parameter for each in (own, *others) for parameter in each.values()]
+    command.__signature__ = inspect.Signature(parameters)  # type: ignore[attr-defined]
+    return command
+
+
+def _inject(
+    effect: JsonObject, targets: list[str] | None, selector: str, dry_run: bool, for_: str = "", **flags: Any
+) -> None:
+    from argosy import yaml_io
+    from argosy.deploy.chaos.pods.api import PodChaos
+    from argosy.objects.chaos import pod_faults
+
+    cluster = cluster_flags.choose_target(flags.pop("name"), flags.pop("kubeconfig"), flags.pop("context"))
+    options = {flag: value for flag, value in flags.items() if value is not None}
+    for_s = parse_duration_flag(for_, "--for") if for_ else 0.0
+    if for_ and for_s <= 0:
+        raise ValueError(f"--for {for_}: must be more than 0; omit it to keep the fault until it is healed")
+    injected = PodChaos(cluster.objects, dry_run=dry_run).inject(
+        effect, *targets or (), labels=selector, for_s=for_s, **options
+    )
+    fault = injected.fault
+    if dry_run:
+        manifest = {field: fault[field] for field in ("apiVersion", "kind", "spec")}
+        print(yaml_io.dump({**manifest, "metadata": {"name": injected.name}}).decode(), end="")
+    elif pod_faults.effect_name(fault) in pod_faults.ONE_SHOT:
+        what = "Killed" if "kill" in effect else "Killed containers of"
+        print(f"{what} {pod_faults.list_briefly(injected.pods, 10)}.")
+    else:
+        print(f"Fault {injected.name}: {pod_faults.describe(fault)}.")
+        heal = f"Run `argosy chaos heal {injected.name}{cluster.its_flag}` to heal it."
+        print(f"It affects {pod_faults.list_briefly(injected.pods, 10)}.")
+        print(f"It heals after {for_s:g} s." if for_s else heal)
+
+
+def probe(
+    target: Annotated[
+        str,
+        typer.Argument(
+            help="service/NAME:PORT/PATH or pod/NAME:PORT/PATH, where port and path are optional, or an http, https "
+            "or tcp URL with a Service's name or an IP address.",
+        ),
+    ],
+    source: Annotated[
+        str, typer.Option("--from", help="Pod or node to send from, or `host`. The default is the first node.")
+    ] = "",
+    for_: Annotated[str, typer.Option("--for", help="How long to send requests. Ctrl-C stops earlier.")] = "10s",
+    rate: Annotated[float, typer.Option(help="Requests per second.")] = 10.0,
+    timeout: Annotated[str, typer.Option(help="How long to wait before a request counts as lost.")] = "1s",
+    max_lost: Annotated[
+        int | None, typer.Option(help="Exit with code 1 if more requests than this are lost.")
+    ] = None,
+    namespace: NamespaceOption = "default",
+    output: OutputOption = "text",
+    name: NameOption = DEFAULT_NAME,
+) -> None:
+    """Send requests to a Service or pod, and report lost requests and latency."""
+    import contextlib
+    import dataclasses
+    import threading
+
+    from argosy.deploy.chaos.pods.probe import TrafficProbe
+
+    as_json, for_s = is_json_output(output), parse_duration_flag(for_, "--for")
+    if for_s <= 0:
+        raise ValueError(f"--for {for_}: must be more than 0")
+    timeout_s = parse_duration_flag(timeout, "--timeout")
+    running = TrafficProbe(name, target, source=source, namespace=namespace, rate=rate, timeout_s=timeout_s)
+    with running, contextlib.suppress(KeyboardInterrupt):
+        threading.Event().wait(for_s)
+    report = running.report
+    print(json.dumps(dataclasses.asdict(report), indent=1) if as_json else report)
+    if max_lost is not None and report.lost > max_lost:
+        raise typer.Exit(1)

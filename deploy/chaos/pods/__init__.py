@@ -1,0 +1,1 @@
+"""The client side of PodFaults, and the traffic probe."""

@@ -1,0 +1,178 @@
+"""A traffic probe: sends requests at a steady rate, and reports how many were lost and how long the others took."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import math
+import threading
+from collections import Counter
+from collections.abc import Sequence
+from concurrent.futures import Future
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.chaos.pods.probe_route import Route, find_route
+from argosy.deploy.linux import netns
+from argosy.deploy.spec.layout import Layout
+from argosy.host import RealClock
+from argosy.wire import http
+
+MAX_RATE: Final = 500.0
+MAX_IN_FLIGHT: Final = 500
+MAX_REQUESTS: Final = 1_000_000
+running: set[TrafficProbe] = set()
+"""The probes of this process that have not been stopped. The pytest plugin stops them after each test."""
+
+
+@dataclass(frozen=True)
+class Sample:
+    """The outcome of one request. `error` is empty if it succeeded."""
+
+    sent_s: float
+    latency_s: float
+    error: str = ""
+
+
+@dataclass(frozen=True)
+class ProbeReport:
+    """What a traffic probe measured.
+
+    `lost` of the `sent` requests failed, timed out or got a status of 400 or more, and `errors` counts them by
+    reason. `longest_outage_s` is the longest time in which all requests were lost. `p50_ms`, `p95_ms`, `p99_ms` and
+    `max_ms` are the latencies of the other requests, or None if there were none.
+    """
+
+    sent: int
+    lost: int
+    errors: dict[str, int]
+    longest_outage_s: float
+    p50_ms: float | None
+    p95_ms: float | None
+    p99_ms: float | None
+    max_ms: float | None
+
+    def __str__(self) -> str:
+        lines = [f"{self.sent} requests, {self.lost} lost ({100 * self.lost / max(1, self.sent):.1f}%)"]
+        if self.lost:
+            reasons = ", ".join(f"{count} {reason}" for reason, count in self.errors.items())
+            lines.append(f"Lost: {reasons}; the longest outage lasted {self.longest_outage_s:.1f} s")
+        if self.max_ms is not None:
+            latencies = {"p50": self.p50_ms, "p95": self.p95_ms, "p99": self.p99_ms, "max": self.max_ms}
+            lines.append("Latency: " + ", ".join(f"{name} {value} ms" for name, value in latencies.items()))
+        return "\n".join(lines)
+
+
+def summarize(samples: Sequence[Sample], interval_s: float) -> ProbeReport:
+    """Return the report for requests that were sent `interval_s` apart."""
+    longest_s, first_lost_s = 0.0, math.inf
+    for sample in sorted(samples, key=lambda each: each.sent_s):
+        first_lost_s = min(first_lost_s, sample.sent_s) if sample.error else math.inf
+        longest_s = max(longest_s, sample.sent_s + interval_s - first_lost_s)
+    latencies = sorted(round(sample.latency_s * 1000, 1) for sample in samples if not sample.error)
+    ranks = (math.ceil(len(latencies) * percent / 100) - 1 for percent in (50, 95, 99, 100))
+    errors = Counter(sample.error for sample in samples if sample.error)
+    percentiles = (latencies[rank] if latencies else None for rank in ranks)
+    return ProbeReport(len(samples), errors.total(), dict(errors.most_common()), round(longest_s, 3), *percentiles)
+
+
+class TrafficProbe:
+    """A running traffic probe. Use it as a context manager, or call `stop`; then read `report`."""
+
+    def __init__(
+        self, cluster: str, target: str, *, source: str, namespace: str, rate: float, timeout_s: float
+    ) -> None:
+        if not 0 < rate <= MAX_RATE or not 0 < timeout_s <= MAX_IN_FLIGHT / rate:
+            raise FaultError(
+                f"invalid rate {rate:g} or timeout {timeout_s:g} s: both must be positive, the rate at most "
+                f"{MAX_RATE:g} per second, and their product at most {MAX_IN_FLIGHT}"
+            )
+        self._route = FaultObjects.of_cluster(cluster).call(
+            lambda client: find_route(client, Layout(cluster), target, source, namespace)
+        )
+        self._interval_s, self._timeout_s = 1 / rate, timeout_s
+        self._clock = RealClock()
+        self._samples: list[Sample] = []
+        self._answered = threading.Condition()
+        self._stopping = threading.Event()
+        self._ended: Future[None] = Future()
+        threading.Thread(target=self._run, name="argosy-probe", daemon=True).start()
+        self.wait(1)
+        running.add(self)
+
+    @property
+    def report(self) -> ProbeReport:
+        """The results of the requests that have completed so far."""
+        return summarize(list(self._samples), self._interval_s)
+
+    def wait(self, requests: int) -> ProbeReport:
+        """Wait until this many more requests have completed, and return the report so far."""
+        with self._answered:
+            total = len(self._samples) + requests
+            self._answered.wait_for(lambda: len(self._samples) >= total or self._ended.done())
+        if self._ended.done():
+            self._ended.result()
+        return self.report
+
+    def stop(self) -> ProbeReport:
+        """Stop sending, wait for the requests in flight, and return the report."""
+        self._stopping.set()
+        running.discard(self)
+        self._ended.result()
+        return self.report
+
+    def __enter__(self) -> TrafficProbe:
+        return self
+
+    def __exit__(self, *_: object) -> None:
+        self.stop()
+
+    def _run(self) -> None:
+        try:
+            with netns.enter_namespace(self._route.netns_path):
+                asyncio.run(self._send_steadily())
+        except BaseException as error:
+            self._ended.set_exception(error)
+        else:
+            self._ended.set_result(None)
+        with self._answered:
+            self._answered.notify_all()
+
+    async def _send_steadily(self) -> None:
+        """Send on a schedule without waiting for responses, so that an outage does not reduce the request count."""
+        client, due_s = http.StreamHttpClient(), self._clock.monotonic()
+        async with asyncio.TaskGroup() as group:
+            while not self._stopping.is_set() and len(self._samples) < MAX_REQUESTS:
+                if due_s <= (now_s := self._clock.monotonic()):
+                    group.create_task(self._measure(client))
+                    due_s = max(due_s + self._interval_s, now_s)
+                await asyncio.sleep(min(due_s - now_s, 0.1))
+
+    async def _measure(self, client: http.HttpClient) -> None:
+        sent_s = self._clock.monotonic()
+        try:
+            error = await _request(client, self._route, self._timeout_s)
+        except (TimeoutError, http.HttpTimeout):
+            error = "timed out"
+        except (OSError, http.HttpError) as failure:
+            error = http.describe_connection_error(failure).rpartition(": ")[2]
+        with self._answered:
+            self._samples.append(Sample(sent_s, self._clock.monotonic() - sent_s, error))
+            self._answered.notify_all()
+
+
+async def _request(client: http.HttpClient, route: Route, timeout_s: float) -> str:
+    """Make one request on a new connection, and return why its response counts as lost, or an empty string."""
+    if route.url.scheme == "tcp":
+        async with asyncio.timeout(timeout_s):
+            _, writer = await asyncio.open_connection(route.address, route.port)
+        writer.close()
+        with contextlib.suppress(OSError):
+            await writer.wait_closed()
+        return ""
+    host = f"[{route.address}]" if ":" in route.address else route.address
+    url = route.url._replace(netloc=f"{host}:{route.port}").geturl()
+    response = await client.send(http.Request("GET", url, {"Host": route.url.netloc}), timeout_s=timeout_s)
+    return f"HTTP {response.status}" if response.status >= 400 else ""

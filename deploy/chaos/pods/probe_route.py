@@ -1,0 +1,117 @@
+"""Finds the address that a traffic probe connects to, and the network namespace that it connects from."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import ipaddress
+import os
+from dataclasses import dataclass
+from pathlib import Path
+from urllib.parse import SplitResult, urlsplit
+
+from argosy.client import Client, Resource
+from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
+from argosy.deploy.linux import children
+from argosy.deploy.spec.layout import Layout
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+FORMS = "service/NAME[:PORT][/PATH], pod/NAME[:PORT][/PATH], or an http://, https:// or tcp:// URL"
+
+
+@dataclass(frozen=True)
+class Route:
+    url: SplitResult
+    """The URL as the server should see it."""
+    address: str
+    port: int
+    netns_path: str
+    """The network namespace to connect from, or empty for this machine's."""
+
+
+async def find_route(client: Client, layout: Layout, target: str, source: str, namespace: str) -> Route:
+    """Resolve a probe's target and source. Raises FaultError if either does not exist."""
+    kind, url = _parse(target)
+    host, port = url.hostname or "", url.port
+    if kind in POD_TYPES:
+        pod = await _get(client.pods, host, namespace)
+        address = meta.status(pod).get("podIP")
+        ports = [port["containerPort"] for item in meta.spec(pod)["containers"] for port in item.get("ports") or ()]
+    elif _is_ip(host) or host == "localhost":
+        address, ports = host, []
+        if host == "localhost" or ipaddress.ip_address(host).is_loopback:
+            source = source or "host"
+    else:
+        name, _, rest = host.partition(".")
+        spec = meta.spec(await _get(client.services, name, rest.partition(".")[0] or namespace))
+        address, ports = spec.get("clusterIP"), [port["port"] for port in spec.get("ports") or ()]
+        if port and ports and port not in ports:
+            raise FaultError(f"Service {name} has no port {port}; choose from {', '.join(map(str, ports))}")
+    if address in (None, "", "None"):
+        raise FaultError(f"{target} has no IP address; probe a running pod or a Service with a ClusterIP")
+    usual = {"http": 80, "https": 443}.get(url.scheme)
+    port = port or (ports[0] if ports and usual not in ports else usual)
+    if not port:
+        raise FaultError(f"{target} needs a port")
+    return Route(url, str(address), port, await _find_source(client, layout, source, namespace))
+
+
+def _parse(target: str) -> tuple[str, SplitResult]:
+    kind, _, rest = ("", "", target) if "://" in target else target.partition("/")
+    with contextlib.suppress(ValueError):
+        url = urlsplit(f"http://{rest}" if kind else rest)
+        is_known = kind.lower() in ("", *POD_TYPES, *SERVICE_TYPES) and url.scheme in ("http", "https", "tcp")
+        if is_known and url.hostname and url.port != 0:
+            return kind.lower(), url
+    raise FaultError(f"cannot probe {target!r}: expected {FORMS}")
+
+
+def _is_ip(text: str) -> bool:
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True
+
+
+async def _get(resource: Resource, name: str, namespace: str) -> JsonObject:
+    try:
+        return await resource.get(name, namespace=namespace)
+    except ApiError as error:
+        if error.code != 404:
+            raise
+        raise FaultError(f"cannot start the probe: {error.message} in namespace {namespace}") from None
+
+
+async def _find_source(client: Client, layout: Layout, source: str, namespace: str) -> str:
+    """Return the path of the network namespace of a pod, a node or `host`. The default is the first real node."""
+    if source == "host":
+        return ""
+    nodes = (await client.nodes.list()).items
+    real = [meta.name(node) for node in nodes if meta.status(node).get("nodeInfo", {}).get("osImage") != "Hollow"]
+    if not real:
+        raise FaultError("this cluster has only hollow nodes, which carry no traffic to probe")
+    if os.geteuid() != 0:
+        raise FaultError("a probe needs root to send requests from inside the cluster; run it with sudo")
+    if not source or source.removeprefix("node/") in real:
+        path = layout.netns_path(source.removeprefix("node/") or real[0])
+        # On a cluster of several machines, this machine is itself a node.
+        return path if await asyncio.to_thread(os.path.exists, path) else ""
+    prefix, _, name = source.rpartition(":")
+    pod = await _get(client.pods, name.rpartition("/")[2], prefix or namespace)
+    return await asyncio.to_thread(_pod_netns, pod)
+
+
+def _pod_netns(pod: JsonObject) -> str:
+    """Return the path of a pod's network namespace, through its oldest process, which is the sandbox's."""
+    pids = []
+    for path in Path("/proc").glob("[0-9]*/cgroup"):
+        with contextlib.suppress(OSError):
+            if f"/pod{meta.uid(pod)}/".encode() in path.read_bytes():
+                pids.append(int(path.parent.name))
+    if not pids:
+        raise FaultError(f"cannot probe from pod {meta.key(pod)}: it is not running on this machine")
+    return f"/proc/{min(pids, key=lambda pid: (children.read_start_ticks(pid), pid))}/ns/net"

@@ -1,0 +1,53 @@
+"""Waits for the kubelets to apply or heal a PodFault."""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+from collections.abc import Callable
+from typing import Final
+
+from argosy.client import Client, EventType
+from argosy.deploy.chaos.fault import FaultError
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
+
+HEAL_TIMEOUT_S: Final = 25.0
+"""Less than the time after which the controller gives up on a kubelet, which would look like success."""
+RETRY_S: Final = 0.5
+
+
+async def wait_until_healed(client: Client, fault: JsonObject) -> None:
+    """Wait until a deleted PodFault is gone. Raises FaultError if a kubelet does not confirm that it has healed."""
+    latest = await wait_for(client, fault, lambda _fault: False, HEAL_TIMEOUT_S)
+    if latest is not None and (nodes := sorted(meta.status(latest).get("nodes") or ())):
+        raise FaultError(
+            f"{meta.name(fault)} is deleted, but the kubelet of {pod_faults.list_briefly(nodes)} has not confirmed "
+            "that it is healed; it will heal the pods as soon as it reaches the API server"
+        )
+
+
+async def wait_for(
+    client: Client, fault: JsonObject, is_done: Callable[[JsonObject], bool], timeout_s: float
+) -> JsonObject | None:
+    """Return a fault's latest version once it satisfies `is_done` or the time is up, or None if it is gone."""
+    faults, name = client.resource(*pod_faults.RESOURCE), meta.name(fault)
+    with contextlib.suppress(TimeoutError):
+        async with asyncio.timeout(timeout_s):
+            while not is_done(fault):
+                try:
+                    version = meta.resource_version(fault)
+                    async for event in faults.watch(fields=f"metadata.name={name}", resource_version=version):
+                        if event.type is EventType.DELETED:
+                            return None
+                        if is_done(fault := event.object):
+                            return fault
+                except ApiError:
+                    await asyncio.sleep(RETRY_S)
+                    with contextlib.suppress(ApiError):
+                        if not (found := (await faults.list(fields=f"metadata.name={name}")).items):
+                            return None
+                        fault = found[0]
+    return fault
