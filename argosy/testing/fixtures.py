@@ -27,14 +27,17 @@ __tracebackhide__ = should_hide_traceback
 def heal_faults() -> Iterator[None]:
     """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test.
 
-    It warns about API faults that never fired.
+    It also stops traffic probes, and warns about API faults that never fired.
     """
     yield
     api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
     while clusters.harmed:
         from argosy.deploy.chaos.api import Chaos
+        from argosy.deploy.chaos.pods import probe
         from argosy.deploy.spec.layout import Layout
 
+        while probe.running:
+            probe.running.pop().stop()
         name = clusters.harmed.pop()
         if os.path.isdir(Layout(name).run_dir):
             chaos = Chaos(name)
