@@ -23,7 +23,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.why import diagnosis
 from argosy.why.explanation import Explanation
-from argosy.why.readers import ApiReader, GrpcReader
+from argosy.why.readers import ApiReader
 from argosy.why.rules.phrases import format_kind_name, format_list, format_object_name
 from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, ServiceProbe, Snapshot, object_kind, qualified_kind
 
@@ -48,7 +48,7 @@ T = TypeVar("T")
 
 
 async def why(
-    client: Client | ApiReader,
+    client: Client,
     obj: JsonObject,
     *,
     timeout_s: float = TIMEOUT_S,
@@ -77,7 +77,7 @@ async def why(
 
 
 async def unwell(
-    client: Client | ApiReader,
+    client: Client,
     namespace: str | None,
     *,
     kinds: Sequence[str] = (),
@@ -109,14 +109,14 @@ class _SnapshotFetcher:
 
     def __init__(
         self,
-        client: Client | ApiReader,
+        client: Client,
         timeout_s: float,
         clock: Clock | None,
         cluster: str,
         context: str,
         kubeconfig: str,
     ) -> None:
-        self._reader = client if isinstance(client, ApiReader) else GrpcReader(client)
+        self._client, self._reader = client, ApiReader(client)
         self._timeout_s = timeout_s
         self._cluster, self._context, self._kubeconfig = cluster, context, kubeconfig
         self._clock = clock or real_host().clock
@@ -137,7 +137,7 @@ class _SnapshotFetcher:
     async def run(self, diagnose: Callable[[Snapshot], T]) -> T:
         try:
             async with asyncio.timeout_at(self._end_s):
-                for each in reversed((await discovery.discover(self._reader)).resources):
+                for each in reversed((await discovery.discover(self._client)).resources):
                     self._resources[qualified_kind(each.api_version, each.kind)] = each
         except (ApiError, TimeoutError) as error:
             self._record_failure("anything", error)
@@ -225,19 +225,16 @@ class _SnapshotFetcher:
                 self._record_failure(f"the log of pod/{key.pod}", error)
 
     async def _probe(self, probe: ServiceProbe) -> None:
-        """Send a probe. Its result stays unknown if the user may not send it or too little time is left."""
+        """Send a probe. Its result stays unknown if it cannot be sent or too little time is left."""
         if asyncio.get_running_loop().time() + PROBE_TIMEOUT_S > self._end_s:
             return
-        path = f"/api/v1/namespaces/{probe.namespace}/services/{probe.service}:{probe.port}/proxy{probe.path}"
         try:
             async with asyncio.timeout(PROBE_TIMEOUT_S):
-                await self._reader.probe(path)
-            self._probes[probe] = ""
+                self._probes[probe] = await self._reader.probe(probe)
         except TimeoutError:
             self._probes[probe] = f"a request through the API server timed out after {PROBE_TIMEOUT_S:g}s"
         except ApiError as error:
-            if error.code in (502, 503):
-                self._probes[probe] = error.message
+            self._record_failure(f"service/{probe.service}/proxy", error)
 
     def _record_failure(self, what: str, error: ApiError | TimeoutError) -> None:
         why = "the request timed out"

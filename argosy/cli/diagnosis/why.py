@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import dataclasses
 import json
 import os
@@ -25,9 +24,9 @@ from argosy.cli.options import (
 if TYPE_CHECKING:
     from collections.abc import Sequence
 
+    from argosy.client import Client
     from argosy.discovery import ApiResource
     from argosy.why import Explanation
-    from argosy.why.readers import ApiReader
 
 EXIT_UNHEALTHY: Final = 1
 EXIT_CHECK_FAILED: Final = 2
@@ -134,14 +133,14 @@ async def _explain(flags: WhyOptions) -> _Report:
         raise ValueError(f"--timeout {flags.timeout}: must be greater than zero")
     if flags.everywhere and (flags.namespace or any(name for _, name in targets)):
         raise ValueError("-A covers every namespace, so it cannot be combined with -n or an object name")
-    reader, access, own_namespace = _connect(flags)
-    namespace = None if flags.everywhere else flags.namespace.strip().lower() or own_namespace
-    async with contextlib.aclosing(reader):
-        served = await _discover_resources(reader, access, timeout_s)
+    client, access = _connect(flags)
+    namespace = None if flags.everywhere else flags.namespace.strip().lower() or client.namespace
+    async with client:
+        served = await _discover_resources(client, access, timeout_s)
         wanted = [(_find_resource(served, type_), name) for type_, name in targets if (type_, name) != ("all", "")]
         if any(name for _, name in wanted):
             objects = [_stub(resource, name, namespace or "") for resource, name in wanted]
-            asking = (live.why(reader, each, timeout_s=timeout_s, **access) for each in objects)
+            asking = (live.why(client, each, timeout_s=timeout_s, **access) for each in objects)
             return _Report(list(await asyncio.gather(*asking)))
         kinds = (
             [qualified_kind(each.api_version, each.kind) for each, _ in wanted] if len(wanted) == len(targets) else []
@@ -149,7 +148,7 @@ async def _explain(flags: WhyOptions) -> _Report:
         if kinds and not any(each.namespaced for each, _ in wanted):
             namespace = None
         unchecked: list[str] = []
-        found = await live.unwell(reader, namespace, kinds=kinds, timeout_s=timeout_s, unchecked=unchecked, **access)
+        found = await live.unwell(client, namespace, kinds=kinds, timeout_s=timeout_s, unchecked=unchecked, **access)
     what = f"All {' and '.join(each.plural for each, _ in wanted)} are" if kinds else "Everything is"
     where = f"the namespace {namespace}; use -A to check every namespace" if namespace else "the cluster"
     if unchecked:
@@ -172,31 +171,29 @@ def _parse_targets(words: Sequence[str]) -> list[tuple[str, str]]:
     return [(type_.lower(), name) for type_, name in parts]
 
 
-def _connect(flags: WhyOptions) -> tuple[ApiReader, ClusterAccess, str]:
-    """Return a reader for the cluster, its `ClusterAccess` values and the namespace that kubectl would use."""
+def _connect(flags: WhyOptions) -> tuple[Client, ClusterAccess]:
+    """Return a client for the cluster that kubectl would use, or for `--name`, and its `ClusterAccess` values."""
     from argosy.client import Client
-    from argosy.sdk import connection
-    from argosy.why.readers import GrpcReader, HttpsReader
+    from argosy.sdk.config import kubeconfig
 
-    path = flags.kubeconfig or well_known.kubeconfig_write_path(os.environ)
-    current, namespaces = connection.list_contexts(path) if flags.kubeconfig or os.path.exists(path) else ("", {})
+    paths = [flags.kubeconfig] if flags.kubeconfig else well_known.kubeconfig_paths(os.environ)
+    merged = kubeconfig.load_files(paths, must_exist=bool(flags.kubeconfig))
+    current = merged.current_context
     is_by_name = not (flags.context or flags.kubeconfig) and bool(flags.name or not current)
     name = flags.name or well_known.DEFAULT_CLUSTER_NAME
     context = well_known.context_name(name) if is_by_name else flags.context or current
-    reader: ApiReader
-    if is_by_name and context not in namespaces:
-        reader = GrpcReader(Client.from_cluster(name, patience_s=0))
+    if is_by_name and context not in merged.names("context"):
+        client = Client.from_cluster(name, patience_s=0)
     else:
-        login = connection.load_context(path, context)
-        reader = HttpsReader(login.server, login.tls, login.token)
+        client = Client.connect(flags.kubeconfig, context=context, patience_s=0)
     cluster = well_known.cluster_name_from_context(context) or well_known.DEFAULT_CLUSTER_NAME
     access = ClusterAccess(
         cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig
     )
-    return reader, access, namespaces.get(context) or "default"
+    return client, access
 
 
-async def _discover_resources(reader: ApiReader, access: ClusterAccess, timeout_s: float) -> Sequence[ApiResource]:
+async def _discover_resources(client: Client, access: ClusterAccess, timeout_s: float) -> Sequence[ApiResource]:
     """Discover the API resources. Raises ValueError if the server is down or rejects the user, otherwise ApiError."""
     import asyncio
 
@@ -205,7 +202,7 @@ async def _discover_resources(reader: ApiReader, access: ClusterAccess, timeout_
 
     try:
         async with asyncio.timeout(timeout_s):
-            return (await discovery.discover(reader)).resources
+            return (await discovery.discover(client)).resources
     except (ApiError, TimeoutError) as error:
         if isinstance(error, ApiError) and error.code == 401:
             again = f"argosy export kubeconfig{well_known.cluster_name_flag(access['cluster'])}"

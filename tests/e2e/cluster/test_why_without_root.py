@@ -42,6 +42,8 @@ def why(user: UnprivilegedUser, *words: str) -> tuple[int, str]:
         ("pod/a,b=c", 1, "it does not exist\n    available: web-"),
         ("pod/..", 1, "it does not exist"),
         ("deplyment/web", 2, "no resource type deplyment; did you mean deployment?"),
+        ("cm/kube-root-ca.crt", 2, "was not checked: it exists, but there is no rule for ConfigMap objects"),
+        ("configmaps", 2, "Not checked, because no rule applies: configmap/kube-root-ca.crt"),
         ("pod/web -A", 2, "cannot be combined with -n or an object name"),
         ("--name other", 2, "cluster 'other' is not running"),
     ],
@@ -73,6 +75,18 @@ def test_why_with_a_view_only_token_reports_what_it_cannot_check(user: Unprivile
     assert why(user, "deploy/web", "--context", "viewer")[0] == 0
     code, printed = why(user, "--context", "viewer")
     assert code == 2 and "was not checked" in printed and "permission denied" in printed, printed
+
+
+def test_why_merges_the_files_in_kubeconfig(user: UnprivilegedUser) -> None:
+    first, second = user.home / "first", user.home / "second"
+    context = {
+        "name": "merged",
+        "context": {"cluster": f"argosy-{NAME}", "user": f"argosy-{NAME}", "namespace": "shop"},
+    }
+    first.write_text(json.dumps({"current-context": "merged", "contexts": [context]}))
+    second.write_text(user.kubectl("config", "view", "--raw"))
+    line = ["env", f"KUBECONFIG={first}:{second}", sys.executable, "-m", "argosy.cli", "why", "deploy/web"]
+    assert "deployment/web in shop is healthy" in user.run_command(*line).stdout
 
 
 def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: UnprivilegedUser) -> None:
