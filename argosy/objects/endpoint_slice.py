@@ -16,6 +16,8 @@ MANAGED_BY_LABEL: Final = "endpointslice.kubernetes.io/managed-by"
 BUILT_IN_MANAGER: Final = "argosy"
 """The managed-by value of the slices for built-in services that do not run as pods. All are in kube-system."""
 DNS_SLICE_NAME: Final = "kube-dns-argosy"
+DNS_LEASE_NAME: Final = "argosy-dns"
+"""The Lease in kube-system that shows whether the endpoints of that slice are alive."""
 INGRESS_SLICE_NAME: Final = "ingress-nginx-argosy"
 INGRESS_SLICE_NAMES: Final = (INGRESS_SLICE_NAME, f"{INGRESS_SLICE_NAME}-2")
 TRIGGER_TIME_ANNOTATION: Final = "endpoints.kubernetes.io/last-change-trigger-time"

@@ -25,7 +25,7 @@ from argosy.why import diagnosis
 from argosy.why.explanation import Explanation
 from argosy.why.readers import ApiReader
 from argosy.why.rules.phrases import format_kind_name, format_list, format_object_name
-from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, ServiceProbe, Snapshot, object_kind, qualified_kind
+from argosy.why.snapshot import ALL_KINDS, LogKey, ObjectLookup, Snapshot, object_kind, qualified_kind
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -33,7 +33,6 @@ if TYPE_CHECKING:
 TIMEOUT_S: Final = 5.0
 LOG_TIMEOUT_S: Final = 2.5
 """A shorter timeout for logs, so that a dead node cannot use up all the time."""
-PROBE_TIMEOUT_S: Final = 2.5
 MAX_ROUNDS: Final = 12
 MAX_CALLS: Final = 16
 """The limit on concurrent requests."""
@@ -41,7 +40,7 @@ MAX_LOGS: Final = 40
 MAX_SINGLE: Final = 8
 """Above this many lookups of one kind in one namespace, a single list request replaces them."""
 _WITH_DATA: Final = ("Secret", "ConfigMap")
-_ONLY_METADATA: Final = (*_WITH_DATA, "ControllerRevision", "Endpoints", "Lease", "Role", "ClusterRole")
+_ONLY_METADATA: Final = (*_WITH_DATA, "ControllerRevision", "Endpoints", "Role", "ClusterRole")
 """Large kinds that are listed as metadata only, because the rules read nothing else from their lists."""
 
 T = TypeVar("T")
@@ -125,9 +124,8 @@ class _SnapshotFetcher:
         self._resources: dict[str, discovery.ApiResource] = {}
         self._objects: dict[tuple[str, str], JsonObject] = {}
         self._logs: dict[LogKey, list[str]] = {}
-        self._probes: dict[ServiceProbe, str] = {}
         self._complete: set[ObjectLookup] = set()
-        self._tried: set[ObjectLookup | LogKey | ServiceProbe] = set()
+        self._tried: set[ObjectLookup | LogKey] = set()
         self.gaps: dict[str, list[str]] = {}
         """The failed lookups, grouped by the reason for the failure."""
 
@@ -155,8 +153,7 @@ class _SnapshotFetcher:
             else:
                 room = max(0, MAX_LOGS - sum(isinstance(each, LogKey) for each in self._tried))
                 self._tried.update(logs := [each for each in wanted if isinstance(each, LogKey)])
-                self._tried.update(probes := [each for each in wanted if isinstance(each, ServiceProbe)])
-                await asyncio.gather(*map(self._fetch_log, logs[:room]), *map(self._probe, probes))
+                await asyncio.gather(*map(self._fetch_log, logs[:room]))
         return diagnose(self.snapshot())
 
     def snapshot(self) -> Snapshot:
@@ -164,7 +161,6 @@ class _SnapshotFetcher:
             self._objects.values(),
             now=self._clock.now(),
             logs=self._logs,
-            probes=self._probes,
             complete=self._complete,
             cluster=self._cluster,
             context=self._context,
@@ -223,18 +219,6 @@ class _SnapshotFetcher:
                 self.gaps.setdefault("its node did not respond in time", []).append(f"the log of pod/{key.pod}")
             elif error.code not in (400, 404):  # These mean that the container has since been removed.
                 self._record_failure(f"the log of pod/{key.pod}", error)
-
-    async def _probe(self, probe: ServiceProbe) -> None:
-        """Send a probe. Its result stays unknown if it cannot be sent or too little time is left."""
-        if asyncio.get_running_loop().time() + PROBE_TIMEOUT_S > self._end_s:
-            return
-        try:
-            async with asyncio.timeout(PROBE_TIMEOUT_S):
-                self._probes[probe] = await self._reader.probe(probe)
-        except TimeoutError:
-            self._probes[probe] = f"a request through the API server timed out after {PROBE_TIMEOUT_S:g}s"
-        except ApiError as error:
-            self._record_failure(f"service/{probe.service}/proxy", error)
 
     def _record_failure(self, what: str, error: ApiError | TimeoutError) -> None:
         why = "the request timed out"

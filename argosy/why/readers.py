@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
-from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.why.rules.container import SHOWN_LOG_LINES
-from argosy.why.snapshot import LogKey, ObjectLookup, ServiceProbe
+from argosy.why.snapshot import LogKey, ObjectLookup
 
 if TYPE_CHECKING:
     from argosy.client import Client
@@ -46,15 +45,3 @@ class ApiReader:
             limit_bytes=MAX_LOG_BYTES,
         )
         return [line async for line in lines]
-
-    async def probe(self, probe: ServiceProbe) -> str:
-        """Return why the API server could not get a response from a Service, or an empty string if it could."""
-        path = f"/api/v1/namespaces/{probe.namespace}/services/{probe.service}:{probe.port}/proxy{probe.path}"
-        response = await self._client.request("GET", path)
-        try:
-            response.raise_for_status()
-        except ApiError as error:
-            if error.code not in (502, 503):
-                raise
-            return error.message
-        return ""

@@ -36,15 +36,6 @@ class LogKey(NamedTuple):
     previous: bool = False
 
 
-class ServiceProbe(NamedTuple):
-    """A GET request to a Service's named port, sent through the API server."""
-
-    namespace: str
-    service: str
-    port: str
-    path: str
-
-
 class ObjectLookup(NamedTuple):
     """A request for one object or a list. An empty namespace means all namespaces."""
 
@@ -99,17 +90,15 @@ class Snapshot:
         now: float,
         events: Iterable[JsonObject] = (),
         logs: Mapping[LogKey, Sequence[str]] | None = None,
-        probes: Mapping[ServiceProbe, str] | None = None,
         complete: Iterable[str | ObjectLookup] | None = None,
         cluster: str = well_known.DEFAULT_CLUSTER_NAME,
         context: str = "",
         kubeconfig: str = "",
     ) -> None:
         self.now = now
-        self.missing_lookups: dict[ObjectLookup | LogKey | ServiceProbe, None] = {}
-        """The lookups, logs and probes that rules requested but the snapshot lacks, in request order."""
+        self.missing_lookups: dict[ObjectLookup | LogKey, None] = {}
+        """The lookups and logs that rules requested but the snapshot lacks, in request order."""
         self._logs = logs or {}
-        self._probes = probes or {}
         self._cluster = cluster
         self._flags = ["--context", context] * bool(context) + ["--kubeconfig", kubeconfig] * bool(kubeconfig)
         self._objects: dict[tuple[str, str], dict[str, JsonObject]] = defaultdict(dict)
@@ -300,12 +289,6 @@ class Snapshot:
         if key not in self._logs:
             self.missing_lookups[key] = None
         return self._logs.get(key)
-
-    def probe_error(self, probe: ServiceProbe) -> str | None:
-        """Return why a probe failed, an empty string if it succeeded, or None if it was not sent."""
-        if probe not in self._probes:
-            self.missing_lookups[probe] = None
-        return self._probes.get(probe)
 
     def format_age(self, timestamp: object) -> str:
         """Return the time since a timestamp, such as `3m20s`."""

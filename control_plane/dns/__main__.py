@@ -6,6 +6,7 @@ import uvloop
 
 from argosy import logs
 from argosy.control_plane.dns.config import Config
+from argosy.control_plane.dns.heartbeat import Heartbeat
 from argosy.control_plane.dns.metrics_endpoint import build_metrics_servers
 from argosy.control_plane.dns.server import DnsServer
 from argosy.daemon.api_calls import ApiCallMetrics
@@ -19,7 +20,8 @@ async def main(config: Config) -> None:
     calls = ApiCallMetrics(host.clock)
     async with build_client(config, "dns", calls) as client:
         dns = DnsServer(config, host, client)
-        await run_until_signal(run_together(dns, *build_metrics_servers(config.metrics_bind_address, dns, calls)))
+        metrics_servers = build_metrics_servers(config.metrics_bind_address, dns, calls)
+        await run_until_signal(run_together(dns, Heartbeat(client, host.clock, dns.listening), *metrics_servers))
 
 
 if __name__ == "__main__":

@@ -186,6 +186,7 @@ def _connect(flags: WhyOptions) -> tuple[Client, ClusterAccess]:
         client = Client.from_cluster(name, patience_s=0)
     else:
         client = Client.connect(flags.kubeconfig, context=context, patience_s=0)
+    client.reports_warnings = False  # Listing every kind includes the deprecated ones.
     cluster = well_known.cluster_name_from_context(context) or well_known.DEFAULT_CLUSTER_NAME
     access = ClusterAccess(
         cluster=cluster, context="" if context == current else context, kubeconfig=flags.kubeconfig

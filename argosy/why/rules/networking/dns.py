@@ -1,7 +1,7 @@
-"""Explains why cluster DNS fails: its server does not respond, or it rejected the Corefile.
+"""Explains why cluster DNS fails: its server is down, or it rejected the Corefile.
 
-Argosy's DNS server is not a pod, so no status shows that it is down. It is asked for its metrics through the API
-server instead, and it reports a rejected Corefile in Events.
+Argosy's DNS server is not a pod, so no status shows that it is down. It renews a Lease instead, and it
+reports a rejected Corefile in Events.
 """
 
 from __future__ import annotations
@@ -9,16 +9,15 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.objects import meta
-from argosy.objects.endpoint_slice import DNS_SLICE_NAME
+from argosy.objects.endpoint_slice import DNS_LEASE_NAME, DNS_SLICE_NAME
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules.phrases import RuleResult, format_object_name, kubectl_command
-from argosy.why.snapshot import ServiceProbe, Snapshot
+from argosy.why.snapshot import Snapshot, to_unix_seconds
 
 NAMESPACE: Final = "kube-system"
 SERVICE: Final = "kube-dns"
 CONFIG_MAPS: Final = ("coredns", "coredns-custom")
-_PROBE: Final = ServiceProbe(NAMESPACE, SERVICE, "metrics", "/metrics")
 
 
 def is_builtin_service(snapshot: Snapshot, service: JsonObject) -> bool:
@@ -35,13 +34,20 @@ def is_corefile(config_map: JsonObject) -> bool:
 
 def diagnose_builtin_service(snapshot: Snapshot) -> RuleResult:
     """Diagnose Argosy's own DNS server."""
-    error, rejected = snapshot.probe_error(_PROBE), _find_rejected_corefile(snapshot)
-    if error is None:
-        return RuleResult("the DNS server could not be probed", rejected, is_checked=False)
-    if not error:
-        return RuleResult("the DNS server responds", rejected, sounds_healthy=True)
-    next_step = "check whether it is running", snapshot.argosy_command("status")
-    down = Finding(FindingReason.DNS, f"service/{SERVICE}", "the DNS server does not respond", (error,), *next_step)
+    lease, rejected = snapshot.get("Lease", NAMESPACE, DNS_LEASE_NAME), _find_rejected_corefile(snapshot)
+    if lease is None:
+        summary = (
+            "DNS ignores its configuration" if rejected else "the DNS server has no Lease that shows whether it runs"
+        )
+        return RuleResult(summary, rejected, is_checked=False)
+    # Another Lease tells the cluster's time, because the user's clock may be ahead of it.
+    reference = meta.spec(snapshot.get("Lease", NAMESPACE, "kube-controller-manager") or {}).get("renewTime")
+    now_s, renewed = min(snapshot.now, to_unix_seconds(reference) or snapshot.now), meta.spec(lease).get("renewTime")
+    if now_s <= to_unix_seconds(renewed) + meta.spec(lease).get("leaseDurationSeconds", 0):
+        return RuleResult("the DNS server is running", rejected, sounds_healthy=True)
+    evidence = (f"it last renewed its Lease {DNS_LEASE_NAME} {snapshot.format_age(renewed)} ago",)
+    next_step = "check whether it crashed, is paused or is unreachable", snapshot.argosy_command("status")
+    down = Finding(FindingReason.DNS, f"service/{SERVICE}", "the DNS server is down", evidence, *next_step)
     return RuleResult("pods cannot resolve names", [down, *rejected])
 
 

@@ -3,8 +3,15 @@
 from __future__ import annotations
 
 from argosy.why import LogKey
-from argosy.why.snapshot import ServiceProbe
-from tests.unit.argosy.why.objects import build_object, causes_of, crash_loop_status, event, explain_first, pod
+from tests.unit.argosy.why.objects import (
+    build_object,
+    causes_of,
+    crash_loop_status,
+    event,
+    explain_first,
+    pod,
+    timestamp_ago,
+)
 
 SYSTEM = {"namespace": "kube-system"}
 SERVICE = build_object("Service", "kube-dns", metadata=SYSTEM, spec={})
@@ -12,20 +19,28 @@ SLICE = build_object(
     "EndpointSlice", "kube-dns-argosy", metadata={**SYSTEM, "labels": {"kubernetes.io/service-name": "kube-dns"}}
 )
 COREFILE = build_object("ConfigMap", "coredns", metadata=SYSTEM)
-PROBE = ServiceProbe("kube-system", "kube-dns", "metrics", "/metrics")
 REJECTED = event(COREFILE, "InvalidCorefile", "Corefile:5: acl: not supported")
 
 
-def test_dns_service_is_healthy_only_if_its_server_responds() -> None:
-    assert explain_first(SERVICE, SLICE, probes={PROBE: ""}).is_well
-    assert causes_of(explain_first(SERVICE, SLICE, probes={PROBE: "refused"})) == ["the DNS server does not respond"]
+def lease(age_s: float, name: str = "argosy-dns") -> dict:
+    spec = {"renewTime": timestamp_ago(age_s), "leaseDurationSeconds": 10}
+    return build_object("Lease", name, metadata=SYSTEM, spec=spec)
+
+
+def test_dns_service_is_healthy_only_while_its_server_renews_its_lease() -> None:
+    assert explain_first(SERVICE, SLICE, lease(3)).is_well
+    assert causes_of(explain_first(SERVICE, SLICE, lease(11))) == ["the DNS server is down"]
     assert "was not checked" in str(explain_first(SERVICE, SLICE))
+
+
+def test_clock_that_is_ahead_of_the_clusters_is_no_outage() -> None:
+    assert explain_first(SERVICE, SLICE, lease(303), lease(300, "kube-controller-manager")).is_well
 
 
 def test_rejected_corefile_is_reported_until_it_is_reloaded() -> None:
     cause = ["the DNS server rejected the Corefile"]
     assert causes_of(explain_first(COREFILE, REJECTED)) == cause
-    assert causes_of(explain_first(SERVICE, SLICE, COREFILE, REJECTED, probes={PROBE: ""})) == cause
+    assert causes_of(explain_first(SERVICE, SLICE, COREFILE, REJECTED, lease(3))) == cause
     assert explain_first(COREFILE, REJECTED, event(COREFILE, "Reloaded", "", age_s=1)).is_well
 
 
@@ -33,7 +48,7 @@ def test_dns_outage_is_the_cause_only_for_pods_that_fail_to_resolve_names() -> N
     def first_cause(line: str) -> str:
         logs = {LogKey("shop", "web", "app"): [line]}
         crashing = pod(state=crash_loop_status(1))
-        return causes_of(explain_first(crashing, SERVICE, SLICE, logs=logs, probes={PROBE: "refused"}))[0]
+        return causes_of(explain_first(crashing, SERVICE, SLICE, lease(60), logs=logs))[0]
 
-    assert first_cause("wget: bad address 'db'") == "the DNS server does not respond"
+    assert first_cause("wget: bad address 'db'") == "the DNS server is down"
     assert first_cause("division by zero").startswith("container app crashes")

@@ -1,0 +1,40 @@
+"""Renews a Lease while the DNS server runs. It is not a pod, so nothing else in the API shows whether it is up.
+
+Every DNS server of a cluster renews the same Lease, which therefore expires only when none is left.
+"""
+
+from __future__ import annotations
+
+import asyncio
+
+from argosy import logs
+from argosy.client import Client
+from argosy.host import Clock
+from argosy.objects.endpoint_slice import DNS_LEASE_NAME
+from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339_micro
+
+log = logs.get("dns.heartbeat")
+
+RENEW_S = 3.0
+LEASE_DURATION_S = 10
+
+
+class Heartbeat:
+    def __init__(self, client: Client, clock: Clock, listening: asyncio.Event) -> None:
+        self._leases = client.resource("coordination.k8s.io", "v1", "leases")
+        self._clock = clock
+        self._listening = listening
+
+    async def run(self) -> None:
+        """Renew the Lease from the moment that the server listens, until cancelled."""
+        await self._listening.wait()
+        while True:
+            spec = {"renewTime": rfc3339_micro(self._clock.now()), "leaseDurationSeconds": LEASE_DURATION_S}
+            metadata = {"name": DNS_LEASE_NAME, "namespace": "kube-system"}
+            lease = {"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": metadata, "spec": spec}
+            try:
+                await self._leases.apply(lease, force=True)
+            except ApiError as error:
+                log.debug("cannot renew the Lease", error=error)
+            await asyncio.sleep(RENEW_S)
