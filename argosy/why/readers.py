@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import TYPE_CHECKING, Final
 
+from argosy.objects import names
 from argosy.objects.types import JsonObject
 from argosy.why.rules.container import SHOWN_LOG_LINES
 from argosy.why.snapshot import LogKey, ObjectLookup
@@ -29,6 +30,8 @@ class ApiReader:
         """Return the objects that match a lookup. With `metadata_only`, a list returns only metadata."""
         resource = self._client.resource(api_resource.group, api_resource.version, api_resource.plural)
         namespace = lookup.namespace if api_resource.namespaced else ""
+        if names.check_path_segment(lookup.name) or names.check_path_segment(namespace):
+            return []  # No object can have such a name.
         if lookup.name:
             return [await resource.get(lookup.name, namespace=namespace)]
         resource = resource.outlines() if metadata_only else resource
