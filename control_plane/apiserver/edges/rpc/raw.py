@@ -14,6 +14,7 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final
 from urllib.parse import quote
 
+from argosy.base.errors import describe_error
 from argosy.control_plane.apiserver.background.aggregation.connector import error_from_response
 from argosy.control_plane.apiserver.edges.rpc.aggregated_calls import (
     MAX_RESPONSE_BYTES,
@@ -87,9 +88,9 @@ class RawRequests:
             with contextlib.closing(response):
                 yield response
         except http1.ResponseTooLarge as error:
-            raise errors.too_large(f"{error}; use Raw to stream it") from None
+            raise errors.too_large(f"{describe_error(error)}; use Raw to stream it") from None
         except OSError as error:
-            raise errors.unavailable(f"the request for {request.path} failed: {error}") from None
+            raise errors.unavailable(f"the request for {request.path} failed: {describe_error(error)}") from None
 
 
 def _encode_head(request: pb.RawRequest, call: Call) -> bytes:
@@ -114,4 +115,4 @@ def _encode_head(request: pb.RawRequest, call: Call) -> bytes:
             _LOCAL, method, quote(request.path, string.punctuation), kept, request.body
         )
     except http1.HttpFailure as error:
-        raise errors.bad_request(str(error)) from None
+        raise errors.bad_request(describe_error(error)) from None
