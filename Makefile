@@ -72,9 +72,10 @@ bench: deps ## Run the benchmarks and compare with similar tools.
 spike: deps ## Measure how fast autoscaling follows a load spike.
 	$(BIN)/python -m tests.spike
 
-docs: deps ## Regenerate the reference pages in docs/reference/.
+docs: deps ## Regenerate the reference pages and argosy/typed/.
 	$(BIN)/python deploy/tools/commands.py
 	$(BIN)/python deploy/tools/python_api.py
+	$(BIN)/python deploy/tools/typed_kinds.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/reference/configuration.md
 
 site: deps ## Build the manual into site/. Broken links are errors.

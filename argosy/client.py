@@ -41,6 +41,7 @@ if TYPE_CHECKING:
     from argosy.sdk.scopes import ResourceScopes
     from argosy.sdk.transport.channel import ClusterChannel
     from argosy.streaming.pipe import Pipe
+    from argosy.typed.handles import TypedResources
 
 WARNINGS_KEY: Final = "argosy-warnings-bin"
 PATIENCE_S: Final = 15.0
@@ -233,6 +234,11 @@ class Client(BuiltinResources[Resource]):
         from argosy.sdk.pods import Pods
 
         return Pods(self, "", "v1", "pods")
+
+    @property
+    def typed(self) -> TypedResources:
+        """The built-in resources with the static types of `argosy.typed`, such as `client.typed.deployments`."""
+        return self  # type: ignore[return-value]  # Only type checkers see a difference.
 
     def kind(self, name: str) -> Resource:
         """Return the handle for a built-in resource, such as `Deployment`, `deployments`, `deploy` or

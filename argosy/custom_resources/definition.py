@@ -53,13 +53,16 @@ OPTIONS: Final = tuple(field.name for field in dataclasses.fields(Definition) if
 """The class arguments of a custom resource."""
 
 
-def define(class_name: str, options: dict[str, Any], base: Definition | None, *, has_status: bool) -> Definition:
+def define(
+    class_name: str, options: dict[str, Any], base: Definition | None, *, is_same_kind: bool, has_status: bool
+) -> Definition:
     """Return the definition for a class's arguments. Raises TypeError if one is missing or invalid.
 
-    A class that derives from another version of the resource inherits that version's arguments.
+    A class inherits its base's arguments, except for the resource's names unless it `is_same_kind`.
     """
     inherited = {} if base is None else {name: getattr(base, name) for name in OPTIONS}
-    for name in ("served", "storage", "deprecated", *(("plural", "singular", "short_names") * ("kind" in options))):
+    names = () if is_same_kind else ("kind", "plural", "singular", "short_names")
+    for name in ("served", "storage", "deprecated", *names):
         inherited.pop(name, None)
     given = inherited | options
     for name in ("group", "version"):

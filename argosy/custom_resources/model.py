@@ -13,7 +13,6 @@ from argosy.custom_resources.markers import Rule
 from argosy.objects.types import JsonObject
 
 
-@dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))
 class ModelMeta(msgspec.StructMeta):
     """Makes the fields of every subclass keyword-only, and gives each instance its own copy of a mutable default."""
 
@@ -40,6 +39,7 @@ class ModelMeta(msgspec.StructMeta):
         return created
 
 
+@dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))
 class Model(msgspec.Struct, metaclass=ModelMeta, rename="camel"):
     """The base class for a custom resource's spec, its status and the objects within them.
 

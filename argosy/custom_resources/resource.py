@@ -3,12 +3,16 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
-from typing import Any, ClassVar, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, TypeVar
 
 from argosy.custom_resources.definition import OPTIONS, Definition, define
 from argosy.custom_resources.manifest import build_crd
 from argosy.custom_resources.model import Model, ModelMeta
+from argosy.custom_resources.objects import CustomObjects
 from argosy.objects.types import JsonObject
+
+if TYPE_CHECKING:
+    from argosy.sdk.resource import Resource
 
 Handle_co = TypeVar("Handle_co", covariant=True)
 
@@ -24,10 +28,15 @@ class _CustomResourceMeta(ModelMeta):
             raise TypeError(f"{name}: unknown class argument {min(unknown)}; use one of {', '.join(OPTIONS)}, rules")
         created: Any = super().__new__(cls, name, bases, namespace, **options)
         fields, base = created.__struct_fields__, getattr(created, "definition", None)
-        if reserved := {"kind", "api_version", "name", "namespace", "definition", "crd", "resource"} & {*fields}:
+        if reserved := {"kind", "api_version", "name", "namespace", "definition", "crd", "resource", "objects"} & {
+            *fields
+        }:
             raise TypeError(f"{name}: the field name {min(reserved)} is reserved; move the field into the spec")
         if own or base:
-            created.definition = define(name, own, base, has_status="status" in fields)
+            # A base without fields of its own only shares options, such as the group, between kinds.
+            has_fields = any(len(getattr(each, "__struct_fields__", ())) > 1 for each in bases)
+            is_same_kind = has_fields and "kind" not in own
+            created.definition = define(name, own, base, is_same_kind=is_same_kind, has_status="status" in fields)
         return created
 
 
@@ -67,6 +76,11 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
         """Return the client's handle for this resource, which reads and writes dictionaries."""
         definition = _definition_of(cls)
         return client.resource(definition.group, definition.version, definition.plural)
+
+    @classmethod
+    def objects(cls, client: _AnyClient[Resource]) -> CustomObjects[Self]:
+        """Return a handle for the asyncio client that reads and writes instances of this class."""
+        return CustomObjects(cls, cls.resource(client))
 
     @classmethod
     def from_dict(cls, obj: Mapping[str, Any]) -> Self:

@@ -1,5 +1,6 @@
 """Typed accessors for object metadata, and a few widely used helpers for copying and keying objects."""
 
+from collections.abc import Mapping
 from typing import Any
 
 from argosy.objects.types import JsonObject
@@ -23,12 +24,12 @@ def copy(value: Any) -> Any:
     return list(map(copy, value)) if isinstance(value, list) else value
 
 
-def copy_object(obj: JsonObject) -> JsonObject:
+def copy_object(obj: Mapping[str, Any]) -> JsonObject:
     """Return a deep copy of an object, which the caller may modify."""
     return {key: copy(item) for key, item in obj.items()}
 
 
-def without_managed_fields(obj: JsonObject) -> JsonObject:
+def without_managed_fields(obj: Mapping[str, Any]) -> JsonObject:
     """Strip managedFields for an informer cache.
 
     They are often half of the object and only the API server uses them.
@@ -38,64 +39,64 @@ def without_managed_fields(obj: JsonObject) -> JsonObject:
     return {**obj, "metadata": kept}
 
 
-def outline(obj: JsonObject) -> JsonObject:
+def outline(obj: Mapping[str, Any]) -> JsonObject:
     """Reduce an object to its type and metadata, without managedFields and annotations, for metadata-only caches."""
     kept = {key: value for key, value in metadata(obj).items() if key not in ("managedFields", "annotations")}
     return {"apiVersion": obj.get("apiVersion", ""), "kind": obj.get("kind", ""), "metadata": kept}
 
 
-def metadata(obj: JsonObject) -> JsonObject:
+def metadata(obj: Mapping[str, Any]) -> JsonObject:
     """Return the object's `metadata` for reading, or an empty dict if it has none."""
     value = obj.get("metadata")
     return value if isinstance(value, dict) else {}
 
 
-def name(obj: JsonObject) -> str:
+def name(obj: Mapping[str, Any]) -> str:
     """Return the object's name."""
     return str(metadata(obj).get("name", ""))
 
 
-def namespace(obj: JsonObject) -> str:
+def namespace(obj: Mapping[str, Any]) -> str:
     """Return the object's namespace, or an empty string if it is cluster-scoped."""
     return str(metadata(obj).get("namespace", ""))
 
 
-def uid(obj: JsonObject) -> str:
+def uid(obj: Mapping[str, Any]) -> str:
     """Return the object's UID."""
     return str(metadata(obj).get("uid", ""))
 
 
-def resource_version(obj: JsonObject) -> str:
+def resource_version(obj: Mapping[str, Any]) -> str:
     """Return the object's resourceVersion."""
     return str(metadata(obj).get("resourceVersion", ""))
 
 
-def generation(obj: JsonObject) -> int:
+def generation(obj: Mapping[str, Any]) -> int:
     """Return the object's generation, or 0 if it has none."""
     return int(metadata(obj).get("generation", 0))
 
 
-def labels(obj: JsonObject) -> dict[str, str]:
+def labels(obj: Mapping[str, Any]) -> dict[str, str]:
     """Return the object's labels, or an empty dict."""
     return metadata(obj).get("labels") or {}
 
 
-def annotations(obj: JsonObject) -> dict[str, str]:
+def annotations(obj: Mapping[str, Any]) -> dict[str, str]:
     """Return the object's annotations, or an empty dict."""
     return metadata(obj).get("annotations") or {}
 
 
-def finalizers(obj: JsonObject) -> list[str]:
+def finalizers(obj: Mapping[str, Any]) -> list[str]:
     """Return the object's finalizers, or an empty list."""
     return metadata(obj).get("finalizers") or []
 
 
-def owner_references(obj: JsonObject) -> list[JsonObject]:
+def owner_references(obj: Mapping[str, Any]) -> list[JsonObject]:
     """Return the object's owner references, or an empty list."""
     return metadata(obj).get("ownerReferences") or []
 
 
-def controller_of(obj: JsonObject) -> JsonObject | None:
+def controller_of(obj: Mapping[str, Any]) -> JsonObject | None:
     """Return the owner reference with `controller: true`, or None."""
     for owner in owner_references(obj):
         if owner.get("controller"):
@@ -103,7 +104,7 @@ def controller_of(obj: JsonObject) -> JsonObject | None:
     return None
 
 
-def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:
+def is_controlled_by(obj: Mapping[str, Any], owner: Mapping[str, Any]) -> bool:
     """Return whether `owner` is the controller of `obj`.
 
     Kind, name and namespace are checked as well as the UID, because any user can put any UID in an owner reference.
@@ -113,17 +114,17 @@ def is_controlled_by(obj: JsonObject, owner: JsonObject) -> bool:
     return named == (owner.get("kind"), name(owner), uid(owner)) and namespace(owner) in ("", namespace(obj))
 
 
-def is_deleting(obj: JsonObject) -> bool:
+def is_deleting(obj: Mapping[str, Any]) -> bool:
     """Return whether the object has a deletionTimestamp."""
     return bool(metadata(obj).get("deletionTimestamp"))
 
 
-def is_mirror(pod: JsonObject) -> bool:
+def is_mirror(pod: Mapping[str, Any]) -> bool:
     """Return whether the pod is the mirror of a static pod."""
     return MIRROR in annotations(pod)
 
 
-def is_static(pod: JsonObject) -> bool:
+def is_static(pod: Mapping[str, Any]) -> bool:
     """Return whether this is a static pod.
 
     Any user can set the source annotation, so the pod must also have no resourceVersion, which shows that it did not
@@ -132,17 +133,17 @@ def is_static(pod: JsonObject) -> bool:
     return annotations(pod).get(CONFIG_SOURCE) in STATIC_SOURCES and not resource_version(pod)
 
 
-def spec(obj: JsonObject) -> JsonObject:
+def spec(obj: Mapping[str, Any]) -> JsonObject:
     """Return the object's `spec`, or an empty dict."""
     return obj.get("spec") or {}
 
 
-def status(obj: JsonObject) -> JsonObject:
+def status(obj: Mapping[str, Any]) -> JsonObject:
     """Return the object's `status`, or an empty dict."""
     return obj.get("status") or {}
 
 
-def key(obj: JsonObject) -> str:
+def key(obj: Mapping[str, Any]) -> str:
     """Return the cache and work queue key: `namespace/name`, or `name` for a cluster-scoped object."""
     space = namespace(obj)
     return f"{space}/{name(obj)}" if space else name(obj)
@@ -154,7 +155,7 @@ def split_key(text: str) -> tuple[str, str]:
     return space, short
 
 
-def owner_reference(owner: JsonObject, *, controller: bool = True, block: bool = True) -> JsonObject:
+def owner_reference(owner: Mapping[str, Any], *, controller: bool = True, block: bool = True) -> JsonObject:
     """Return an owner reference to `owner`, which must have apiVersion and kind set."""
     return {
         "apiVersion": owner["apiVersion"],

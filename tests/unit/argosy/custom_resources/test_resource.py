@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import dataclasses
 import enum
 import re
@@ -13,7 +14,7 @@ from typing import Annotated, Any, Literal, NotRequired, TypedDict
 import msgspec
 import pytest
 
-from argosy import ApiError, Column, Condition, CustomResource, Field, Model, Rule, Scale, crds
+from argosy import ApiError, Column, Condition, CustomResource, EventType, Field, Model, Rule, Scale, crds
 from tests.unit.control_plane.apiserver.conftest import with_api as with_api
 
 
@@ -132,6 +133,26 @@ def test_api_server_accepts_the_crd_and_enforces_it(with_api) -> None:
     with_api(check)
 
 
+def test_typed_handle_reads_and_writes_instances(with_api) -> None:
+    async def check(api) -> None:
+        await api.client().customresourcedefinitions.create(Website.crd())
+        websites = Website.objects(api.client())
+        site = await websites.apply(
+            Website(metadata={"name": "a", "namespace": "default"}, spec=WebsiteSpec(image="a"))
+        )
+        site.spec.replicas = 2
+        site = await websites.update(await websites.apply(site))
+        site.status = WebsiteStatus(ready_replicas=2)
+        site = await websites.update_status(site)
+        assert (site.spec.replicas, site.status.ready_replicas) == (2, 2)
+        assert await websites.list() == [site] == [await websites.get("a", namespace="default")]
+        assert await websites.wait("a", namespace="default", until=lambda each: each.status is not None) == site
+        async with contextlib.aclosing(websites.follow()) as events:
+            assert await anext(events) == (EventType.ADDED, site)
+
+    with_api(check)
+
+
 @pytest.mark.parametrize(
     ("annotation", "schema"),
     [
@@ -215,6 +236,17 @@ def test_versions_of_a_kind_share_one_crd_with_one_storage_version() -> None:
     assert (policies["metadata"]["name"], policies["spec"]["scope"]) == ("policies.example.com", "Cluster")
     with pytest.raises(TypeError, match="Website and Policy cannot share a CRD, because they differ in kind"):
         Website.crd(Policy)
+
+
+def test_kinds_can_share_their_group_through_a_base_without_fields() -> None:
+    class Base(CustomResource, group="example.com", version="v1"): ...
+
+    class Backup(Base):
+        spec: Port
+
+    class BackupWithHelpers(Backup): ...
+
+    assert Backup.definition.name == BackupWithHelpers.definition.name == "backups.example.com"
 
 
 def test_objects_share_no_memory_with_their_source_or_with_each_other() -> None:

@@ -1,0 +1,68 @@
+"""A resource handle that takes and returns instances of a custom resource's class instead of dictionaries."""
+
+from __future__ import annotations
+
+import contextlib
+from collections.abc import AsyncIterator, Callable
+from typing import TYPE_CHECKING, Generic, TypeVar
+
+from argosy.custom_resources.model import Model
+from argosy.objects import meta
+
+if TYPE_CHECKING:
+    from argosy.sdk.resource import EventType, Resource
+
+T = TypeVar("T", bound=Model)
+
+
+class CustomObjects(Generic[T]):
+    """The objects of one custom resource, as returned by `CustomResource.objects`.
+
+    The methods work like those of `resource`, the `Resource` behind this handle. Use that to patch and delete.
+    """
+
+    def __init__(self, cls: type[T], resource: Resource) -> None:
+        self._decode = cls.from_dict
+        self.resource = resource
+
+    async def get(self, name: str, *, namespace: str = "") -> T:
+        """Return an object. Raises ApiError 404 if it does not exist."""
+        return self._decode(await self.resource.get(name, namespace=namespace))
+
+    async def list(self, *, namespace: str = "", labels: str = "", fields: str = "") -> list[T]:
+        """Return all objects that match the selectors."""
+        found = await self.resource.list(namespace=namespace, labels=labels, fields=fields)
+        return [self._decode(obj) for obj in found.items]
+
+    async def follow(
+        self, *, namespace: str = "", labels: str = "", fields: str = ""
+    ) -> AsyncIterator[tuple[EventType, T]]:
+        """Yield (ADDED, object) for the current objects and then every change, reconnecting as needed."""
+        events = self.resource.follow(namespace=namespace, labels=labels, fields=fields)
+        async with contextlib.aclosing(events):  # type: ignore[type-var]
+            async for event in events:
+                yield event.type, self._decode(event.object)
+
+    async def wait(self, name: str, *, until: Callable[[T], bool], namespace: str = "", timeout_s: float = 60.0) -> T:
+        """Wait until `until` is true for an object and return it. Raises ApiError 504 after `timeout_s`."""
+        found = await self.resource.wait(
+            name, namespace=namespace, until=lambda obj: until(self._decode(obj)), timeout_s=timeout_s
+        )
+        return self._decode(found)
+
+    async def create(self, obj: T) -> T:
+        """Create an object and return it as stored."""
+        return self._decode(await self.resource.create(obj.to_dict()))
+
+    async def update(self, obj: T) -> T:
+        """Replace an object, which drops any fields that the class lacks. Raises ApiError 409 if it is outdated."""
+        return self._decode(await self.resource.update(obj.to_dict()))
+
+    async def update_status(self, obj: T) -> T:
+        """Replace an object's status and return the result. Raises ApiError 409 if the object is outdated."""
+        return self._decode(await self.resource.update_status(obj.to_dict()))
+
+    async def apply(self, obj: T, *, field_manager: str = "", force: bool = False) -> T:
+        """Create or update an object with server-side apply, and return the result."""
+        manifest = meta.without_managed_fields(obj.to_dict())
+        return self._decode(await self.resource.apply(manifest, field_manager=field_manager, force=force))
