@@ -188,6 +188,7 @@ def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk:
     assert {"argosy/py.typed", "argosy/pb/api_pb2.pyi", "argosy/deploy/examples/api-server.yaml"} <= set(
         contents(wheel)
     )
+    assert {"argosy/proto/argosy/v1/api.proto", "argosy/typed/handles.pyi"} <= set(contents(wheel))
     assert {"argosy/ui/built/page.js", "argosy/ui/built/page.css"} <= set(contents(wheel))
     (packages,) = sdk.parent.glob("lib/python*/site-packages")
     own = {path.name for path in packages.iterdir() if not path.is_symlink() and path.name != "__pycache__"}

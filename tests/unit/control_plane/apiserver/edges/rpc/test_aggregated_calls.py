@@ -6,6 +6,7 @@ import pytest
 
 from argosy.client import EventType
 from argosy.control_plane.apiserver.edges.rpc import aggregated_calls
+from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
 from tests.scene import scene
@@ -83,3 +84,16 @@ async def test_a_list_too_large_for_one_message_comes_in_parts(api, http, shelf,
     shelf.items["default", "f-7"] = flavour("f-7", taste="x" * 30_000)
     with pytest.raises(ApiError, match="larger than 20000 bytes"):
         await flavours.list()
+
+
+@scene("aggregated")
+async def test_calls_need_a_priority_and_fairness_seat(api, http, shelf, *, monkeypatch) -> None:
+    async def reject(flow) -> None:
+        raise errors.too_many_requests("no seat is free", 1)
+
+    client = api.client()
+    flavours = client.resource(GROUP, VERSION, "flavours")
+    monkeypatch.setattr(api.server.pipeline.flow_control, "acquire_seat", reject)
+    for call in (flavours.list, lambda: flavours.create(flavour()), lambda: client.get_raw(f"{PATH}/flavours")):
+        with pytest.raises(ApiError, match="no seat is free"):
+            await call()
