@@ -46,9 +46,15 @@ class FaultObjects:
         """Return the fault objects of a cluster on this machine."""
 
         def connect() -> Client:
-            from argosy.client import Client
+            from argosy.client import PATIENCE_S, Client
+            from argosy.sdk.connection import local_cluster_access
+            from argosy.wire.http2.network import Http2Network
 
-            return Client.from_cluster(name)
+            # grpcio prints tracebacks when a short-lived event loop runs next to that of an asynchronous test.
+            access = local_cluster_access(name)
+            client = Client(Http2Network(), access.addresses, access.tls, patience_s=PATIENCE_S)
+            client.reports_warnings = True
+            return client
 
         return FaultObjects(connect, lambda: bool(well_known.api_sockets(name)))
 
