@@ -135,6 +135,27 @@ class CalendarSchedule:
         return in_month and in_week if self.must_match_both_days else in_month or in_week
 
 
+@dataclass(frozen=True)
+class SecondsSchedule:
+    """A schedule that fires on certain seconds of the minutes of another schedule."""
+
+    seconds: frozenset[int]
+    minutes: Schedule
+
+    def next_time(self, after_s: float) -> float | None:
+        minute = self.minutes.next_time(after_s - 60)
+        while minute is not None and self.seconds:
+            if later := [minute + second for second in self.seconds if minute + second > after_s]:
+                return min(later)
+            minute = self.minutes.next_time(minute)
+        return None
+
+    def latest_time(self, after_s: float, until_s: float) -> float | None:
+        minute = self.minutes.latest_time(after_s - 60, until_s - min(self.seconds, default=0))
+        times = () if minute is None else (minute + second for second in self.seconds)
+        return max((at for at in times if after_s < at <= until_s), default=None)
+
+
 def load_time_zone(name: str) -> tzinfo:
     """Return the IANA time zone with this name. Raises CronError if it is unknown."""
     try:
@@ -150,6 +171,16 @@ def parse(text: str, time_zone: str = "") -> Schedule:
     `time_zone` is an IANA name, or empty for UTC. A `TZ=NAME ` or `CRON_TZ=NAME ` prefix in the text overrides it.
     """
     return _parse_cached(text, time_zone) if len(text) <= MAX_CACHED_SCHEDULE_CHARS else _parse(text, time_zone)
+
+
+def parse_with_seconds(text: str) -> Schedule:
+    """Parse a schedule that may start with a sixth field, for seconds. Raises CronError if it is invalid."""
+    fields = text.split()
+    at = int(text.startswith(("TZ=", "CRON_TZ=")))
+    if len(fields) - at != len(_FIELDS) + 1:
+        return parse(text)
+    seconds, _ = _field(fields.pop(at), _MINUTE)
+    return SecondsSchedule(seconds, parse(" ".join(fields)))
 
 
 @functools.lru_cache(maxsize=1024)

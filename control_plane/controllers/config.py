@@ -43,6 +43,7 @@ class Config:
     volume_snapshots: bool = option(
         False, "run the VolumeSnapshot controller; the snapshots add-on installs its CRDs"
     )
+    chaos_mesh: bool = option(False, "run Chaos Mesh experiments; the chaos-mesh add-on installs their CRDs")
     root_ca: str = option("", "PEM file that is published as kube-root-ca.crt in every namespace")
     cluster_signing_certificate: str = option(
         "", "PEM file of the CA that signs node certificates", needs=("cluster_signing_key",)

@@ -26,7 +26,9 @@ class ControllerManager:
         self._config = config
         self._host = host
         self._client = client
-        self._selected = select_controllers(config.controllers, snapshots=config.volume_snapshots)
+        self._selected = select_controllers(
+            config.controllers, snapshots=config.volume_snapshots, chaos_mesh=config.chaos_mesh
+        )
         self.elector: LeaderElector | None = None
         self.controllers: list[Controller] = []
         """The running controllers of the current leadership term."""
@@ -59,12 +61,20 @@ class ControllerManager:
         self.controllers = controllers
 
 
-def select_controllers(names: Sequence[str], *, snapshots: bool = False) -> list[type[Controller]]:
+def select_controllers(
+    names: Sequence[str], *, snapshots: bool = False, chaos_mesh: bool = False
+) -> list[type[Controller]]:
     """Return the controllers that `--controllers` selects: names, `*` for all, or `-NAME` to exclude one.
 
     Raises ValueError for an unknown name.
     """
-    by_name = {kind.name: kind for kind in (controllers_with_snapshots() if snapshots else ALL_CONTROLLERS)}
+    available = controllers_with_snapshots() if snapshots else ALL_CONTROLLERS
+    if chaos_mesh:
+        from argosy.control_plane.controllers.chaos_mesh.experiment import ExperimentController
+        from argosy.control_plane.controllers.chaos_mesh.schedule import ScheduleController
+
+        available = (ExperimentController, ScheduleController, *available)
+    by_name = {kind.name: kind for kind in available}
     for name in names:
         if name != "*" and name.removeprefix("-") not in by_name:
             raise ValueError(f"--controllers: unknown controller {name.removeprefix('-')}")

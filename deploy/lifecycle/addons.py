@@ -19,7 +19,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.client import Client
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.deploy.images import local_registry
-from argosy.deploy.lifecycle import bring_up, control_socket, gateway_api, launch, registry_hosting
+from argosy.deploy.lifecycle import bring_up, chaos_mesh, control_socket, gateway_api, launch, registry_hosting
 from argosy.deploy.lifecycle.crash_safety import unfinished
 from argosy.deploy.lifecycle.host_access import published_ports
 from argosy.deploy.linux import netns, time_limits
@@ -27,6 +27,7 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.addon_list import (
     ALL_ADDONS,
+    CHAOS_MESH_ADDON,
     GATEWAY_ADDON,
     INGRESS_ADDON,
     LOAD_BALANCER_ADDON,
@@ -78,6 +79,8 @@ def add_addons(layout: Layout, wanted: Sequence[Addon], change: unfinished.Chang
         check_supported(item, before)
         if not item.switch.is_enabled(config):
             config = item.switch.set_enabled(config, on=True)
+    if CHAOS_MESH_ADDON in wanted:
+        asyncio.run(_check_chaos_mesh_is_absent(layout, before))
     config = published_ports.with_ingress_port(config)
     if config != before:
         published_ports.check_changed_ports(before, config)
@@ -126,6 +129,17 @@ def _running(layout: Layout) -> ClusterConfig:
     config = launch.require_config(layout)
     control_socket.call(layout, "ping", timeout_s=time_limits.step_timeout_s(5.0))
     return config
+
+
+async def _check_chaos_mesh_is_absent(layout: Layout, config: ClusterConfig) -> None:
+    """Raise AddonError if the real Chaos Mesh is installed, whose objects the add-on would ignore."""
+    async with bring_up.create_client(layout, config) as api:
+        attempt = partial(chaos_mesh.find_foreign_crds, api)
+        if foreign := await bring_up.retry_until_done(attempt, "cannot read the CRDs", READY_TIMEOUT_S):
+            raise AddonError(
+                f"add-on chaos-mesh: another Chaos Mesh has installed {', '.join(foreign)}; uninstall it and delete "
+                "its CRDs first"
+            )
 
 
 async def _make_objects(layout: Layout, config: ClusterConfig) -> None:
@@ -183,6 +197,9 @@ async def _clean_up(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]
                 await bring_up.retry_until_done(
                     partial(gateway_api.clear_statuses, api), "Gateways still have their addresses", READY_TIMEOUT_S
                 )
+            if item == CHAOS_MESH_ADDON:
+                attempt_to_heal = partial(chaos_mesh.heal_experiments, api)
+                await bring_up.retry_until_done(attempt_to_heal, "experiments are not healed", READY_TIMEOUT_S)
             for reference in (each for each in item.objects if each not in shared):
                 await bring_up.retry_until_done(
                     partial(_delete, api, reference), f"{reference[3]} is not deleted", READY_TIMEOUT_S

@@ -196,17 +196,9 @@ def is_ready(obj: JsonObject) -> bool:
     return any(item["type"] == "Ready" and item["status"] == "True" for item in conditions)
 
 
-async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterConfig, timeout_s: float = 30.0) -> None:
-    """Create the built-in objects for DNS and the add-ons, and those that joining machines need."""
-    topology = build_topology(layout, config)
-    wanted = build_dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
-    if topology.dns is not None:
-        wanted.append(("", "v1", "configmaps", config_maps.default_config_map(config.cluster_domain)))
-    ca_pem = await asyncio.to_thread(Path(f"{layout.pki_dir}/ca.crt").read_text, "ascii")
-    if config.metrics:
-        wanted += addon_objects.build_metrics_objects([item.ip for item in topology.control_planes])
-    if config.ingress:
-        wanted.append(addon_objects.build_ingress_class())
+async def _install_addon_crds(api: Client, config: ClusterConfig, timeout_s: float) -> list[ResourceObject]:
+    """Install the CRDs of the enabled add-ons, and return the objects of those kinds that must be created."""
+    wanted = []
     if config.has_gateway_api:
         await retry_until_done(
             partial(gateway_api.install_crds, api), "cannot install the Gateway API CRDs", timeout_s
@@ -219,6 +211,25 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
             partial(addon_crds.install_crds, api, SNAPSHOT_CRDS), "cannot install the VolumeSnapshot CRDs", timeout_s
         )
         wanted.append((snapshots.GROUP, "v1", snapshots.CLASSES_PLURAL, LOCAL_PATH_SNAPSHOT_CLASS))
+    if config.has_chaos_mesh:
+        from argosy.deploy.lifecycle import chaos_mesh
+
+        await retry_until_done(partial(chaos_mesh.install, api), "cannot install the Chaos Mesh CRDs", timeout_s)
+    return wanted
+
+
+async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterConfig, timeout_s: float = 30.0) -> None:
+    """Create the built-in objects for DNS and the add-ons, and those that joining machines need."""
+    topology = build_topology(layout, config)
+    wanted = build_dns_objects(topology.dns, config.cluster_dns) if topology.dns is not None else []
+    if topology.dns is not None:
+        wanted.append(("", "v1", "configmaps", config_maps.default_config_map(config.cluster_domain)))
+    ca_pem = await asyncio.to_thread(Path(f"{layout.pki_dir}/ca.crt").read_text, "ascii")
+    if config.metrics:
+        wanted += addon_objects.build_metrics_objects([item.ip for item in topology.control_planes])
+    if config.ingress:
+        wanted.append(addon_objects.build_ingress_class())
+    wanted += await _install_addon_crds(api, config, timeout_s)
     if config.has_nginx:
         clients = [ip for item in topology.control_planes for ip in item.ingress_client_ips]
         for at in range(len(config.ip_families)):

@@ -10,9 +10,10 @@ from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final, Protocol
 
+from argosy.chaos_mesh import api as chaos_mesh
 from argosy.control_plane.ingress.gateway import names as gateway
 from argosy.deploy.spec.addon_objects import METRICS_SERVICE, NAMESPACE
-from argosy.deploy.spec.cluster import GATEWAY_FLAG, SNAPSHOTS_FLAG, ClusterConfig
+from argosy.deploy.spec.cluster import CHAOS_MESH_FLAG, GATEWAY_FLAG, SNAPSHOTS_FLAG, ClusterConfig
 from argosy.deploy.spec.layout import LOCAL_REGISTRY_PORT
 from argosy.deploy.spec.processes import REGISTRY_PROGRAM
 from argosy.objects import snapshots, storage
@@ -104,6 +105,18 @@ _OF_NGINX: Final = (
     *(("discovery.k8s.io", "v1", "endpointslices", name, NAMESPACE) for name in INGRESS_SLICE_NAMES),
     ("coordination.k8s.io", "v1", "leases", "argosy-ingress", NAMESPACE),
 )
+CHAOS_MESH_ADDON: Final = Addon(
+    "chaos-mesh",
+    "runs Chaos Mesh's experiments and Schedules",
+    ProcessFlagSwitch("controllers", CHAOS_MESH_FLAG),
+    needs_lan=True,
+    objects=tuple(
+        ("rbac.authorization.k8s.io", "v1", plural, chaos_mesh.ROLE, "")
+        for plural in ("clusterrolebindings", "clusterroles")
+    ),
+    crd_names=tuple(map(chaos_mesh.crd_name, (*chaos_mesh.SUPPORTED_KINDS, *chaos_mesh.UNSUPPORTED_KINDS))),
+    finalizers=(chaos_mesh.FINALIZER,),
+)
 GATEWAY_ADDON: Final = Addon(
     "gateway",
     "serves the Gateway API with nginx",
@@ -153,6 +166,7 @@ SNAPSHOTS_ADDON: Final = Addon(
     finalizers=(snapshots.SNAPSHOT_AS_SOURCE_FINALIZER, snapshots.SNAPSHOT_BOUND_FINALIZER),
 )
 ALL_ADDONS: Final = (
+    CHAOS_MESH_ADDON,
     GATEWAY_ADDON,
     INGRESS_ADDON,
     Addon(

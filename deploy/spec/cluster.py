@@ -42,6 +42,7 @@ _RESERVED_NAME: Final = re.compile(
 CNI_MODES: Final = ("auto", "vxlan", "none")
 PROXY_MODES: Final = ("iptables", "nftables", "none")
 GATEWAY_FLAG: Final = "--gateway-api"
+CHAOS_MESH_FLAG: Final = "--chaos-mesh"
 SNAPSHOTS_FLAG: Final = "--volume-snapshots"
 
 
@@ -268,6 +269,11 @@ class ClusterConfig:
     def has_volume_snapshots(self) -> bool:
         """Whether the controller manager serves VolumeSnapshots."""
         return SNAPSHOTS_FLAG in self.flags.get("controllers", ())
+
+    @property
+    def has_chaos_mesh(self) -> bool:
+        """Whether the controller manager runs Chaos Mesh experiments."""
+        return CHAOS_MESH_FLAG in self.flags.get("controllers", ())
 
     @property
     def has_nginx(self) -> bool:

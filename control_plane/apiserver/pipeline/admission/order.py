@@ -10,6 +10,7 @@ from argosy.control_plane.apiserver.pipeline.admission.enabled_plugins import se
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.pipeline.admission.plugins.certificate_requests import CsrAdmission
+from argosy.control_plane.apiserver.pipeline.admission.plugins.chaos_mesh import ChaosMeshAdmission
 from argosy.control_plane.apiserver.pipeline.admission.plugins.custom_resource_definitions import (
     CrdAdmission,
 )
@@ -87,6 +88,7 @@ def build_admission_plugins(
         PodResizeValidator(resources),
         CsrAdmission(authorization),
         RbacEscalationAdmission(rbac, authorization),
+        ChaosMeshAdmission(resources, authorization),
         CrdAdmission(schemas),
         WebhookConfigValidation(expressions),
         PolicyValidation(resources, authorization, expressions, config.is_audited),

@@ -140,3 +140,19 @@ def test_arbitrary_text_raises_only_cron_error(text: str) -> None:
 def test_impossible_date_never_fires() -> None:
     assert cron.parse("0 0 31 2 *").next_time(0) is None
     assert cron.parse("0 0 31 2 *").latest_time(0, 1e9) is None
+
+
+@pytest.mark.parametrize(
+    ("text", "after_s", "next_s", "latest_s"),
+    [
+        ("*/20 * * * * *", 5, 20, 100),
+        ("*/20 * * * * *", 40, 60, 100),
+        ("TZ=UTC 50 * * * * *", 0, 50, 50),
+        ("30 5 * * * *", 0, 330, None),
+        ("* * * * *", 0, 60, 60),
+    ],
+)
+def test_optional_seconds_field(text: str, after_s: int, next_s: int, latest_s: int | None) -> None:
+    schedule = cron.parse_with_seconds(text)
+    assert schedule.next_time(DAY_S + after_s) == DAY_S + next_s
+    assert schedule.latest_time(DAY_S + after_s, DAY_S + 100) == (latest_s and DAY_S + latest_s)

@@ -7,6 +7,7 @@ from pathlib import Path
 
 import pytest
 
+from argosy.chaos_mesh import crds as chaos_mesh
 from argosy.control_plane.autoscaler.event_driven import argosy_crd as event_driven
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.registration.webhook_configuration import WEBHOOK_CONFIG_NAME
@@ -55,8 +56,8 @@ def test_addon_names_are_case_insensitive_and_deduplicated() -> None:
     )
     with pytest.raises(
         ValueError,
-        match="unknown add-on 'metallb'; available add-ons: gateway, ingress, keda, load-balancer, metrics, "
-        "registry, ",
+        match="unknown add-on 'metallb'; available add-ons: chaos-mesh, gateway, ingress, keda, load-balancer, "
+        "metrics, registry, ",
     ):
         resolve_addons(["ingress", "metallb"])
 
@@ -64,6 +65,7 @@ def test_addon_names_are_case_insensitive_and_deduplicated() -> None:
 def test_addon_list_names_the_objects_that_processes_create() -> None:
     """They are other processes' modules, which what removes their objects does not import."""
     made = (
+        *chaos_mesh.CRDS,
         *keda_crds.KEDA_CRDS,
         event_driven.SCALED_OBJECT_CRD,
         *vertical.VPA_CRDS,

@@ -1,0 +1,108 @@
+"""The names in Chaos Mesh's API, and accessors for its objects. Upstream: chaos-mesh `api/v1alpha1`."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import durations, meta
+from argosy.objects.times import parse_rfc3339
+from argosy.objects.types import JsonObject
+
+GROUP: Final = "chaos-mesh.org"
+VERSION: Final = "v1alpha1"
+SCHEDULE: Final = "Schedule"
+TEMPLATE_FIELDS: Final = {
+    "PodChaos": "podChaos",
+    "NetworkChaos": "networkChaos",
+    "DNSChaos": "dnsChaos",
+    "StressChaos": "stressChaos",
+}
+"""The supported kinds of experiment, each with the field of a Schedule's spec that holds its template."""
+UNSUPPORTED_TEMPLATE_FIELDS: Final = {
+    "AWSChaos": "awsChaos",
+    "AzureChaos": "azureChaos",
+    "BlockChaos": "blockChaos",
+    "GCPChaos": "gcpChaos",
+    "HTTPChaos": "httpChaos",
+    "IOChaos": "ioChaos",
+    "JVMChaos": "jvmChaos",
+    "KernelChaos": "kernelChaos",
+    "PhysicalMachineChaos": "physicalmachineChaos",
+    "TimeChaos": "timeChaos",
+    "Workflow": "workflow",
+}
+SUPPORTED_KINDS: Final = (*TEMPLATE_FIELDS, SCHEDULE)
+UNSUPPORTED_KINDS: Final = (*UNSUPPORTED_TEMPLATE_FIELDS, "PhysicalMachine", "RemoteCluster", "StatusCheck")
+
+PAUSE_ANNOTATION: Final = "experiment.chaos-mesh.org/pause"
+FORCE_CLEAN_ANNOTATION: Final = "chaos-mesh.chaos-mesh.org/cleanFinalizer"
+FINALIZER: Final = "chaos-mesh/records"
+SCHEDULE_LABEL: Final = "managed-by"
+CRD_ANNOTATION: Final = "argosy.dev/chaos-mesh-schema"
+"""Marks the add-on's own CRDs. Argosy leaves the objects of any others to the real Chaos Mesh."""
+EXPERIMENT_LABEL: Final = "chaos-mesh.org/experiment"
+"""The label on a PodFault that holds its experiment's UID. An owner reference cannot cross scopes."""
+EXPERIMENT_ANNOTATION: Final = "chaos-mesh.org/experiment"
+"""The annotation on a PodFault that holds its experiment's `KIND/NAMESPACE/NAME`."""
+ROLE: Final = "argosy:chaos-mesh"
+
+SOURCE: Final = "."
+TARGET: Final = ".Target"
+"""The `selectorKey` of records for the pods that `spec.selector` and `spec.target` select."""
+
+
+def plural(kind: str) -> str:
+    """Return the resource name of a kind."""
+    return kind.lower() if kind.endswith("Chaos") else f"{kind.lower()}s"
+
+
+def crd_name(kind: str) -> str:
+    """Return the name of a kind's CRD."""
+    return f"{plural(kind)}.{GROUP}"
+
+
+def is_addon_crd(crd: JsonObject | None) -> bool:
+    """Return whether a CRD exists and was installed by the add-on."""
+    return crd is not None and CRD_ANNOTATION in meta.annotations(crd)
+
+
+def is_paused(obj: JsonObject) -> bool:
+    """Return whether an experiment or a Schedule has the pause annotation."""
+    return meta.annotations(obj).get(PAUSE_ANNOTATION) == "true"
+
+
+def is_one_shot(experiment: JsonObject) -> bool:
+    """Return whether an experiment strikes once, so that it ignores its duration and cannot be paused."""
+    return experiment["kind"] == "PodChaos" and meta.spec(experiment)["action"] in ("pod-kill", "container-kill")
+
+
+def seconds_left(experiment: JsonObject, now_s: float) -> float | None:
+    """Return the time until an experiment ends, or None if it has no end. It counts from creation, even if paused."""
+    duration = meta.spec(experiment).get("duration")
+    if not duration or is_one_shot(experiment):
+        return None
+    created_s = parse_rfc3339(meta.metadata(experiment)["creationTimestamp"])
+    return created_s + durations.parse_go_duration(duration) - now_s
+
+
+def experiment_spec(obj: JsonObject) -> JsonObject:
+    """Return an experiment's spec, or the template that a Schedule creates experiments from."""
+    spec = meta.spec(obj)
+    return spec.get(TEMPLATE_FIELDS.get(spec.get("type", ""), "")) or {} if obj["kind"] == SCHEDULE else spec
+
+
+def pod_selections(spec: JsonObject) -> dict[str, JsonObject]:
+    """Return the parts of an experiment's spec that hold `selector`, `mode` and `value`, by their `selectorKey`."""
+    return {SOURCE: spec, **({TARGET: spec["target"]} if spec.get("target") else {})}
+
+
+def selected_namespaces(selection: JsonObject, own_namespace: str) -> list[str]:
+    """Return the namespaces in which a selection looks for pods. `pods` overrides every other selector."""
+    selector = selection.get("selector") or {}
+    return list(dict.fromkeys(selector.get("pods") or selector.get("namespaces") or [own_namespace]))
+
+
+def affected_namespaces(obj: JsonObject) -> list[str]:
+    """Return every namespace whose pods an experiment or a Schedule can affect."""
+    selections = pod_selections(experiment_spec(obj)).values()
+    return sorted({name for each in selections for name in selected_namespaces(each, meta.namespace(obj))})

@@ -1,0 +1,191 @@
+"""The CRDs that the add-on installs, and the permissions of its controllers.
+
+Field names and types follow Chaos Mesh's, so that its manifests apply unchanged. Unsupported fields and kinds are in
+the schemas too, so that `validation` can reject them by name instead of the API server pruning them.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.chaos_mesh import api
+from argosy.chaos_mesh.schema_parts import (
+    ANY_OBJECT,
+    STRING,
+    TIME,
+    enum,
+    integer,
+    list_of,
+    map_of,
+    object_of,
+    strings,
+)
+from argosy.objects.types import JsonObject
+
+SCHEMA_VERSION: Final = "1"
+"""Increase this when a schema changes, so that existing clusters get the new one."""
+MAX_ITEMS: Final = 1000
+MAX_WORKERS: Final = 64
+_NAMES: Final = {**list_of(STRING), "maxItems": MAX_ITEMS}
+_SELECTOR: Final = object_of(
+    {
+        **dict.fromkeys(("namespaces", "nodes", "podPhaseSelectors"), _NAMES),
+        **dict.fromkeys(("labelSelectors", "annotationSelectors", "fieldSelectors", "nodeSelectors"), map_of(STRING)),
+        "expressionSelectors": list_of(
+            object_of({**strings("key", "operator"), "values": _NAMES}, "key", "operator")
+        ),
+        "pods": {**map_of(_NAMES), "maxProperties": MAX_ITEMS},
+    }
+)
+_SELECTION: Final = {
+    "selector": _SELECTOR,
+    "mode": enum("one", "all", "fixed", "fixed-percent", "random-max-percent"),
+    "value": STRING,
+}
+
+
+def _experiment(properties: JsonObject, *required: str) -> JsonObject:
+    return object_of(
+        {**_SELECTION, **strings("duration", "remoteCluster"), **properties}, "mode", "selector", *required
+    )
+
+
+def _chance(name: str) -> JsonObject:
+    return object_of(strings(name, "correlation"), name)
+
+
+_REORDER: Final = object_of({**strings("reorder", "correlation"), "gap": integer(0, 1_000_000)}, "reorder", "gap")
+_BURST: Final = {"limit": integer(1), "buffer": integer(1), "peakrate": integer(0), "minburst": integer(0)}
+_STRESSOR: Final = {"workers": integer(1, MAX_WORKERS), "options": _NAMES}
+_SPECS: Final = {
+    "PodChaos": _experiment(
+        {
+            "action": enum("pod-kill", "pod-failure", "container-kill"),
+            "containerNames": _NAMES,
+            "gracePeriod": integer(0, 86_400),
+        },
+        "action",
+    ),
+    "NetworkChaos": _experiment(
+        {
+            "action": enum("netem", "delay", "loss", "duplicate", "corrupt", "partition", "bandwidth"),
+            "direction": {**enum("to", "from", "both"), "default": "to"},
+            "target": object_of(_SELECTION, "mode", "selector"),
+            "externalTargets": _NAMES,
+            **strings("device", "targetDevice"),
+            "delay": object_of({**strings("latency", "jitter", "correlation"), "reorder": _REORDER}, "latency"),
+            **{name: _chance(name) for name in ("loss", "duplicate", "corrupt")},
+            "bandwidth": object_of({"rate": STRING, **_BURST}, "rate", "limit", "buffer"),
+            "rate": object_of(strings("rate"), "rate"),
+        },
+        "action",
+    ),
+    "DNSChaos": _experiment(
+        {"action": enum("error", "random"), "containerNames": _NAMES, "patterns": _NAMES}, "action"
+    ),
+    "StressChaos": _experiment(
+        {
+            "containerNames": _NAMES,
+            "stressngStressors": STRING,
+            "stressors": object_of(
+                {
+                    "cpu": object_of({**_STRESSOR, "load": integer(1, 100)}, "workers"),
+                    "memory": object_of(
+                        {**_STRESSOR, "size": STRING, "oomScoreAdj": integer(-1000, 1000)}, "workers"
+                    ),
+                }
+            ),
+        }
+    ),
+}
+_RECORD: Final = object_of(
+    {
+        **strings("id", "selectorKey", "phase"),
+        **dict.fromkeys(("injectedCount", "recoveredCount"), integer(0)),
+        "events": list_of(object_of({**strings("type", "operation", "message"), "timestamp": TIME})),
+    },
+    *("id", "selectorKey", "phase", "injectedCount", "recoveredCount"),
+)
+_EXPERIMENT_STATUS: Final = object_of(
+    {
+        "conditions": list_of(object_of(strings("type", "status", "reason"), "type", "status")),
+        "experiment": object_of({"desiredPhase": enum("Run", "Stop"), "containerRecords": list_of(_RECORD)}),
+    }
+)
+_SCHEDULE_SPEC: Final = object_of(
+    {
+        **strings("schedule", "type"),
+        "startingDeadlineSeconds": {**integer(1), "nullable": True},
+        "concurrencyPolicy": {**enum("Forbid", "Allow"), "default": "Forbid"},
+        "historyLimit": integer(1),
+        **{field: _SPECS[kind] for kind, field in api.TEMPLATE_FIELDS.items()},
+        **dict.fromkeys(api.UNSUPPORTED_TEMPLATE_FIELDS.values(), ANY_OBJECT),
+    },
+    "schedule",
+    "type",
+)
+_SCHEDULE_STATUS: Final = object_of(
+    {
+        "active": list_of(object_of(strings("apiVersion", "kind", "namespace", "name", "uid"))),
+        "time": {**TIME, "nullable": True},
+    }
+)
+_COLUMNS: Final = {
+    "NetworkChaos": ("action", "duration"),
+    "DNSChaos": ("action", "duration"),
+    "StressChaos": ("duration",),
+}
+
+
+def _build_crd(kind: str, description: str, spec: JsonObject, status: JsonObject) -> JsonObject:
+    schema = {**object_of({"spec": spec, "status": status}, "spec"), "description": description}
+    version = {"name": api.VERSION, "served": True, "storage": True, "schema": {"openAPIV3Schema": schema}}
+    columns = [{"name": name, "type": "string", "jsonPath": f".spec.{name}"} for name in _COLUMNS.get(kind, ())]
+    return {
+        "apiVersion": "apiextensions.k8s.io/v1",
+        "kind": "CustomResourceDefinition",
+        "metadata": {"name": api.crd_name(kind), "annotations": {api.CRD_ANNOTATION: SCHEMA_VERSION}},
+        "spec": {
+            "group": api.GROUP,
+            "scope": "Cluster" if kind == "RemoteCluster" else "Namespaced",
+            "names": {"kind": kind, "plural": api.plural(kind), "singular": kind.lower()},
+            "versions": [{**version, "subresources": {"status": {}}, "additionalPrinterColumns": columns}],
+        },
+    }
+
+
+CRDS: Final = (
+    *(
+        _build_crd(
+            kind, f"{kind} is a Chaos Mesh experiment, which Argosy runs as PodFaults.", spec, _EXPERIMENT_STATUS
+        )
+        for kind, spec in _SPECS.items()
+    ),
+    _build_crd(api.SCHEDULE, "Schedule creates experiments on a cron schedule.", _SCHEDULE_SPEC, _SCHEDULE_STATUS),
+    *(_build_crd(kind, f"Argosy does not support {kind}.", ANY_OBJECT, ANY_OBJECT) for kind in api.UNSUPPORTED_KINDS),
+)
+
+_RBAC: Final = "rbac.authorization.k8s.io"
+_EXPERIMENTS: Final = [api.plural(kind) for kind in api.TEMPLATE_FIELDS]
+CLUSTER_ROLE: Final[JsonObject] = {
+    "apiVersion": f"{_RBAC}/v1",
+    "kind": "ClusterRole",
+    "metadata": {"name": api.ROLE},
+    "rules": [
+        {"apiGroups": [api.GROUP], "resources": _EXPERIMENTS, "verbs": ["create", "patch", "update", "delete"]},
+        {
+            "apiGroups": [api.GROUP],
+            "resources": [*(f"{api.plural(kind)}/status" for kind in api.SUPPORTED_KINDS), "schedules/finalizers"],
+            "verbs": ["update"],
+        },
+        {"apiGroups": ["chaos.argosy.dev"], "resources": ["podfaults"], "verbs": ["create", "delete"]},
+    ],
+}
+"""What the controller manager may do only while the add-on is enabled."""
+CLUSTER_ROLE_BINDING: Final[JsonObject] = {
+    "apiVersion": f"{_RBAC}/v1",
+    "kind": "ClusterRoleBinding",
+    "metadata": {"name": api.ROLE},
+    "roleRef": {"apiGroup": _RBAC, "kind": "ClusterRole", "name": api.ROLE},
+    "subjects": [{"apiGroup": _RBAC, "kind": "User", "name": "system:kube-controller-manager"}],
+}

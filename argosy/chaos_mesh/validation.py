@@ -1,0 +1,155 @@
+"""Validates Chaos Mesh objects that have passed their schema, and rejects what Argosy does not support.
+
+Upstream: chaos-mesh `api/v1alpha1/*_webhook.go`. Whatever passes here must translate to valid PodFaults.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from typing import Final
+
+from argosy.chaos_mesh import api, selection, values
+from argosy.chaos_mesh.translation import NETEM_FIELDS
+from argosy.kinds.label_rules import validate_labels, validate_selector
+from argosy.objects import cron, durations, meta, names
+from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
+from argosy.objects.types import JsonObject
+
+MAX_SCHEDULE_NAME_CHARS: Final = 63
+"""A Schedule's name becomes a label value on its experiments."""
+_PHASES: Final = ("Pending", "Running", "Succeeded", "Failed", "Unknown")
+_POD_FIELDS: Final = (
+    *("metadata.name", "metadata.namespace", "spec.nodeName", "spec.restartPolicy", "spec.schedulerName"),
+    *("spec.serviceAccountName", "status.phase", "status.podIP", "status.nominatedNodeName"),
+)
+Errors = Iterator[FieldError]
+
+
+def describe_unsupported_kind(kind: str) -> str:
+    """Return the message with which an unsupported kind is rejected."""
+    return f"Argosy's chaos-mesh add-on does not support {kind}; it supports {', '.join(api.SUPPORTED_KINDS)}"
+
+
+def validate(obj: JsonObject, old: JsonObject | None) -> list[FieldError]:
+    """Return the errors in an object of a supported kind. `old` is its stored version if this is an update."""
+    if old is not None and meta.spec(old) == meta.spec(obj):
+        return []
+    if obj["kind"] == api.SCHEDULE:
+        return list(_validate_schedule(obj))
+    if old is not None:
+        return [forbidden_field("spec", "an experiment cannot be changed; delete it and create it again")]
+    return list(_validate_experiment(obj["kind"], meta.spec(obj), "spec"))
+
+
+def _validate_schedule(schedule: JsonObject) -> Errors:
+    spec = meta.spec(schedule)
+    if len(meta.name(schedule)) > MAX_SCHEDULE_NAME_CHARS:
+        yield invalid_value("metadata.name", meta.name(schedule), "must be no more than 63 characters")
+    yield from _check(cron.parse_with_seconds, spec["schedule"], "spec.schedule")
+    kind, field = spec["type"], api.TEMPLATE_FIELDS.get(spec["type"])
+    if field is None:
+        yield invalid_value("spec.type", kind, describe_unsupported_kind(kind).removesuffix(f", {api.SCHEDULE}"))
+    elif field not in spec:
+        yield required(f"spec.{field}", f"a Schedule of type {kind} needs this template")
+    else:
+        yield from _validate_experiment(kind, spec[field], f"spec.{field}")
+    for other in (*api.TEMPLATE_FIELDS.values(), *api.UNSUPPORTED_TEMPLATE_FIELDS.values()):
+        if field is not None and other != field and other in spec:
+            yield forbidden_field(f"spec.{other}", f"a Schedule of type {kind} uses only {field}")
+
+
+def _validate_experiment(kind: str, spec: JsonObject, path: str) -> Errors:
+    yield from _validate_selection(spec, path)
+    yield from _check(durations.parse_go_duration, spec.get("duration") or None, f"{path}.duration")
+    yield from _check_names(names.check_dns_label, spec.get("containerNames"), f"{path}.containerNames")
+    yield from _reject(spec, "remoteCluster", path, "apply the experiment in that cluster instead")
+    if kind == "NetworkChaos":
+        yield from _validate_network(spec, path)
+    elif kind == "StressChaos":
+        yield from _validate_stress(spec, path)
+    elif kind == "DNSChaos":
+        for index, pattern in enumerate(spec.get("patterns") or ()):
+            yield from _check(values.parse_dns_pattern, pattern, f"{path}.patterns[{index}]")
+    elif spec["action"] == "container-kill" and not spec.get("containerNames"):
+        yield required(f"{path}.containerNames", "container-kill needs the names of the containers")
+
+
+def _validate_selection(spec: JsonObject, path: str) -> Errors:
+    if spec["mode"] not in ("one", "all"):
+        parse = values.parse_count if spec["mode"] == "fixed" else values.parse_pod_percent
+        yield from _check(parse, spec.get("value", ""), f"{path}.value")
+    selector, path = spec["selector"], f"{path}.selector"
+    yield from _check_names(names.check_dns_label, selector.get("namespaces"), f"{path}.namespaces")
+    yield from _check_names(names.check_dns_label, list(selector.get("pods") or ()), f"{path}.pods")
+    for field in ("labelSelectors", "nodeSelectors"):
+        yield from validate_labels(selector.get(field), f"{path}.{field}")
+    expressions = {"matchExpressions": selection.label_selector(selector)["matchExpressions"]}
+    yield from validate_selector(expressions, f"{path}.expressionSelectors")
+    for field, supported in (("fieldSelectors", _POD_FIELDS), ("podPhaseSelectors", _PHASES)):
+        for item in selector.get(field) or ():
+            if item.removeprefix("!" * (field == "podPhaseSelectors")) not in supported:
+                yield not_supported(f"{path}.{field}", item, supported)
+
+
+def _validate_network(spec: JsonObject, path: str) -> Errors:
+    action = spec["action"]
+    if spec.get("target"):
+        yield from _validate_selection(spec["target"], f"{path}.target")
+    for index, target in enumerate(spec.get("externalTargets") or ()):
+        yield from _check(values.parse_external_target, target, f"{path}.externalTargets[{index}]")
+    for field in ("device", "targetDevice"):
+        if spec.get(field, "").partition("@")[0] not in ("", "eth0"):
+            yield invalid_value(f"{path}.{field}", spec[field], "Argosy supports only a pod's eth0")
+    if action == "partition":
+        return
+    if spec["direction"] != "to" and (spec.get("externalTargets") or not spec.get("target")):
+        detail = f"with action {action}, this needs a target and cannot have externalTargets"
+        yield invalid_value(f"{path}.direction", spec["direction"], detail)
+    if action == "netem" and spec.keys().isdisjoint(NETEM_FIELDS):
+        yield required(f"{path}.delay", f"action netem needs at least one of {', '.join(NETEM_FIELDS)}")
+    elif action != "netem" and action not in spec:
+        yield required(f"{path}.{action}", f"action {action} needs it")
+    delay = spec.get("delay") or {}
+    yield from _check(values.parse_delay_s, delay.get("latency"), f"{path}.delay.latency")
+    yield from _check(values.parse_delay_s, delay.get("jitter") or None, f"{path}.delay.jitter")
+    chances = {name: spec.get(name) for name in ("delay", "loss", "duplicate", "corrupt")}
+    for name, chance in (chances | {"delay.reorder": delay.get("reorder")}).items():
+        field, given = name.rpartition(".")[2], chance or {}
+        yield from _check(values.parse_percent, given.get(field), f"{path}.{name}.{field}")
+        yield from _check(values.parse_percent, given.get("correlation") or None, f"{path}.{name}.correlation")
+    for name in ("bandwidth", "rate"):
+        yield from _check(values.parse_bits_per_s, (spec.get(name) or {}).get("rate"), f"{path}.{name}.rate")
+
+
+def _validate_stress(spec: JsonObject, path: str) -> Errors:
+    stressors = spec.get("stressors") or {}
+    yield from _reject(spec, "stressngStressors", path, "use stressors.cpu or stressors.memory")
+    if not stressors and not spec.get("stressngStressors"):
+        yield required(f"{path}.stressors", "set cpu, memory or both")
+    for name, stressor in stressors.items():
+        yield from _reject(
+            stressor, "options", f"{path}.stressors.{name}", "remove it, because stress-ng is not used"
+        )
+    if "memory" in stressors:
+        yield from _check(
+            values.parse_memory_size, stressors["memory"].get("size", ""), f"{path}.stressors.memory.size"
+        )
+
+
+def _reject(holder: JsonObject, field: str, path: str, advice: str) -> Errors:
+    if holder.get(field):
+        yield forbidden_field(f"{path}.{field}", f"Argosy does not support this field; {advice}")
+
+
+def _check(parse: Callable[[str], object], text: str | None, path: str) -> Errors:
+    """Yield an error if a value is given and cannot be parsed."""
+    try:
+        if text is not None:
+            parse(text)
+    except ValueError as error:
+        yield invalid_value(path, text, str(error))
+
+
+def _check_names(check: Callable[[str], list[str]], given: list[str] | None, path: str) -> Errors:
+    for index, name in enumerate(given or ()):
+        yield from (invalid_value(f"{path}[{index}]", name, problem) for problem in check(name))

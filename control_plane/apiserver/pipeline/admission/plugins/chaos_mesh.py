@@ -1,0 +1,63 @@
+"""Admission for the objects of the `chaos-mesh` add-on: defaults, validation and authorization.
+
+This replaces Chaos Mesh's webhooks. Upstream's authorization is chaos-mesh `pkg/webhook/validate_auth.go`. The plugin
+does nothing if the CRDs are not the add-on's own, so the real Chaos Mesh can run too.
+"""
+
+from __future__ import annotations
+
+from argosy.chaos_mesh import api, validation
+from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
+from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionPlugin
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
+from argosy.objects import errors, meta
+
+
+class ChaosMeshAdmission(AdmissionPlugin):
+    """The plugin that lets a user affect pods only in namespaces where that user may create the same kind."""
+
+    name = "ChaosMesh"
+    handled_resources = frozenset(
+        (api.GROUP, api.plural(kind)) for kind in (*api.SUPPORTED_KINDS, *api.UNSUPPORTED_KINDS)
+    )
+
+    def __init__(self, resources: ResourceRegistry, authorization: AuthorizerChain) -> None:
+        self._resources = resources
+        self._authorization = authorization
+
+    def _applies(self, attributes: AdmissionAttributes) -> bool:
+        if attributes.kind.group != api.GROUP or attributes.subresource:
+            return False
+        crds = self._resources.require("apiextensions.k8s.io", "customresourcedefinitions").cache
+        crd = crds.get(f"{attributes.kind.plural}.{api.GROUP}")
+        return crd is not None and api.is_addon_crd(crd.obj)
+
+    async def mutate(self, attributes: AdmissionAttributes) -> None:
+        if attributes.obj is None or not self._applies(attributes):
+            return
+        if attributes.kind.kind in api.UNSUPPORTED_KINDS:
+            raise errors.bad_request(validation.describe_unsupported_kind(attributes.kind.kind))
+        if attributes.kind.kind != api.SCHEDULE:
+            # The schema has not been checked yet, so these fields may have any type.
+            for selection in api.pod_selections(meta.spec(attributes.obj)).values():
+                selector = selection.get("selector") if isinstance(selection, dict) else None
+                if isinstance(selector, dict) and not selector.get("namespaces"):
+                    selector["namespaces"] = [attributes.namespace]
+
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        obj, old = attributes.obj, attributes.old
+        if obj is None or not self._applies(attributes):
+            return
+        if found := validation.validate(obj, old):
+            raise errors.invalid(api.GROUP, attributes.kind.kind, attributes.name, found)
+        if old is not None and (meta.spec(old), api.is_paused(old)) == (meta.spec(obj), api.is_paused(obj)):
+            return
+        plural = attributes.kind.plural
+        for namespace in api.affected_namespaces(obj):
+            action = AuthzAttributes(attributes.user, "create", api.GROUP, plural, namespace=namespace)
+            if not self._authorization.authorize(action).allowed:
+                raise attributes.forbidden_error(
+                    f'it selects pods in namespace "{namespace}", where user "{attributes.user.name}" cannot create '
+                    f"{plural}; remove that namespace from its selectors, or ask for that permission"
+                )

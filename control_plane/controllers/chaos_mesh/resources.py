@@ -1,0 +1,22 @@
+"""The resources that the add-on's controllers share."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.chaos_mesh import api
+from argosy.control_plane.controllers.base import ResourceName
+from argosy.objects.chaos import pod_faults
+
+EXPERIMENTS: Final = {kind: ResourceName(api.GROUP, api.VERSION, api.plural(kind)) for kind in api.TEMPLATE_FIELDS}
+SCHEDULES: Final = ResourceName(api.GROUP, api.VERSION, api.plural(api.SCHEDULE))
+POD_FAULTS: Final = ResourceName(*pod_faults.RESOURCE)
+CRDS: Final = {
+    kind: ResourceName(
+        "apiextensions.k8s.io", "v1", "customresourcedefinitions", f"metadata.name={api.crd_name(kind)}"
+    )
+    for kind in api.SUPPORTED_KINDS
+}
+"""Each kind's CRD. Objects of a CRD that is not the add-on's own were never authorized, so they are ignored."""
+CACHE_LAG_S: Final = 0.1
+"""How long to wait for a cache to show the controller's own write."""

@@ -1,0 +1,145 @@
+"""Creates experiments for Schedules, passes on their pause annotation and deletes old experiments.
+
+Upstream: chaos-mesh `controllers/schedule/{cron,active,pause,gc}`.
+"""
+
+from __future__ import annotations
+
+import hashlib
+from collections.abc import Sequence
+
+from argosy.chaos_mesh import api, records
+from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, Controller, by_controller
+from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, SCHEDULES
+from argosy.controller import controlled_by
+from argosy.objects import cron, meta
+from argosy.objects.errors import ApiError
+from argosy.objects.times import parse_rfc3339, rfc3339
+from argosy.objects.types import JsonObject
+
+
+class ScheduleController(Controller):
+    name = "chaos-mesh-schedule-controller"
+    event_source = "chaos-mesh"
+    watches = (SCHEDULES, CRDS[api.SCHEDULE], *EXPERIMENTS.values())
+    writes = (SCHEDULES, *EXPERIMENTS.values())
+
+    def __init__(self, context: Context) -> None:
+        super().__init__(context)
+        for resource in EXPERIMENTS.values():
+            self.informer(resource).add_index(CONTROLLER_INDEX, by_controller)
+        for resource in self.writes:
+            self.enqueue_changes(self.informer(resource))
+
+    def enqueue(self, obj: JsonObject) -> None:
+        owner = meta.controller_of(obj) or {}
+        if obj["kind"] == api.SCHEDULE:
+            super().enqueue(obj)
+        elif owner.get("kind") == api.SCHEDULE:
+            self.queue.add(f"{meta.namespace(obj)}/{owner['name']}")
+
+    async def reconcile(self, key: str) -> float | None:
+        if self.is_behind(key):
+            return CACHE_LAG_S
+        schedule, crd = (
+            self.informer(SCHEDULES).get(key),
+            self.informer(CRDS[api.SCHEDULE]).get(api.crd_name(api.SCHEDULE)),
+        )
+        if schedule is None or meta.is_deleting(schedule) or not api.is_addon_crd(crd):
+            return None
+        try:
+            return await self._sync(key, schedule)
+        except ApiError as error:
+            if error.code not in (404, 409):  # The newer version is on its way to the cache.
+                raise
+            return None
+
+    async def _sync(self, key: str, schedule: JsonObject) -> float | None:
+        now_s, last_run = self.host.clock.now(), meta.status(schedule).get("time")
+        experiments = [
+            each for resource in EXPERIMENTS.values() for each in controlled_by(self.informer(resource), schedule)
+        ]
+        experiments.sort(key=lambda each: (meta.metadata(each)["creationTimestamp"], meta.name(each)))
+        await self._pass_on_pause(key, schedule, experiments)
+        due_s = _next_run_s(schedule, now_s)
+        if due_s is not None and due_s <= now_s and not self._is_blocked(schedule, experiments, now_s):
+            experiments += await self._spawn(key, schedule)
+            last_run = rfc3339(now_s)
+        active = sorted(map(_reference, experiments), key=lambda each: each["name"])
+        status = {name: value for name, value in (("active", active), ("time", last_run)) if value}
+        if status != meta.status(schedule):
+            self.wrote(key, SCHEDULES, await self.writer(SCHEDULES).update_status({**schedule, "status": status}))
+        for each in _beyond_history(schedule, experiments, now_s):
+            writer = self.writer(EXPERIMENTS[each["kind"]])
+            await writer.delete(meta.name(each), namespace=meta.namespace(each), uid=meta.uid(each))
+        return due_s - now_s if due_s is not None and due_s > now_s else None
+
+    async def _pass_on_pause(self, key: str, schedule: JsonObject, experiments: Sequence[JsonObject]) -> None:
+        patch = {"metadata": {"annotations": {api.PAUSE_ANNOTATION: str(api.is_paused(schedule)).lower()}}}
+        for each in experiments:
+            if api.is_paused(each) != api.is_paused(schedule):
+                resource = EXPERIMENTS[each["kind"]]
+                patched = await self.writer(resource).patch(meta.name(each), patch, namespace=meta.namespace(each))
+                self.wrote(key, resource, patched)
+
+    def _is_blocked(self, schedule: JsonObject, experiments: Sequence[JsonObject], now_s: float) -> bool:
+        """Return whether a run must wait for an earlier one. It then starts as soon as that has finished."""
+        running = next((each for each in experiments if not records.is_finished(each, now_s)), None)
+        if running is None or meta.spec(schedule)["concurrencyPolicy"] == "Allow":
+            return False
+        message = f"Forbid spawning new job because: {meta.name(running)} is still running"
+        self.events.event(schedule, "Warning", "Forbid", message)
+        return True
+
+    async def _spawn(self, key: str, schedule: JsonObject) -> list[JsonObject]:
+        """Create the next experiment, whose name follows from the last run so that a retry creates no second one."""
+        kind, run = meta.spec(schedule)["type"], f"{meta.uid(schedule)} {meta.status(schedule).get('time')}"
+        metadata = {
+            "name": f"{meta.name(schedule)}-{hashlib.sha256(run.encode()).hexdigest()[:8]}",
+            "namespace": meta.namespace(schedule),
+            "labels": {api.SCHEDULE_LABEL: meta.name(schedule)},
+            "ownerReferences": [meta.owner_reference(schedule)],
+        }
+        experiment = {"apiVersion": schedule["apiVersion"], "kind": kind, "metadata": metadata}
+        try:
+            created = await self.writer(EXPERIMENTS[kind]).create(
+                {**experiment, "spec": api.experiment_spec(schedule)}
+            )
+        except ApiError as error:
+            if error.reason == "AlreadyExists":
+                return []
+            self.events.event(schedule, "Warning", "Failed", f"Failed to create new object: {error.message}")
+            raise
+        self.wrote(key, EXPERIMENTS[kind], created)
+        self.events.event(schedule, "Normal", "Spawned", f"Create new object: {meta.name(created)}")
+        return [created]
+
+
+def _next_run_s(schedule: JsonObject, now_s: float) -> float | None:
+    """Return when the next run is due, which is in the past if one was missed, or None if there will be none."""
+    spec = meta.spec(schedule)
+    if api.is_paused(schedule):
+        return None
+    times = cron.parse_with_seconds(spec["schedule"])
+    last_s = parse_rfc3339(meta.status(schedule).get("time") or meta.metadata(schedule)["creationTimestamp"])
+    missed_s, deadline_s = times.latest_time(last_s, now_s), spec.get("startingDeadlineSeconds")
+    if missed_s is None:
+        return times.next_time(last_s)
+    return times.next_time(missed_s) if deadline_s and now_s - missed_s > deadline_s else missed_s
+
+
+def _beyond_history(schedule: JsonObject, experiments: Sequence[JsonObject], now_s: float) -> list[JsonObject]:
+    """Return the oldest experiments beyond `historyLimit` that are finished, or that would never finish."""
+    kept = [each for each in experiments if not meta.is_deleting(each)]
+    excess = kept[: max(0, len(kept) - meta.spec(schedule).get("historyLimit", 0))]
+    return [
+        each
+        for each in excess
+        if records.is_finished(each, now_s)
+        or (each is not kept[-1] and not api.is_one_shot(each) and api.seconds_left(each, now_s) is None)
+    ]
+
+
+def _reference(experiment: JsonObject) -> JsonObject:
+    names = {field: meta.metadata(experiment)[field] for field in ("namespace", "name", "uid")}
+    return {"apiVersion": experiment["apiVersion"], "kind": experiment["kind"], **names}

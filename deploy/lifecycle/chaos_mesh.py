@@ -1,0 +1,34 @@
+"""Installs the objects of the `chaos-mesh` add-on, and heals its faults when it is removed."""
+
+from __future__ import annotations
+
+from argosy.chaos_mesh import api as mesh
+from argosy.chaos_mesh import crds
+from argosy.client import Client
+from argosy.deploy.lifecycle import addon_crds
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+
+
+async def install(api: Client) -> bool | None:
+    """Install the CRDs and the controllers' role. Return True once the CRDs are served. Raises ApiError."""
+    await api.clusterroles.apply(crds.CLUSTER_ROLE, force=True)
+    await api.clusterrolebindings.apply(crds.CLUSTER_ROLE_BINDING, force=True)
+    return await addon_crds.install_crds(api, crds.CRDS)
+
+
+async def find_foreign_crds(api: Client) -> list[str]:
+    """Return the names of the CRDs that the add-on needs but something else has installed. Raises ApiError."""
+    return [
+        meta.name(crd)
+        for kind in mesh.SUPPORTED_KINDS
+        for crd in (await api.customresourcedefinitions.list(fields=f"metadata.name={mesh.crd_name(kind)}")).items
+        if not mesh.is_addon_crd(crd)
+    ]
+
+
+async def heal_experiments(api: Client) -> bool | None:
+    """Delete the experiments' PodFaults. Return True once they are gone, and so healed. Raises ApiError."""
+    faults = api.resource(*pod_faults.RESOURCE)
+    await faults.delete_collection(labels=mesh.EXPERIMENT_LABEL)
+    return None if (await faults.list(labels=mesh.EXPERIMENT_LABEL)).items else True

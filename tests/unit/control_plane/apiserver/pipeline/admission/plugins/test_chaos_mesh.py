@@ -1,0 +1,66 @@
+"""Test the defaults, validation and authorization of Chaos Mesh objects in the API server."""
+
+from __future__ import annotations
+
+from argosy.chaos_mesh import api as mesh
+from argosy.chaos_mesh.crds import CRDS
+from argosy.objects import meta
+from tests.unit.argosy.chaos_mesh.manifests import DELAY, WEB, chaos_object, experiment, schedule
+from tests.unit.control_plane.apiserver.api_cases import RBAC, assert_rejected, bind_role, make_object
+from tests.unit.control_plane.apiserver.crd_cases import establish_crd
+
+
+async def install(api, *kinds: str) -> None:
+    for crd in CRDS:
+        if crd["spec"]["names"]["kind"] in kinds:
+            await establish_crd(api, meta.copy_object(crd))
+
+
+def resource(client, kind: str):
+    return client.resource(mesh.GROUP, mesh.VERSION, mesh.plural(kind))
+
+
+def test_user_can_affect_only_namespaces_where_they_may_create_the_same_kind(with_api) -> None:
+    async def body(api) -> None:
+        await install(api, "NetworkChaos", "Schedule")
+        rules = [{"apiGroups": [mesh.GROUP], "resources": ["*"], "verbs": ["*"]}]
+        await api.client().clusterroles.create(make_object("ClusterRole", "chaos", RBAC, rules=rules))
+        await bind_role(api, "chaos", "jane")
+        jane, other = api.client("jane"), {"namespaces": ["default", "kube-system"]}
+        for spec in (
+            {"selector": other},
+            {"selector": {"namespaces": ["default"], "pods": {"kube-system": ["dns"]}}},
+            {"target": {**WEB, "selector": other}},
+        ):
+            harmful = experiment("NetworkChaos", **DELAY, **spec)
+            for obj in (harmful, schedule(harmful)):
+                error = await assert_rejected(resource(jane, obj["kind"]).create(obj))
+                assert 'it selects pods in namespace "kube-system", where user "jane" cannot create' in error.message
+        own = await resource(jane, "NetworkChaos").create(experiment("NetworkChaos", **DELAY))
+        assert own["spec"]["selector"]["namespaces"] == ["default"]
+        schedules = resource(jane, "Schedule")
+        await schedules.create(schedule(own))
+        widen = {"spec": {"networkChaos": {"selector": other}}}
+        await assert_rejected(schedules.patch("x", widen, namespace="default"))
+        pause = {"metadata": {"annotations": {mesh.PAUSE_ANNOTATION: "true"}}}
+        await resource(api.client(), "Schedule").patch("x", widen | pause, namespace="default")
+        await assert_rejected(schedules.patch("x", {"metadata": {"annotations": None}}, namespace="default"))
+
+    with_api(body)
+
+
+def test_unsupported_input_is_rejected_unless_the_crds_are_the_real_ones(with_api) -> None:
+    async def body(api) -> None:
+        await install(api, "PodChaos", "IOChaos")
+        admin = api.client()
+        error = await assert_rejected(resource(admin, "IOChaos").create(chaos_object("IOChaos", {})), 400)
+        assert "does not support IOChaos; it supports PodChaos" in error.message
+        for spec in ({"remoteCluster": "other"}, {"selector": "web"}, {"selector": {"namespaces": [None]}}):
+            broken = experiment("PodChaos", action="pod-kill", **spec)
+            error = await assert_rejected(resource(admin, "PodChaos").create(broken), 422)
+            assert f"spec.{next(iter(spec))}" in error.message
+        await admin.customresourcedefinitions.patch(mesh.crd_name("IOChaos"), {"metadata": {"annotations": None}})
+        await admin.customresourcedefinitions.list()
+        assert meta.name(await resource(admin, "IOChaos").create(chaos_object("IOChaos", {}))) == "x"
+
+    with_api(body)

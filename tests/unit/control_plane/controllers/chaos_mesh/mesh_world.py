@@ -1,0 +1,66 @@
+"""A simulated cluster with the chaos-mesh add-on, the PodFault controller and one hollow node."""
+
+from __future__ import annotations
+
+from collections.abc import Awaitable, Callable
+
+from argosy.chaos_mesh import api
+from argosy.client import Resource
+from argosy.control_plane.controllers.manager import ControllerManager
+from argosy.deploy.lifecycle import chaos_mesh
+from argosy.objects import meta
+from tests.unit.control_plane.controllers.cluster import Cluster
+from tests.unit.control_plane.controllers.pod_fault.test_controller import World, with_world
+
+
+class MeshWorld:
+    def __init__(self, node: World) -> None:
+        self.node, self.cluster = node, node.cluster
+
+    def start_controllers(self) -> ControllerManager:
+        names = ("chaos-mesh-experiment-controller", "chaos-mesh-schedule-controller")
+        self.manager = self.cluster.start_controllers(*names, chaos_mesh=True)
+        return self.manager
+
+    def resource(self, kind: str) -> Resource:
+        return self.cluster.client.resource(api.GROUP, api.VERSION, api.plural(kind))
+
+    async def apply(self, obj: dict) -> dict:
+        await self.resource(obj["kind"]).create(obj)
+        return await self.get(obj["kind"])
+
+    async def get(self, kind: str) -> dict:
+        await self.cluster.settle(2)
+        return await self.resource(kind).get("x", namespace="default")
+
+    async def pause(self, kind: str, value: str) -> dict:
+        patch = {"metadata": {"annotations": {api.PAUSE_ANNOTATION: value}}}
+        await self.resource(kind).patch("x", patch, namespace="default")
+        return await self.get(kind)
+
+    async def names(self, kind: str) -> list[str]:
+        return [meta.name(each) for each in (await self.resource(kind).list()).items]
+
+    async def faults(self) -> list[dict]:
+        return (await self.node.faults.list()).items
+
+
+def true_conditions(experiment: dict) -> set[str]:
+    return {each["type"] for each in experiment["status"]["conditions"] if each["status"] == "True"}
+
+
+async def install(cluster: Cluster) -> None:
+    while not await chaos_mesh.install(cluster.client):
+        await cluster.settle(0.2)
+
+
+def with_mesh(body: Callable[[MeshWorld], Awaitable[None]]) -> None:
+    async def main(node: World) -> None:
+        world = MeshWorld(node)
+        await install(node.cluster)
+        world.start_controllers()
+        for name in ("web-0", "web-1"):
+            await node.add_pod(name)
+        await body(world)
+
+    with_world(main)
