@@ -12,7 +12,7 @@ import functools
 import socket
 from collections.abc import Awaitable, Callable, Coroutine
 from dataclasses import replace
-from typing import Any, Final, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from argosy import logs
 from argosy.access_warnings import AccessTracker
@@ -29,9 +29,10 @@ from argosy.operators.declaration import Declaration
 from argosy.operators.options import OperatorOptions
 from argosy.operators.reconciler import Watch
 from argosy.operators.resource_types import ResourceType, resolve
-from argosy.operators.webhooks.certificates import ServingCertificate
-from argosy.operators.webhooks.registration import Registrar
 from argosy.operators.webhooks.server import WebhookServer
+
+if TYPE_CHECKING:
+    from argosy.operators.webhooks.registration import Registrar
 
 log = logs.get("argosy.operator")
 
@@ -93,6 +94,9 @@ class Runtime:
         if self._webhooks is None:
             await self._campaign()
             return
+        # Importing cryptography takes 8 MiB, which an operator without webhooks is spared.
+        from argosy.operators.webhooks.certificates import ServingCertificate
+
         name, options = self._declared.name, self._options
         await self._webhooks.bind(options, self._namespace, lambda: self._retry("/api", "get", self._api_address))
         certificate = ServingCertificate(self._client, self._host, name, self._namespace, self._webhooks)
@@ -175,6 +179,8 @@ class Runtime:
         classes = self._declared.controller_classes()
         work = [run_controllers(context, classes, self._controllers.extend)] if classes else []
         if self._webhooks is not None:
+            from argosy.operators.webhooks.registration import Registrar
+
             self._registrar = Registrar(
                 self._client, self._host, self._declared.name, self._namespace, self._watched, self._webhooks
             )

@@ -17,6 +17,7 @@ import re
 import subprocess
 import sys
 import sysconfig
+import tomllib
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from pathlib import Path
 from typing import Final
@@ -68,7 +69,7 @@ def build_image(
     stdlib = Path(sysconfig.get_path("stdlib"))
     unused = {*UNUSED_STDLIB, *(path.name for path in stdlib.glob("config-*"))}
     base = {python: Path(python), **_tree(stdlib, os.path.realpath(stdlib), unused)}
-    packages = _package_files(["argosy", *requirements])
+    packages = _package_files(["argosy", *_checkout_requirements(), *requirements])
     program = {key: path for each in sources for key, path in _tree(each, f"{PROGRAM_DIR}/{each.name}").items()}
     own = {path.resolve() for path in packages.values() if ".so" in path.name}
     libraries = _shared_libraries([Path(python), *base.values(), *packages.values(), *program.values()])
@@ -103,6 +104,13 @@ def _tree(source: Path, target: str, without: Collection[str] = ()) -> Files:
         if not (entry.name in without or entry.name.startswith((".", "__pycache__")) or is_loop):
             found |= _tree(entry, f"{target}/{entry.name}")
     return found
+
+
+def _checkout_requirements() -> list[str]:
+    """Return Argosy's dependencies if it runs from a checkout, whose installed metadata may be outdated."""
+    path = Path(argosy.__file__).parent.with_name("pyproject.toml")
+    project = tomllib.loads(path.read_text(encoding="utf-8")).get("project", {}) if path.exists() else {}
+    return list(project["dependencies"]) if project.get("name") == "argosy" else []
 
 
 def _distributions(requirements: Iterable[str]) -> Iterator[importlib.metadata.Distribution]:
