@@ -104,7 +104,9 @@ class Runtime:
 
     async def _api_address(self) -> str:
         """Return the `HOST:PORT` at which the API server says that it runs, which a port mapping may hide."""
-        return self._client.server.partition("://")[2]
+        response = await self._client.request("GET", "/api")
+        response.raise_for_status()
+        return str((response.json().get("serverAddressByClientCIDRs") or [{}])[0].get("serverAddress", ""))
 
     async def _campaign(self) -> None:
         """Wait until the operator can work, and then run the controllers whenever this replica leads."""
