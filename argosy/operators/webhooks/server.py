@@ -9,6 +9,7 @@ import ipaddress
 import os
 import socket
 import ssl
+import sys
 import tempfile
 from collections import Counter
 from collections.abc import Awaitable, Callable
@@ -125,12 +126,30 @@ class WebhookServer:
 
 
 def local_address_toward(api_address: str) -> str:
-    """Return the address of this machine that an API server at `IP:PORT` can call, or loopback if it runs here."""
+    """Return the address of this machine that an API server at `IP:PORT` can call, or loopback if it runs here.
+
+    Raises UserError for a cluster from `argosy up`, whose link to this machine carries only replies.
+    """
     with contextlib.suppress(ValueError, OSError):
         host, port = split_address(api_address)
         family = socket.AF_INET6 if ipaddress.ip_address(host).version == 6 else socket.AF_INET
         with socket.socket(family, socket.SOCK_DGRAM) as probe:
             probe.connect((host, port))  # This only looks up the route, and sends nothing.
             if (own := str(probe.getsockname()[0])) != host:
+                if _is_behind_cluster_link(host):
+                    raise UserError(
+                        "this cluster's API server cannot call webhooks over its link to this machine: run the "
+                        "operator in a pod, use `argosy up --api-only`, or, if the cluster has its uplink, pass "
+                        "`--webhook-address IP:0` with this machine's address on its own network"
+                    )
                 return own
     return "127.0.0.1"
+
+
+def _is_behind_cluster_link(host: str) -> bool:
+    """Return whether an IPv4 address is routed through the device that `argosy up` adds to a Linux machine."""
+    with contextlib.suppress(OSError), open("/proc/net/route", encoding="utf-8") as routes:
+        address = int.from_bytes(socket.inet_aton(host), sys.byteorder)
+        rows = [line.split() for line in routes if line.startswith("argosy-")]
+        return any(address & int(row[7], 16) == int(row[1], 16) for row in rows)
+    return False
