@@ -52,6 +52,7 @@ COMMANDS: Final = {
     "envtest-assets": "machines",
     "chaos": "faults",
     "explore": "faults",
+    "operator": "operators",
     "version": "about",
     "help": "about",
 }

@@ -18,6 +18,7 @@ COMMAND_HEADINGS: Final = {
     "Cluster components": "node addons store image",
     "Troubleshooting": "status why logs ui export",
     "Testing": "chaos explore record recording envtest-assets",
+    "Operators": "operator",
     "Multi-machine clusters and host access": "server join token service",
     "Setup and help": "setup doctor examples version help",
 }

@@ -22,6 +22,7 @@
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
     page       opening and dragging the page of 1,000 nodes and 10,000 pods
     explore    runs a minute of `argosy explore`, and the time for 200 fault points
+    reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, beside kopf
 
 One that cannot run here says why, and the others go on. Everything it started is gone at the end.
 """
@@ -42,7 +43,7 @@ from tests.bench.table import Table, machine_info
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
-    *("churn", "ingress", "proxy", "chain", "page", "explore"),
+    *("churn", "ingress", "proxy", "chain", "page", "explore", "reconcile"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")
