@@ -24,8 +24,7 @@ FILES: Final = {
     "$package/__main__.py": "main.py",
     "$package/api.py": "api.py",
     "$package/controller.py": "controller.py",
-    "tests/conftest.py": "conftest.py",
-    "tests/test_operator.py": "test_operator.py",
+    **{f"tests/{name}": name for name in ("conftest.py", "test_operator.py")},
 }
 """The template of each file in the project. A template's lines that start with `?` are kept only with webhooks."""
 

@@ -139,7 +139,7 @@ def local_address_toward(api_address: str) -> str:
                 if _is_behind_cluster_link(host):
                     raise UserError(
                         "this cluster's API server cannot call webhooks over its link to this machine: run the "
-                        "operator in a pod, use `argosy up --api-only`, or, if the cluster has its uplink, pass "
+                        "operator in a pod, use an API-only cluster, or, if the cluster has its uplink, pass "
                         "`--webhook-address IP:0` with this machine's address on its own network"
                     )
                 return own

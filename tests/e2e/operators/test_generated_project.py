@@ -80,7 +80,9 @@ def test_it_runs_against_kube_apiserver_with_its_own_service_account(tmp_path: P
         own = tmp_path / "kubeconfig"
         own.write_text(peer.kubeconfig.read_text().replace(peers.TOKEN, token))
         environment = {"KUBECONFIG": str(own), "PYTHONPATH": str(project)}
-        with peer.spawn(sys.executable, "-m", "shop_operator", "--own-namespace", OWN[1], environment=environment) as run:
+        with peer.spawn(
+            sys.executable, "-m", "shop_operator", "--own-namespace", OWN[1], environment=environment
+        ) as run:
             peer.eventually(lambda: peer.kubectl("apply", "-f", project / "example.yaml"))
             peer.kubectl("wait", "website/hello", "--for=condition=Ready=False")  # This cluster runs no pods.
             assert peer.kubectl("get", "configmap/hello", "-o", r"jsonpath={.data.index\.html}") == "Hello, world!"

@@ -163,3 +163,13 @@ def test_a_missing_permission_is_reported_once_for_all_objects(api: Cluster, spa
         api.eventually(lambda: [status(api, space, name)["text"] for name in "abc"], equals=["done"] * 3)
         (warning,) = (line for line in operator.output().splitlines() if " I " not in line)
     assert f"grant system:serviceaccount:{space}:undeclared the verb patch on configmaps" in warning
+
+
+def test_an_operator_for_the_released_api_warns_of_a_missing_crd_and_then_works(api: Cluster, space: str) -> None:
+    examples = ROOT / "deploy/examples/sdk"
+    with api.spawn(sys.executable, Path(__file__).with_name("released_operator.py")) as operator:
+        assert "resource=websites.example.com" in api.eventually(operator.output)
+        api.kubectl("apply", "-f", examples / "websites.yaml")
+        api.eventually(lambda: api.kubectl("apply", "-f", examples / "hello.yaml", "-n", space))
+        api.wait("website/hello", "jsonpath={.status.ready}=0", "-n", space)
+        assert len(operator.output().splitlines()) == 1
