@@ -37,12 +37,15 @@ if TYPE_CHECKING:
     from argosy.operators.runtime import LeadershipLost
     from argosy.operators.webhooks.handlers import AdmissionRequest, Denied
     from argosy.sdk.conflicts import retry_conflicts
+    from argosy.sdk.loop_thread import SyncStream
     from argosy.sdk.pods import ExecResult, Pods
     from argosy.sdk.port_forward import PortForward
     from argosy.sdk.process import Process
     from argosy.sdk.raw_response import RawResponse
     from argosy.sdk.resource import Event, EventType, ObjectList, PatchType, Resource
     from argosy.sdk.server_warnings import ApiWarning
+    from argosy.sdk.sync_handles import SyncPods, SyncProcess, SyncResource
+    from argosy.sync_client import SyncClient
     from argosy.work_queue import WorkQueue
 
 __all__ = [
@@ -89,6 +92,11 @@ __all__ = [
     "ResourceName",
     "Rule",
     "Scale",
+    "SyncClient",
+    "SyncPods",
+    "SyncProcess",
+    "SyncResource",
+    "SyncStream",
     "Watch",
     "WorkQueue",
     "crds",
@@ -152,6 +160,11 @@ _lazy_names.install_lazy_attributes(
         "ApiWarning": "argosy.sdk.server_warnings",
         "RawResponse": "argosy.sdk.raw_response",
         "PortForward": "argosy.sdk.port_forward",
+        "SyncClient": "argosy.sync_client",
+        "SyncResource": "argosy.sdk.sync_handles",
+        "SyncPods": "argosy.sdk.sync_handles",
+        "SyncProcess": "argosy.sdk.sync_handles",
+        "SyncStream": "argosy.sdk.loop_thread",
         "WorkQueue": "argosy.work_queue",
     },
 )

@@ -41,7 +41,7 @@ if TYPE_CHECKING:
     from argosy.sdk.scopes import ResourceScopes
     from argosy.sdk.transport.channel import ClusterChannel
     from argosy.streaming.pipe import Pipe
-    from argosy.typed.handles import TypedResources
+    from argosy.typed import handles
 
 WARNINGS_KEY: Final = "argosy-warnings-bin"
 PATIENCE_S: Final = 15.0
@@ -236,7 +236,7 @@ class Client(BuiltinResources[Resource]):
         return Pods(self, "", "v1", "pods")
 
     @property
-    def typed(self) -> TypedResources:
+    def typed(self) -> handles.TypedResources:
         """The built-in resources with the static types of `argosy.typed`, such as `client.typed.deployments`."""
         return self  # type: ignore[return-value]  # Only type checkers see a difference.
 

@@ -2,16 +2,12 @@
 
 from __future__ import annotations
 
-import base64
-import binascii
 import ipaddress
 import os
 import re
 import sys
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
-from typing import Any
-from urllib.parse import urlsplit
 
 import orjson
 
@@ -31,19 +27,6 @@ class ClusterAccess:
     token: str = ""
     cluster_name: str = ""
     """The name of the cluster, if it is on this machine."""
-
-
-@dataclass(frozen=True)
-class KubeconfigContext:
-    """The server and credentials of one context in the kubeconfig at `path`."""
-
-    path: str
-    cluster: str
-    user: str
-    server: str
-    """The API server's HTTPS URL."""
-    tls: Tls
-    token: str
 
 
 def local_cluster_access(name: str) -> ClusterAccess:
@@ -100,105 +83,6 @@ def socket_access(config: ServerConfig) -> ClusterAccess | None:
         return None
     tls = Tls(config.ca, user.certificate, user.key, config.server_name or "localhost")
     return ClusterAccess([f"unix:{socket}" for socket in sockets], tls, user.token) if sockets else None
-
-
-def load_context(path: str, context: str) -> KubeconfigContext:
-    """Read a context's server and credentials from a kubeconfig. Raises ValueError if they cannot be used."""
-    path = path or well_known.kubeconfig_write_path(os.environ)
-    config = _read(path)
-    chosen = context or str(config.get("current-context") or "")
-    if not chosen:
-        raise ValueError(f"{path}: no current context is set and no context was specified")
-    where = _entry(config, "contexts", "context", chosen, path)
-    name, user_name = str(where.get("cluster", "")), str(where.get("user", ""))
-    cluster, user = (
-        _entry(config, "clusters", "cluster", name, path),
-        _entry(config, "users", "user", user_name, path),
-    )
-    server = _server(name, cluster, path)
-    if cluster.get("insecure-skip-tls-verify"):
-        raise ValueError(
-            f"{path}: cluster {name}: insecure-skip-tls-verify is not supported: Argosy always verifies the "
-            "server's certificate"
-        )
-    directory = os.path.dirname(os.path.abspath(path))
-    ca_certificate = _bytes(cluster, "certificate-authority", directory, path)
-    certificate = _bytes(user, "client-certificate", directory, path)
-    key = _bytes(user, "client-key", directory, path)
-    tls = Tls(ca_certificate, certificate, key, str(cluster.get("tls-server-name") or ""))
-    return KubeconfigContext(path, name, user_name, server, tls, _token(user, directory, path))
-
-
-def list_contexts(path: str) -> tuple[str, dict[str, str]]:
-    """Return a kubeconfig's current context and each context's namespace. Raises ValueError if it is invalid."""
-    config = _read(path)
-    items = config.get("contexts")
-    names = [str(item.get("name")) for item in items if isinstance(item, dict)] if isinstance(items, list) else []
-    namespaces = {
-        name: str(_entry(config, "contexts", "context", name, path).get("namespace") or "") for name in names
-    }
-    return str(config.get("current-context") or ""), namespaces
-
-
-def _server(name: str, cluster: dict[str, Any], path: str) -> str:
-    server = str(cluster.get("server") or "")
-    url = urlsplit(server)
-    try:
-        host, _ = url.hostname, url.port
-    except ValueError:
-        host = None
-    if url.scheme != "https" or not host:
-        raise ValueError(f"{path}: cluster {name}: server {cluster.get('server')!r} is not an https URL")
-    return server
-
-
-def _read(path: str) -> dict[str, Any]:
-    from argosy import yaml_io
-
-    try:
-        with open(path, "rb") as file:
-            read = yaml_io.load_kubeconfig(file.read())
-    except (OSError, ValueError) as error:
-        raise ValueError(f"cannot read {path}: {error}") from None
-    if not isinstance(read, dict):
-        raise ValueError(f"{path} is not a kubeconfig file")
-    return read
-
-
-def _entry(config: dict[str, Any], listed: str, field: str, name: str, path: str) -> dict[str, Any]:
-    items = config.get(listed)
-    for item in items if isinstance(items, list) else ():
-        if isinstance(item, dict) and item.get("name") == name:
-            found = item.get(field)
-            return found if isinstance(found, dict) else {}
-    raise ValueError(f"{path}: {field} {name!r} not found")
-
-
-def _bytes(entry: dict[str, Any], field: str, directory: str, path: str) -> bytes:
-    """Return the decoded `FIELD-data`, or else the file that `FIELD` names relative to the kubeconfig."""
-    if data := entry.get(f"{field}-data"):
-        try:
-            return base64.b64decode(str(data), validate=True)
-        except binascii.Error as error:
-            raise ValueError(f"{path}: {field}-data: {error}") from None
-    if name := entry.get(field):
-        try:
-            with open(os.path.join(directory, str(name)), "rb") as file:
-                return file.read()
-        except OSError as error:
-            raise ValueError(f"{path}: {field}: {error}") from None
-    return b""
-
-
-def _token(user: dict[str, Any], directory: str, path: str) -> str:
-    for field in ("exec", "auth-provider", "username", "as"):
-        if user.get(field):
-            raise ValueError(
-                f"{path}: the user field {field!r} is not supported; use a client certificate or a token"
-            )
-    if token := user.get("token"):
-        return str(token)
-    return _bytes({"t": user.get("tokenFile")}, "t", directory, path).decode().strip()
 
 
 # 0.3.0 defined this function here.

@@ -21,6 +21,7 @@
     proxy      the service rules of 1,000 services
     chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
     page       opening and dragging the page of 1,000 nodes and 10,000 pods
+    client     the SDK beside kr8s, lightkube and the official client, where CLIENT_PEERS has them
     explore    runs a minute of `argosy explore`, and the time for 200 fault points
     reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, beside kopf
 
@@ -43,7 +44,7 @@ from tests.bench.table import Table, machine_info
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
-    *("churn", "ingress", "proxy", "chain", "page", "explore", "reconcile"),
+    *("churn", "ingress", "proxy", "chain", "page", "client", "explore", "reconcile"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

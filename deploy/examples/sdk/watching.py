@@ -7,7 +7,7 @@ from argosy import Client
 
 
 async def main(namespace: str) -> None:
-    async with Client.from_kubeconfig(patience_s=120) as client:
+    async with Client.connect(patience_s=120) as client:
         async for event in client.configmaps.follow(namespace=namespace):
             print(event.type.name, event.object["metadata"]["name"], flush=True)
 

@@ -7,25 +7,38 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import os
 import shlex
 import shutil
 from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from pathlib import Path
 from typing import Any
 
 import pytest
 
-from argosy import ApiError, Client, EventType, JsonObject, PatchType, discover, meta, real_host
+from argosy import (
+    ApiError,
+    ApiWarning,
+    Client,
+    EventType,
+    JsonObject,
+    PatchType,
+    SyncClient,
+    discover,
+    meta,
+    real_host,
+)
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.informer import InformerFactory
-from argosy.sdk.server_warnings import ApiWarning
 from argosy.testing import Cluster
 from tests.bench import peers
 from tests.scene import Body, scene
 
 GROUP = "client.example.com"
+SELF_REVIEW = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
 
 
 @dataclass
@@ -125,6 +138,7 @@ async def test_objects_are_written_and_read_in_the_default_namespace(client: Cli
     assert (await maps.patch("a", [{"op": "remove", "path": "/data/b"}], type=PatchType.JSON))["data"] == {"key": "2"}
     assert (await maps.patch("a", {"data": {"key": "4"}}, type=PatchType.STRATEGIC))["data"] == {"key": "4"}
     await maps.patch("a", {"data": {"key": "5"}}, dry_run=True)
+    await maps.delete("a", dry_run=True)
     assert await failure(maps.apply(config_map("a", key="6"), field_manager="other")) == (409, "Conflict")
     assert (await maps.get("a"))["data"] == {"key": "4"}
     assert (await maps.apply(config_map("a", key="6"), field_manager="other", force=True))["data"] == {"key": "6"}
@@ -198,6 +212,14 @@ async def test_discovery_and_raw_paths(client: Client) -> None:
     assert (await client.get_raw("/version"))["major"] == "1"
     assert (await client.get_raw("/api/v1/namespaces?limit=1"))["kind"] == "NamespaceList"
     assert await failure(client.get_raw("/api/v1/namespaces/absent")) == (404, "NotFound")
+    assert (await client.request("GET", "/livez")).text == "ok"
+    path = f"/api/v1/namespaces/{client.namespace}/configmaps"
+    created = await client.request("post", path, json=config_map("raw"), params={"dryRun": ["All"]})
+    assert (created.status, created.headers["content-type"]) == (201, "application/json")
+    assert meta.name(created.json()) == "raw"
+    with pytest.raises(ApiError, match='configmaps "raw" not found'):
+        (await client.request("GET", f"{path}/raw")).raise_for_status()
+    assert await failure(client.get_raw("version")) == await failure(client.request("GET", "")) == (400, "BadRequest")
     scopes = {(each.group, each.plural): each.namespaced for each in (await discover(client)).resources}
     assert (scopes["apps", "deployments"], scopes["", "nodes"]) == (True, False)
 
@@ -213,9 +235,8 @@ async def test_server_warnings_become_python_warnings(client: Client) -> None:
 
 @scene("server.run")
 async def test_impersonation(client: Client, *, server: Server) -> None:
-    review = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview"}
     async with server.connect(as_user="jane", as_groups=["one", "two"]) as jane:
-        user = (await jane.selfsubjectreviews.create(review))["status"]["userInfo"]
+        user = (await jane.selfsubjectreviews.create(SELF_REVIEW))["status"]["userInfo"]
         assert (user["username"], user["groups"]) == ("jane", ["one", "two", "system:authenticated"])
         assert await failure(jane.secrets.list()) == await failure(anext(jane.secrets.watch())) == (403, "Forbidden")
 
@@ -254,3 +275,68 @@ async def test_closing_the_client_ends_its_watches(client: Client, *, server: Se
     await other.namespaces.get(client.namespace)
     await other.close()
     assert await failure(waiting) == await failure(other.namespaces.list()) == (503, "ServiceUnavailable")
+
+
+def test_the_sync_client(server: Server) -> None:
+    with SyncClient.connect(server.kubeconfig, transport=server.transport, namespace=server.namespace) as client:
+        events = client.kind("cm").follow(namespace=client.namespace, labels="test=sync")
+        with ThreadPoolExecutor(4) as threads:
+            list(threads.map(lambda name: client.configmaps.create(config_map(f"sync-{name}", "sync")), "abcd"))
+        assert sorted(meta.name(next(events).object) for _ in range(4)) == [f"sync-{name}" for name in "abcd"]
+        with pytest.warns(ApiWarning, match="dta") as caught:
+            client.find("ConfigMap").patch("sync-a", {"dta": {}})
+        assert [warning.filename for warning in caught] == [__file__]
+        with pytest.raises(ApiError, match='"absent" not found'):
+            client.configmaps.get("absent")
+        assert client.transport == ("rest" if server.transport == "auto" else server.transport)
+    with pytest.raises(ApiError, match="closed"):
+        next(events)
+
+
+def test_argosy_is_reached_over_grpc_with_a_token_alone(cluster: Cluster, tmp_path: Path) -> None:
+    config = json.loads(cluster.kubectl("config", "view", "--raw", "--minify", "-o", "json"))
+    config["users"][0]["user"] = {"tokenFile": "token"}
+    (tmp_path / "kubeconfig").write_text(json.dumps(config))
+    (tmp_path / "token").write_text("outdated")
+    with SyncClient.connect(tmp_path / "kubeconfig") as client:
+        with pytest.raises(ApiError, match="Unauthorized"):
+            client.nodes.list()
+        for ask in (
+            lambda: client.selfsubjectreviews.create(SELF_REVIEW),
+            lambda: client.request(
+                "POST", "/apis/authentication.k8s.io/v1/selfsubjectreviews", json=SELF_REVIEW
+            ).json(),
+        ):
+            (tmp_path / "token").write_text(cluster.kubectl("create", "token", "default"))
+            assert ask()["status"]["userInfo"]["username"] == "system:serviceaccount:default:default"
+        assert client.transport == "grpc"
+    with SyncClient.connect(tmp_path / "kubeconfig") as client, pytest.raises(ApiError, match="forbidden"):
+        client.configmaps.create(config_map("large", key="x" * 200_000))
+
+
+def test_api_faults_are_survived(server: Server, cluster: Cluster) -> None:
+    if server.kubeconfig != cluster.kubeconfig:
+        pytest.skip("only Argosy injects faults")
+    settings = {"transport": server.transport, "namespace": server.namespace, "user_agent": "faulty"}
+
+    def fault(verb: str, **effect: Any) -> Any:
+        return cluster.chaos.api(user_agent="faulty", resource="configmaps", verb=verb, count=1, **effect)
+
+    with SyncClient.connect(server.kubeconfig, patience_s=60, **settings) as client:
+        maps = client.configmaps
+        maps.list(limit=1)
+        with fault("create", lose_response=True), pytest.raises(ApiError) as lost:
+            maps.create(config_map("lost", "faults"))
+        assert lost.value.code in (503, 504), "a second attempt would have got 409"
+        with fault("patch", status=429, retry_after_s=1):
+            maps.patch("lost", {"data": {"throttled": "yes"}})
+        effects = ({"watch_drop": True}, {"watch_expire": True}, {"status": 429}, {"status": 500})
+        for number, effect in enumerate(effects):
+            with fault("watch", **effect):
+                events = maps.follow(namespace=server.namespace, labels="test=faults")
+                assert next(events).type is EventType.ADDED
+                for data in ({"round": str(number)}, {"round": "over"}):
+                    changed = maps.patch("lost", {"data": data})
+                    assert next(events).object == changed
+                cluster.eventually(lambda: cluster.chaos.api_faults[-1].fired)
+                events.close()
