@@ -185,7 +185,7 @@ class Pods(Resource):
         self, method: str, target: pb.Target, container: str, stdin: bool, tty: bool, **more: Any
     ) -> Process:
         options = {"container": container or None, "stdin": stdin, "stdout": True, "stderr": not tty, "tty": tty}
-        start = pb.ExecFrame.Start(target=target, options_json=orjson.dumps(options | more))
+        start = pb.ExecFrame.Start(target=target, options_json=orjson.dumps(more | options))
         return Process(self.client, pb.ExecFrame(start=start), method)
 
     async def copy_to(

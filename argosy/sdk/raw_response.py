@@ -66,10 +66,10 @@ class RawResponse:
 def encode_path(path: str, params: Params | None = None) -> str:
     """Return a path with its query, with anything that is not yet percent-encoded encoded.
 
-    Raises ApiError 400 unless it starts with a slash. Appended to the server's URL, it could name another host.
+    Raises ApiError 404 unless it starts with a slash. Appended to the server's URL, it could name another host.
     """
     if not path.startswith("/"):
-        raise errors.bad_request(f"the path {path!r} must start with /")
+        raise errors.status_error(404, "NotFound", f"the path {path!r} must start with /")
     path = quote(path, safe="/?&=%:@+,;!$'()*")
     return f"{path}{'&' if '?' in path else '?'}{urlencode(params, doseq=True)}" if params else path
 

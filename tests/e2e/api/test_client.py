@@ -219,7 +219,7 @@ async def test_discovery_and_raw_paths(client: Client) -> None:
     assert meta.name(created.json()) == "raw"
     with pytest.raises(ApiError, match='configmaps "raw" not found'):
         (await client.request("GET", f"{path}/raw")).raise_for_status()
-    assert await failure(client.get_raw("version")) == await failure(client.request("GET", "")) == (400, "BadRequest")
+    assert await failure(client.get_raw("version")) == await failure(client.request("GET", "")) == (404, "NotFound")
     scopes = {(each.group, each.plural): each.namespaced for each in (await discover(client)).resources}
     assert (scopes["apps", "deployments"], scopes["", "nodes"]) == (True, False)
 
