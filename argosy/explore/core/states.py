@@ -139,7 +139,10 @@ def normalize(
 def _masker(trace: Trace, names: StableNames, live_uids: Collection[str]) -> Callable[[str], str]:
     """Return a function that replaces a run's UIDs, random names and other varying text with placeholders."""
     stable = {ref.name: names.of_name(ref.name, trace) for ref in trace.uids.values()}
-    random = sorted((name for name in stable if stable[name] != name and len(name) >= _SHORTEST_RANDOM_NAME), key=len)
+    # An IPAddress is named after a Service's address, which `mask_varying` replaces as a whole.
+    candidates = {ref.name for ref in trace.uids.values() if ref.kind != "IPAddress"}
+    random = [name for name in candidates if stable[name] != name and len(name) >= _SHORTEST_RANDOM_NAME]
+    random.sort(key=len)
     random_names = re.compile("|".join(map(re.escape, reversed(random)))) if random else None
 
     def describe_uid(found: re.Match[str]) -> str:

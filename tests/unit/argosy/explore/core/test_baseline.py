@@ -51,6 +51,15 @@ def test_what_only_records_time_or_history_is_ignored_even_if_the_clean_runs_agr
     assert differences(lambda _: [app(**clean)], [app(**actual)]) == []
 
 
+def test_a_cluster_ip_is_ignored_although_an_ip_address_object_is_named_after_it() -> None:
+    def service(address: str) -> list[dict]:
+        return [make("Service", "web-1", spec={"clusterIP": address}), make("IPAddress", address)]
+
+    assert (
+        differences(lambda number: service(f"10.96.2{number}.3{number}"), service("10.96.1.40"), ["IPAddress"]) == []
+    )
+
+
 def test_a_true_condition_that_the_clean_runs_lack_is_reported() -> None:
     found = differences(lambda _: [app()], [app(conditions=[{"type": "Degraded", "status": "True"}])])
     assert 'App default/web has status.conditions[Degraded].status "True" instead of unset' in found
