@@ -117,7 +117,10 @@ def subtract(failure: Failure, clean: Sequence[Failure]) -> Failure | None:
 
 
 def _symptom(item: Difference) -> tuple[str, ...]:
-    direction = "" if item.aspect != "count" else "more" if int(item.actual) > int(item.expected) else "fewer"
+    if item.aspect == "count":
+        direction = "more" if int(item.actual) > int(item.expected) else "fewer"
+    else:
+        direction = "unset" if item.actual == "unset" else ""
     return item.aspect, direction, item.target.resource, re.sub(r"\d+", "", item.target.name), item.path
 
 

@@ -21,6 +21,14 @@ def test_failures_have_one_cause_if_one_loses_a_part_of_what_the_other_loses() -
     assert not have_same_cause(differs(missing("Pod")), differs(missing("Secret")))
 
 
+def test_a_field_that_is_never_set_and_one_with_a_wrong_value_have_different_causes() -> None:
+    def phase(actual: str) -> Difference:
+        return Difference("field", ref("App", "web"), "status.phase", '"Running"', actual)
+
+    assert not have_same_cause(differs(missing("Pod"), phase("unset")), differs(phase('"Pending"')))
+    assert have_same_cause(differs(phase('"Creating"')), differs(phase('"Pending"')))
+
+
 def test_exits_have_one_cause_if_their_last_lines_begin_alike() -> None:
     def exits(line: str) -> Failure:
         return Failure("exit", 1, detail="the operator exits with code 1", output=[line])
