@@ -119,7 +119,7 @@ class ReconcileLoop(Controller[Any]):
         self._ahead: dict[str, tuple[set[str], JsonObject]] = {}
         """For each object whose cache lacks this loop's writes, the replaced resourceVersions and the last result."""
         self.terminal_errors = 0
-        self._reconciler = self.reconciler_class(self)
+        self._reconciler = self.reconciler_class._create(self)
         self.enqueue_changes(self.primary.informer)
         for each in self._owned:
             self._follow_owned(each)
@@ -246,7 +246,8 @@ class ReconcileLoop(Controller[Any]):
         except ValueError as error:
             self._give_up(obj, f"the object does not match its class: {error}")
             return None
-        status.prepare(copy)
+        if not self.primary.type.is_builtin:  # Some built-in kinds have no status.
+            status.prepare(copy)
         before = status.of(copy)
         try:
             again_s = await (self._reconciler.finalize if finalizing else self._reconciler.reconcile)(copy)

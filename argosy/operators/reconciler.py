@@ -10,22 +10,23 @@ from __future__ import annotations
 import hashlib
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Self, TypeVar, overload
 
 import orjson
 
 from argosy import logs
 from argosy.base.errors import describe_error
+from argosy.client import Client
 from argosy.custom_resources import CustomResource
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.operators import status
-from argosy.operators.resource_types import ResourceLike, as_dict, metadata_of
+from argosy.operators.resource_types import AnyObject, ResourceLike, as_dict, metadata_of
 
 if TYPE_CHECKING:
     from argosy.operators.reconcile_loop import Cached, ReconcileLoop
 
-T = TypeVar("T", bound=CustomResource | JsonObject)
+T = TypeVar("T", bound=AnyObject)
 R = TypeVar("R", bound=CustomResource)
 
 MANAGED_BY: Final = "app.kubernetes.io/managed-by"
@@ -74,7 +75,8 @@ class Reconciler(Generic[T]):
     """Keeps the objects of one resource in their desired state. Subclass it and pass the class to an `Operator`.
 
     Objects of a `CustomResource` class arrive as its instances, and all others as dictionaries. Instances have the
-    attributes `client`, `config` (from the `Operator`) and `log`.
+    attributes `client`, `config` (from the `Operator`) and `log`, which an `__init__` without arguments can use. A
+    new instance is created each time the replica becomes the leader.
     """
 
     resource: ClassVar[ResourceLike]
@@ -92,11 +94,18 @@ class Reconciler(Generic[T]):
     workers: ClassVar[int] = 16
     """The number of objects that are reconciled concurrently. No object is reconciled twice at the same time."""
 
-    def __init__(self, loop: ReconcileLoop) -> None:
-        self._loop = loop
-        self.client = loop.client
-        self.config: Any = loop.config
-        self.log = logs.get(loop.name)
+    client: Client
+    config: Any
+    log: logs.Log
+    _loop: ReconcileLoop
+
+    @classmethod
+    def _create(cls, loop: ReconcileLoop) -> Self:
+        """Return an instance whose attributes are set before `__init__`, so that a subclass's needs no arguments."""
+        self = cls.__new__(cls)
+        self._loop, self.client, self.config, self.log = loop, loop.client, loop.config, logs.get(loop.name)
+        cls.__init__(self)
+        return self
 
     async def reconcile(self, obj: T, /) -> float | None:
         """Bring the world in line with an object. This is not called once the object is being deleted.
@@ -141,7 +150,7 @@ class Reconciler(Generic[T]):
         found = {meta.key(obj): obj for each in cached for obj in each.informer.list(space)}
         return [cached[0].type.copy(obj) for obj in found.values()]
 
-    async def apply(self, owner: T, obj: CustomResource | JsonObject, *, adopt: bool = False) -> JsonObject:
+    async def apply(self, owner: T, obj: AnyObject, *, adopt: bool = False) -> JsonObject:
         """Create or update an object that `owner` controls, with server-side apply, and return it as stored.
 
         Its kind must be in `owns`, and its namespace defaults to the owner's. It is deleted with its owner. No
@@ -183,7 +192,7 @@ class Reconciler(Generic[T]):
         elif meta.uid(await self._loop.primary.read(meta.key(parent)) or {}) != meta.uid(parent):
             raise errors.status_error(409, "Conflict", f"{said} and belongs to a newer {parent['kind']}")
 
-    async def delete(self, obj: CustomResource | JsonObject) -> None:
+    async def delete(self, obj: AnyObject) -> None:
         """Delete an owned object, unless it is already gone or was replaced by another with the same name."""
         body = as_dict(obj)
         cached = self._loop.owned_kind(str(body.get("apiVersion")), str(body.get("kind")))

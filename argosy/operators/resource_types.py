@@ -7,8 +7,9 @@ and scope of any other resource come from discovery when the operator starts.
 from __future__ import annotations
 
 import re
+from collections.abc import Mapping
 from dataclasses import dataclass
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from argosy.controller import ResourceName
 from argosy.custom_resources import CustomResource
@@ -17,6 +18,8 @@ from argosy.objects.types import JsonObject
 
 ResourceLike = type[CustomResource] | ResourceName | str
 """A `CustomResource` class, a `ResourceName`, a built-in name such as `deployments`, or `PLURAL.VERSION.GROUP`."""
+AnyObject = CustomResource | Mapping[str, Any]
+"""An instance of a class, or a dictionary, which may have a type from `argosy.typed`."""
 
 _QUALIFIED: Final = re.compile(r"(?P<plural>[a-z0-9-]+)\.(?P<version>v\d+(?:(?:alpha|beta)\d+)?)\.(?P<group>.+)")
 
@@ -76,11 +79,11 @@ def resolve(resource: ResourceLike) -> ResourceType:
     return ResourceType(resource, builtin.kind, builtin.namespaced, is_builtin=True)
 
 
-def as_dict(obj: CustomResource | JsonObject) -> JsonObject:
+def as_dict(obj: AnyObject) -> JsonObject:
     """Return an object as a dictionary, converting it only if it is an instance of a class."""
-    return obj.to_dict() if isinstance(obj, CustomResource) else obj
+    return obj.to_dict() if isinstance(obj, CustomResource) else cast(JsonObject, obj)
 
 
-def metadata_of(obj: CustomResource | JsonObject) -> JsonObject:
+def metadata_of(obj: AnyObject) -> JsonObject:
     """Return a dictionary with only the object's metadata, which the functions of `meta` accept."""
-    return {"metadata": obj.metadata} if isinstance(obj, CustomResource) else obj
+    return {"metadata": obj.metadata} if isinstance(obj, CustomResource) else as_dict(obj)

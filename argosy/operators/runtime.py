@@ -58,6 +58,7 @@ class Runtime:
         self._types: dict[tuple[str, str], ResourceType] = {}
         self._waiting_for = "the API server"
         """What keeps this replica from joining the election, if anything."""
+        self._elector: LeaderElector | None = None
         self._informers: OperatorInformers | None = None
         self._controllers: list[Controller[Any]] = []
         self._webhooks = WebhookServer(declared.webhooks, host) if declared.webhooks else None
@@ -81,6 +82,8 @@ class Runtime:
             return "the webhooks are not registered yet"
         if self._waiting_for:
             return f"waiting for {self._waiting_for}"
+        if self._elector is not None and not self._elector.leader:
+            return "waiting for access to the Lease"
         # A Service sends conversion requests only to ready pods, and the caches may need them.
         if self._informers and not self._informers.has_synced and not self._declared.webhooks.conversions:
             return "the caches have not synced yet"
@@ -121,7 +124,7 @@ class Runtime:
         config = LeaseConfig(
             self._declared.name, identity, self._namespace, lease_s, lease_s * 2 / 3, lease_s * 2 / 15
         )
-        elector = LeaderElector(self._client, self._host, config)
+        elector = self._elector = LeaderElector(self._client, self._host, config)
         replaced = asyncio.Event()
 
         async def lead() -> None:

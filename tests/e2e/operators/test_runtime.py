@@ -24,8 +24,11 @@ asyncio.SelectorEventLoop.add_signal_handler = asyncio.AbstractEventLoop.add_sig
 class Signing(Reconciler[Widget]):
     resource = Widget
 
+    def __init__(self) -> None:
+        self.signature = self.config
+
     async def reconcile(self, widget: Widget) -> None:
-        widget.status.text = self.config
+        widget.status.text = self.signature
 
 
 def holder(api: Cluster, space: str) -> str:
