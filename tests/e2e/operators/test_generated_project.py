@@ -40,7 +40,7 @@ def test_its_tests_pass(tmp_path: Path) -> None:
 @pytest.mark.parametrize("flags", [(), ("--webhooks",)], ids=["plain", "webhooks"])
 def test_it_survives_every_fault(tmp_path: Path, flags: tuple[str, ...]) -> None:
     printed = python(create_project(tmp_path, *flags), "pytest", "--argosy-explore-budget=1h")
-    assert re.search(r"(\d+) of \1 ", printed), printed
+    assert re.search(r"No findings at (\d+) of \1 fault points \(\1 passed\)", printed), printed
 
 
 @pytest.mark.soak
