@@ -1,10 +1,12 @@
-"""docs/guides/testing/sdk.md shows the examples to the letter, and they are as short as it says."""
+"""The SDK's guides show the examples to the letter, and the examples stay short."""
 
 import pytest
 
 from tests.root import ROOT
 
-PAGE = (ROOT / "docs/guides/testing/sdk.md").read_text(encoding="utf-8")
+PAGE = "".join(
+    (ROOT / "docs/guides/testing" / name).read_text(encoding="utf-8") for name in ("sdk.md", "operators.md")
+)
 
 
 @pytest.mark.parametrize(

@@ -1,48 +1,47 @@
 """An operator: every Website has a Deployment that serves its text, and tells how many of its pods are ready."""
 
-import asyncio
 import os
 
-from argosy import Client, Context, Controller, JsonObject, ResourceName, meta, real_host, run_controllers
+from argosy import Column, CustomResource, JsonObject, Model, Operator, Reconciler, meta
 
-WEBSITES = ResourceName("example.com", "v1", "websites")
-DEPLOYMENTS = ResourceName("apps", "v1", "deployments")
 IMAGE = os.environ.get("WEBSITE_IMAGE", "busybox:1.35")
 SERVE = 'echo "$TEXT" > index.html && exec httpd -f -p 8080'
+COLUMNS = [Column("Text", ".spec.text"), Column("Ready", ".status.ready")]
 
 
-class Websites(Controller[None]):
-    name, watches, writes = "websites", (WEBSITES, DEPLOYMENTS), (WEBSITES, DEPLOYMENTS)
-
-    def __init__(self, context: Context[None]) -> None:
-        super().__init__(context)
-        for each in self.watches:  # a Deployment has its website's name, hence its key
-            self.enqueue_changes(self.informer(each))
-
-    async def reconcile(self, key: str) -> None:
-        site = self.informer(WEBSITES).get(key)
-        if site is None or meta.is_deleting(site):
-            return  # the garbage collector removes what the website owns
-        current = await self.writer(DEPLOYMENTS).apply(deployment(site), field_manager=self.name, force=True)
-        status = {"ready": meta.status(current).get("readyReplicas", 0)}
-        if meta.status(site) != status:
-            await self.writer(WEBSITES).update_status({**site, "status": status})
+class WebsiteSpec(Model):
+    text: str
+    replicas: int = 1
 
 
-def deployment(site: JsonObject) -> JsonObject:
-    labels, text = {"website": meta.name(site)}, {"name": "TEXT", "value": meta.spec(site)["text"]}
+class WebsiteStatus(Model):
+    ready: int = 0
+
+
+class Website(CustomResource, group="example.com", version="v1", short_names=["site"], columns=COLUMNS):
+    spec: WebsiteSpec
+    status: WebsiteStatus = WebsiteStatus()
+
+
+class Websites(Reconciler[Website]):
+    resource = Website
+    owns = ("deployments",)
+
+    async def reconcile(self, site: Website) -> None:
+        current = await self.apply(site, deployment(site))
+        site.status.ready = meta.status(current).get("readyReplicas", 0)
+
+
+def deployment(site: Website) -> JsonObject:
+    labels, text = {"website": site.name}, {"name": "TEXT", "value": site.spec.text}
     server = {"name": "web", "image": IMAGE, "command": ["sh", "-c", SERVE], "env": [text]}
     containers = [{**server, "readinessProbe": {"tcpSocket": {"port": 8080}, "periodSeconds": 1}}]
     pod = {"metadata": {"labels": labels}, "spec": {"terminationGracePeriodSeconds": 0, "containers": containers}}
-    spec = {"replicas": meta.spec(site)["replicas"], "selector": {"matchLabels": labels}, "template": pod}
-    metadata = {"name": meta.name(site), "namespace": meta.namespace(site)}
-    owned = {**metadata, "ownerReferences": [meta.owner_reference(site)]}
-    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": owned, "spec": spec}
+    spec = {"replicas": site.spec.replicas, "selector": {"matchLabels": labels}, "template": pod}
+    return {"apiVersion": "apps/v1", "kind": "Deployment", "metadata": {"name": site.name}, "spec": spec}
 
 
-async def main() -> None:
-    async with Client.from_kubeconfig() as client:
-        await run_controllers(Context(None, real_host(), client), [Websites])
+operator = Operator("website-operator", [Websites])
 
-
-asyncio.run(main())
+if __name__ == "__main__":
+    operator.main()

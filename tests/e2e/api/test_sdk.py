@@ -56,7 +56,9 @@ def test_example_operator_reconciles_websites(cluster: Cluster, tmp_path: Path) 
     cluster.kubectl("apply", "-f", str(EXAMPLES / "websites.yaml"))
     cluster.wait("crd/websites.example.com", "condition=Established")
     try:
-        with run_example(cluster, tmp_path, "website_operator.py") as printed:
+        with run_example(
+            cluster, tmp_path, "website_operator.py", "--no-leader-elect", "--log-level=warning"
+        ) as printed:
             cluster.kubectl("apply", "-f", str(EXAMPLES / "hello.yaml"), *space)
             cluster.wait("website/hello", "jsonpath={.status.ready}=2", *space)
             page = cluster.kubectl("exec", "deployment/hello", *space, "--", "wget", "-qO-", "http://127.0.0.1:8080")
