@@ -102,10 +102,13 @@ class HttpSession:
         await self._upgrading_session.close()
         await self._connector.close()
 
+    def _check_open(self) -> None:
+        if self._session.closed:
+            raise RpcError(Code.CANCELLED, "the client is closed") from None
+
     def _options(self, credential: Credential, headers: Headers) -> dict[str, Any]:
         """Return the arguments that requests and WebSockets share."""
-        if self._session.closed:
-            raise RpcError(Code.CANCELLED, "the client is closed")
+        self._check_open()
         given = {name.lower() for name, _ in headers}
         merged = [*(header for header in self._headers if header[0].lower() not in given), *headers]
         if credential.authorization and "authorization" not in given:
@@ -121,14 +124,18 @@ class HttpSession:
     async def _send(
         self, credential: Credential, method: str, path: str, headers: Headers, body: bytes
     ) -> aiohttp.ClientResponse:
-        response = await self._session.request(
-            method,
-            URL(self._base_url + path, encoded=True),
-            data=body or None,
-            allow_redirects=False,
-            middlewares=None if method == "GET" else (self._send_once,),
-            **self._options(credential, headers),
-        )
+        try:
+            response = await self._session.request(
+                method,
+                URL(self._base_url + path, encoded=True),
+                data=body or None,
+                allow_redirects=False,
+                middlewares=None if method == "GET" else (self._send_once,),
+                **self._options(credential, headers),
+            )
+        except Exception:
+            self._check_open()  # aiohttp repeats a GET that `close` interrupted, and then fails an assertion.
+            raise
         if "Warning" in response.headers:
             found = _WARNING.findall(", ".join(response.headers.getall("Warning")))
             try:

@@ -114,3 +114,17 @@ async def test_a_server_without_aggregated_discovery(server: ScriptedServer) -> 
     assert [(each.api_version, each.plural, each.namespaced) for each in found.resources] == [("v1", "pods", True)]
     assert found.stale == ("down.example.com/v1",)
     assert [request.path for request in server.seen] == ["/api", "/api/v1", "/apis", "/apis/down.example.com/v1"]
+
+
+@scene("server.run")
+async def test_closing_the_client_fails_a_read_that_awaits_its_response(server: ScriptedServer) -> None:
+    client = server.connect()
+
+    async def close_client(_: web.BaseRequest) -> web.StreamResponse:
+        await client.close()
+        return web.Response()
+
+    await client.pods.get("a")
+    server.queued.append(close_client)
+    with pytest.raises(ApiError, match="the client is closed"):
+        await client.pods.get("a")
