@@ -111,8 +111,7 @@ class _Exploration:
         report.points = [point for point in points if replay or point.fault in (settings.faults or [point.fault])]
         report.steps = [str(step) for step in baseline.steps]
         report.varying_fields = baseline.list_varying_fields()
-        report.results = {point: result for point, result in report.results.items() if result == "passed"}
-        report.findings, report.is_replay = [], replay is not None
+        report.results, report.findings, report.is_replay = {}, [], replay is not None
         report.patience_s = settings.patience_s or PATIENCE_S
         if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
             report.patience_s = min(PATIENCE_S, max(MIN_PATIENCE_S, settings.budget_s / 3))

@@ -35,10 +35,19 @@ class Learning:
     async def learn(self) -> None:
         """Run the scenario three times. Raises SetupError unless the runs pass and agree."""
         first = await self._run_first()
+        if not any(call.is_change for call in first.calls):
+            if not self._wait_longer():
+                raise SetupError(_explain_idle_operator(first))
+            await self.learn()
+            return
         self.job = replace(
             self.job, restless=first.restless, is_isolated=bool(first.ports) and self._pool.max_runs > 1
         )
         outcomes = await asyncio.gather(self._run(), self._run())
+        have_passed = all(outcome.trace and not outcome.failure for outcome in outcomes)
+        if have_passed and not _all_agree(first, outcomes, self.job) and self._wait_longer():
+            await self.learn()
+            return
         if self._pool.max_runs > 1 and not _all_agree(first, outcomes, self.job):
             reason = f"listens on port {min(first.ports)}" if first.ports else "behaves differently in parallel runs"
             self.job = replace(self.job, is_isolated=False)
@@ -48,6 +57,16 @@ class Learning:
                 self._pool.max_runs = 1
             outcomes = (serial[0], serial[1])
         self._adopt([first, *(_require_trace(outcome, "passed once but then failed") for outcome in outcomes)])
+        for message in first.refusals:
+            self._note(f"RBAC denies a request even without a fault: {message}")
+
+    def _wait_longer(self) -> bool:
+        """Make the clean runs wait as long as the slow one, and return False if they already do."""
+        if self.job.settings.settle_s >= SLOW_SETTLE_S:
+            return False
+        self._note(f"The operator may need more time; trying again with --settle {SLOW_SETTLE_S:g}s.")
+        self.job = replace(self.job, settings=replace(self.job.settings, settle_s=SLOW_SETTLE_S))
+        return True
 
     async def check_slowly(self) -> bool:
         """Run the scenario with long pauses, and learn again if that ends differently. Return whether it did."""
@@ -78,10 +97,6 @@ class Learning:
         trace = _require_trace(outcome, "fails")
         if not trace.steps:
             raise SetupError("the test starts no operator; start it with `cluster.spawn`")
-        if not any(call.is_change for call in trace.calls):
-            raise SetupError(_explain_idle_operator(trace))
-        for message in trace.refusals:
-            self._note(f"RBAC denies a request even without a fault: {message}")
         return trace
 
     async def _run(self, settings: Settings | None = None) -> Outcome:

@@ -11,7 +11,9 @@ from argosy.explore.core.points import Point
 from argosy.explore.core.trace import READS, Call, Trace
 
 MAX_REPEATS: Final = 3
-"""How many identical requests in one step get faults if they change nothing. A polling operator makes any number."""
+"""How many identical requests in one step get faults if they change nothing or may be heartbeats.
+A polling operator makes any number of them.
+"""
 MAX_SPAN: Final = 3
 """The most steps whose events one fault holds back."""
 MAX_STALE_DELETIONS: Final = 3
@@ -45,7 +47,8 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
         similar = earlier[call.step, call.verb, resource]
         similar.append(call)
         repeats[call.step, call.verb, resource, stable, call.is_change] += 1
-        if not call.is_change and repeats[call.step, call.verb, resource, stable, False] > MAX_REPEATS:
+        may_be_routine = not call.is_change or (bool(baseline.restless) and call.verb in ("update", "patch"))
+        if may_be_routine and repeats[call.step, call.verb, resource, stable, call.is_change] > MAX_REPEATS:
             continue
         matching = [c for c in similar if namespace in ("", c.target.namespace) and name in ("", c.target.name)]
         # An ApiFault counts only the requests that its effect can apply to.

@@ -1,6 +1,7 @@
 """An operator without any Kubernetes library, which gives each labelled ConfigMap two Secrets.
 
-With the argument `buggy`, it takes the first Secret to mean that both exist. With `port=N`, it listens on that port.
+With the argument `buggy`, it takes the first Secret to mean that both exist. With `slow`, it pauses first.
+With `port=N`, it listens on that port.
 """
 
 import base64
@@ -40,6 +41,7 @@ def request(path: str, body: dict | None = None):
 
 
 def reconcile(metadata: dict) -> None:
+    time.sleep(3 * ("slow" in sys.argv))
     owner = {"apiVersion": "v1", "kind": "ConfigMap", "name": metadata["name"], "uid": metadata["uid"]}
     for half in ("left", "right"):
         try:

@@ -134,3 +134,9 @@ def test_an_interrupted_exploration_leaves_nothing_behind(number: int, code: int
         wait_until(lambda: list_processes(os.environ["TMPDIR"], b"sleep\x001000"))
         os.killpg(process.pid, number)
         assert process.wait() == code
+
+
+@pytest.mark.soak
+def test_an_operator_that_pauses_before_it_acts_is_given_more_time() -> None:
+    done = explore(f"{OPERATOR} buggy slow", "--fault=crash", "--patience=10s")
+    assert done.returncode == 1 and "Secret default/web-right is missing" in done.stdout, done.stdout + done.stderr
