@@ -6,8 +6,8 @@
 `event` only queues, and `run` writes on a best-effort basis. As in client-go `tools/record/events_cache.go`,
 identical Events are counted, similar ones are aggregated, and each object is rate limited.
 
-During a burst of other writes, Normal Events are delayed but keep their timestamps (`argosy/sdk/traffic.py`). A
-Warning is sent at once, together with everything queued before it.
+If deferred writes are enabled (`argosy/sdk/traffic.py`), Normal Events are delayed during a burst of other writes but
+keep their timestamps. A Warning is sent at once, together with everything queued before it.
 """
 
 from __future__ import annotations
@@ -44,10 +44,14 @@ SIMILAR_EVENTS: Final = 10
 SIMILAR_WITHIN_S: Final = 600.0
 BURST: Final = 25
 REFILL_PER_S: Final = 1 / 300
-"""The rate limit per object: a burst of 25 Events, then one every five minutes."""
-MAX_MESSAGE_CHARS: Final = 1024
+"""The rate limit per object and Event type: a burst of 25 Events, then one every five minutes."""
+MAX_MESSAGE_CHARS: Final = 16 << 10
+"""Enough for a probe's whole output. The API's limit of 1,024 applies only to Events with an `eventTime`."""
 ATTEMPTS: Final = 3
+UNAVAILABLE_ATTEMPTS: Final = 16
+"""The number of attempts while the API server is unavailable. They span about two minutes, as in client-go."""
 RETRY_S: Final = 1.0
+MAX_RETRY_S: Final = 10.0
 
 
 @dataclass
@@ -74,22 +78,24 @@ class EventCorrelator:
     def correlate(self, event: JsonObject, now_s: float) -> tuple[JsonObject, str] | None:
         """Return the Event to write and its key for `remember`, or None if its object is rate limited.
 
-        A repeated Event gets its earlier name and a higher count.
+        A repeated Event gets its earlier name and a higher count, which includes rate-limited repeats.
         """
-        source = _cache_key(event["source"]) + _cache_key(event["involvedObject"])
-        if not self._take_token(source, now_s):
-            return None
-        alike = source + _cache_key([event["type"], event["reason"], event["reportingComponent"]])
-        key = alike + event["message"]
+        involved = event["involvedObject"]
+        # Only the key of identical Events tells a pod's containers apart.
+        source = _cache_key(event["source"]) + _cache_key({**involved, "fieldPath": ""}) + event["type"]
+        alike = source + _cache_key([event["reason"], event["reportingComponent"]])
+        key = alike + _cache_key([involved.get("fieldPath", ""), event["message"]])
         if self._should_aggregate(alike, event["message"], now_s):
             event = {**event, "message": f"(combined from similar events): {event['message']}"}
             key = alike
-        before = _lru_get(self._written, key)
-        if before is None:
-            return event, key
-        name, count, first = before
-        metadata = {**event["metadata"], "name": name}
-        return {**event, "metadata": metadata, "count": count + 1, "firstTimestamp": first}, key
+        if before := _lru_get(self._written, key):
+            name, count, first = before
+            metadata = {**event["metadata"], "name": name}
+            event = {**event, "metadata": metadata, "count": count + 1, "firstTimestamp": first}
+        if not self._take_token(source, now_s):
+            self.remember(key, event)
+            return None
+        return event, key
 
     def remember(self, key: str, written: JsonObject) -> None:
         _lru_put(self._written, key, (meta.name(written), written["count"], written["firstTimestamp"]))
@@ -123,8 +129,7 @@ class EventCorrelator:
 class EventRecorder:
     """Queues and writes the Events of one component. Nothing is written unless `run` is running.
 
-    Repeated Events are counted and rate limited, and Events are dropped if the queue is full. While the client is
-    busy with other writes, Normal Events can be up to 20 seconds late.
+    Repeated Events are counted and rate limited, and Events are dropped if the queue is full.
     """
 
     def __init__(self, client: Client, host: Host, component: str, *, node: str = "") -> None:
@@ -246,7 +251,7 @@ class EventRecorder:
             self.dropped += 1
             return
         final, key = correlated
-        for attempt in range(ATTEMPTS):
+        for attempt in range(UNAVAILABLE_ATTEMPTS):
             try:
                 async with self._traffic.low_priority_write():
                     await self._write(final)
@@ -257,7 +262,9 @@ class EventRecorder:
                     log.debug("event rejected", reason=final["reason"], error=error.message)
                     break
                 log.debug("failed to write event", reason=final["reason"], attempt=attempt, error=error.message)
-                await asyncio.sleep(RETRY_S * (0.5 + self._host.rng.random()))
+                if error.code != 503 and attempt + 1 >= ATTEMPTS:
+                    break
+                await asyncio.sleep(min(MAX_RETRY_S, RETRY_S * 2**attempt) * (0.5 + self._host.rng.random()))
         self._correlator.forget(key)
         self.dropped += 1
 

@@ -2,16 +2,18 @@
 
 When a thousand pods start, most writes are Events and intermediate statuses. Sent at once, they would delay the
 bindings and the Ready statuses. `Client.call` counts writes, and the event recorder and the kubelet's status reporter
-wait.
+wait. Clients can see the delay, so nothing waits unless ARGOSY_DEFER_WRITES is 1.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
 from collections.abc import AsyncIterator
 from typing import Final
 
+DEFER_WRITES_ENV_VAR: Final = "ARGOSY_DEFER_WRITES"
 BURST_THRESHOLD_WRITES: Final = 8
 """The number of concurrent writes that counts as a burst."""
 BURST_COOLDOWN_S: Final = 0.25
@@ -23,6 +25,8 @@ MAX_LOW_PRIORITY_WRITES: Final = 64
 
 class WriteTracker:
     def __init__(self) -> None:
+        self.defers_writes = os.environ.get(DEFER_WRITES_ENV_VAR) == "1"
+        """Whether low-priority writes wait for a burst to end."""
         self._writes = 0
         """The number of writes in flight, excluding low-priority ones."""
         self.is_bursting = False
@@ -51,7 +55,7 @@ class WriteTracker:
 
     async def wait_for_burst_end(self, timeout_s: float, wake_event: asyncio.Event) -> None:
         """Wait until the current burst ends, the caller sets `wake_event`, or `timeout_s` seconds pass."""
-        if not self.is_bursting or timeout_s <= 0:
+        if not self.defers_writes or not self.is_bursting or timeout_s <= 0:
             return
         wake_event.clear()
         self._waiting[wake_event] = None

@@ -52,7 +52,7 @@ def inherit_environment(names: Sequence[str]) -> dict[str, str]:
 
 def child_environment() -> dict[str, str]:
     """Return the environment of a cluster's processes on the host."""
-    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH")), **LOW_OVERHEAD_ENV}
+    return {**inherit_environment(("PATH", "HOME", "LANG", "PYTHONPATH", "ARGOSY_DEFER_WRITES")), **LOW_OVERHEAD_ENV}
 
 
 def kill_session(leader: subprocess.Popen[bytes]) -> None:

@@ -1,6 +1,6 @@
 """A Deployment of 2,000 pods on 500 hollow nodes: how long until all are ready, and what a pod costs meanwhile.
 
-Events give way to other writes, so the last of them arrive after the pods are ready: both times are told.
+The last Events arrive after the pods are ready, especially with ARGOSY_DEFER_WRITES=1, so both times are reported.
 """
 
 from __future__ import annotations

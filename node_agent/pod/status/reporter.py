@@ -1,7 +1,7 @@
 """Writes one pod's status and finally deletes its object. It is level-triggered: the newest status wins.
 
-Each pod has its own task, so an unavailable API server blocks no container. During a burst of writes, the status of a
-starting pod yields to them, since it would probably be outdated on arrival.
+Each pod has its own task, so an unavailable API server blocks no container. If deferred writes are enabled, the
+status of a starting pod yields to a burst of other writes, since it would probably be outdated on arrival.
 """
 
 from __future__ import annotations

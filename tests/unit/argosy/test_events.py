@@ -21,13 +21,16 @@ POD: JsonObject = {
 }
 
 
-def run(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]], *, in_a_rush: bool = False) -> None:
+def run(
+    body: Callable[[MemoryApi, EventRecorder], Awaitable[None]], *, in_a_rush: bool = False, defers: bool = False
+) -> None:
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)
         api = MemoryApi(host)
         client = await api.client(MemoryNetwork(SeededRng(1)).host("one"))
         recorder = EventRecorder(client, host, "tester", node="node-1")
         task = asyncio.get_running_loop().create_task(recorder.run())
+        client.traffic.defers_writes |= defers
         with simulate_write_burst(client.traffic) if in_a_rush else contextlib.nullcontext():
             await body(api, recorder)
         task.cancel()
@@ -101,7 +104,7 @@ async def test_api_failure_drops_only_that_event(api: MemoryApi, recorder: Event
     await recorder.flush(10)
     api.fail = lambda _verb, _resource, _obj: errors.unavailable("away")
     recorder.event(POD, "Normal", "B", "m")
-    await recorder.flush(60)
+    await recorder.flush(300)
     api.fail = lambda _verb, _resource, _obj: None
     recorder.event(POD, "Normal", "C", "m")
     await recorder.flush(10)
@@ -122,11 +125,72 @@ async def test_event_gets_a_uuid_name_when_the_objects_name_is_unusable(
     assert all(":" not in each["metadata"]["name"] and len(each["metadata"]["name"]) == 36 for each in events)
 
 
+@scene(run)
+async def test_warnings_share_one_limit_per_pod_and_leave_normal_events_alone(
+    api: MemoryApi, recorder: EventRecorder
+) -> None:
+    for _ in range(30):
+        recorder.event(POD, "Warning", "Unhealthy", "m", field_path="spec.containers{a}")
+    recorder.event(POD, "Warning", "Failed", "m", field_path="spec.containers{b}")
+    recorder.event(POD, "Normal", "Killing", "m", field_path="spec.containers{a}")
+    await recorder.flush(1)
+    assert [event["reason"] for event in api.all("events")] == ["Unhealthy", "Killing"]
+
+
+@scene(run)
+async def test_rate_limited_repeats_are_still_counted(api: MemoryApi, recorder: EventRecorder) -> None:
+    for _ in range(40):
+        recorder.event(POD, "Warning", "Unhealthy", "m")
+    await asyncio.sleep(301)
+    recorder.event(POD, "Warning", "Unhealthy", "m")
+    await recorder.flush(1)
+    assert [event["count"] for event in api.all("events")] == [41]
+
+
+@scene(run)
+async def test_containers_have_their_own_events_but_are_aggregated_together(
+    api: MemoryApi, recorder: EventRecorder
+) -> None:
+    for name in "ab":
+        recorder.event(POD, "Normal", "Started", "m", field_path=name)
+    for name in "abcdefghijkl":
+        recorder.event(POD, "Normal", "Pulled", name, field_path=name)
+    await recorder.flush(1)
+    assert [event["count"] for event in api.all("events")] == [1] * (2 + 9) + [3]
+
+
+@scene(run)
+async def test_a_probes_whole_output_fits_in_an_event(api: MemoryApi, recorder: EventRecorder) -> None:
+    message = "Liveness probe failed: " + "x" * 10_240
+    recorder.event(POD, "Warning", "Unhealthy", message)
+    await recorder.flush(1)
+    assert api.all("events")[0]["message"] == message
+
+
+@scene(run)
+async def test_an_event_survives_a_minute_without_the_api_server(api: MemoryApi, recorder: EventRecorder) -> None:
+    api.fail = lambda _verb, _resource, _obj: errors.unavailable("away")
+    recorder.event(POD, "Normal", "A", "m")
+    await asyncio.sleep(60)
+    api.fail = lambda _verb, _resource, _obj: None
+    await recorder.flush(60)
+    assert [event["reason"] for event in api.all("events")] == ["A"]
+
+
 def pod(number: int) -> JsonObject:
     return {**POD, "metadata": {"name": f"web-{number}", "namespace": "prod", "uid": f"u{number}"}}
 
 
 def run_in_a_rush(body: Callable[[MemoryApi, EventRecorder], Awaitable[None]]) -> None:
+    run(body, in_a_rush=True, defers=True)
+
+
+def test_events_are_not_deferred_by_default() -> None:
+    async def body(api: MemoryApi, recorder: EventRecorder) -> None:
+        recorder.event(POD, "Normal", "Created", "m")
+        await asyncio.sleep(0.1)
+        assert len(api.all("events")) == 1
+
     run(body, in_a_rush=True)
 
 

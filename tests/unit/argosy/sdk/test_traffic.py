@@ -9,6 +9,11 @@ from tests.rush import simulate_write_burst
 from tests.sim import virtual
 
 
+@pytest.fixture(autouse=True)
+def _enable_deferred_writes(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("ARGOSY_DEFER_WRITES", "1")
+
+
 async def waited_s(traffic: WriteTracker, most_s: float, go: asyncio.Event | None = None) -> float:
     loop = asyncio.get_running_loop()
     begun_s = loop.time()
