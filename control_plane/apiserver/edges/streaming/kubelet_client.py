@@ -102,9 +102,10 @@ async def open_log(
     """Yield a container's log as it arrives, or nothing if the pod has no node.
 
     `query` holds PodLogOptions as REST query parameters. Close the iterator to stop following. Raises ApiError if the
-    options are invalid or the kubelet rejects the request.
+    options are invalid, the Node is gone, or the kubelet rejects the request.
     """
     path = pods.kubelet_log_path(pod, query)
+    pods.check_node_exists(pod, node)
     if node is None:
         return
     response = await get_from_kubelet(dialer, node, pod, path, "log")

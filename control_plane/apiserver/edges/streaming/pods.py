@@ -58,6 +58,13 @@ def require_node(pod: JsonObject) -> None:
         raise status.bad_request(f"pod {pod['metadata']['name']} does not have a host assigned")
 
 
+def check_node_exists(pod: JsonObject, node: JsonObject | None) -> None:
+    """Raise ApiError 404 if the pod is bound to a Node that does not exist."""
+    name = (pod.get("spec") or {}).get("nodeName")
+    if name and node is None:
+        raise status.not_found("", "nodes", str(name))
+
+
 def kubelet_log_path(pod: JsonObject, query: QueryParameters) -> str:
     """Return the kubelet API path and query for a log. Raises ApiError 400 or 422 if the options are invalid."""
     pairs: list[tuple[str, str]] = []

@@ -84,6 +84,7 @@ async def _log(
 ) -> web.StreamResponse:
     """Stream a container's log. The headers wait for the kubelet's response, so that its error can be returned."""
     path = pods.kubelet_log_path(pod, query)
+    pods.check_node_exists(pod, node)
     if requested_upgrade(request) == "websocket":
         return await _log_messages(request, pod, node, path, dialer)
     headers = {"Content-Type": "text/plain", "Cache-Control": "no-cache, private", **audit_and_flow_headers(request)}

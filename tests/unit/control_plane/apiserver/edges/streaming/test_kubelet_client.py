@@ -40,3 +40,9 @@ async def test_grpc_side_open_exec(path: Any) -> None:
     with pytest.raises(ApiError) as refused:
         await nodes.open_exec(path.dialer, path.pod, path.node, ExecOptions(command=("x",)))
     assert refused.value.code == 400
+
+
+@scene(stream_path)
+async def test_the_log_of_a_pod_whose_node_is_gone_is_an_error(path: Any) -> None:
+    with pytest.raises(ApiError, match=r'nodes ".*" not found'):
+        await anext(nodes.open_log(path.dialer, path.pod, None, {}))
