@@ -47,8 +47,8 @@ class PodRuntimeInfo:
     """The Services to choose from. A pod sees those of its namespace, and default/kubernetes."""
 
 
-def expand_variables(text: str, values: Mapping[str, str]) -> str:
-    """Replace $(NAME) by its value; an unknown name stays as it is, $$ is a dollar sign."""
+def expand_variables(text: str, values: Mapping[str, str], missing: list[str] | None = None) -> str:
+    """Replace $(NAME) by its value, and $$ by a dollar sign. An unknown name stays, and is added to `missing`."""
     parts: list[str] = []
     at = 0
     while True:
@@ -62,6 +62,8 @@ def expand_variables(text: str, values: Mapping[str, str]) -> str:
             at = dollar + 2
         elif following == "(" and (end := text.find(")", dollar)) > 0:
             name = text[dollar + 2 : end]
+            if missing is not None and name not in values:
+                missing.append(name)
             parts.append(values.get(name, f"$({name})"))
             at = end + 1
         else:
@@ -86,14 +88,22 @@ def decode_data(obj: JsonObject, secret: bool) -> dict[str, bytes]:
     return result
 
 
+def _cluster_ip(service: JsonObject) -> str:
+    ip = str(meta.spec(service).get("clusterIP") or "")
+    return "" if ip == "None" else ip
+
+
+def _variable_data(obj: JsonObject, resource: str) -> dict[str, bytes]:
+    """Return the keys of a ConfigMap or Secret that can become variables, which excludes `binaryData`."""
+    return decode_data({**obj, "binaryData": None}, resource == SECRET_RESOURCE)
+
+
 def service_variables(services: Iterable[JsonObject]) -> dict[str, str]:
     """Return the Docker-link style variables for the Services that have a cluster IP."""
     result: dict[str, str] = {}
     for service in services:
-        spec = meta.spec(service)
-        ip = str(spec.get("clusterIP") or "")
-        ports = spec.get("ports") or []
-        if ip in ("", "None") or not ports:
+        ip, ports = _cluster_ip(service), meta.spec(service).get("ports") or []
+        if not ip or not ports:
             continue
         prefix = meta.name(service).upper().replace("-", "_")
         shown_ip = f"[{ip}]" if ":" in ip else ip
@@ -126,12 +136,13 @@ async def build_environment(
     lookup fails.
     """
     linked = meta.spec(pod).get("enableServiceLinks", True)
-    visible = [
-        service
-        for service in runtime_info.services
-        if meta.key(service) == "default/kubernetes" or (linked and meta.namespace(service) == meta.namespace(pod))
-    ]
-    services = service_variables(visible)
+    visible: dict[str, JsonObject] = {}
+    for service in runtime_info.services:
+        if meta.key(service) == "default/kubernetes":
+            visible.setdefault("kubernetes", service)
+        elif linked and meta.namespace(service) == meta.namespace(pod) and _cluster_ip(service):
+            visible[meta.name(service)] = service
+    services = service_variables(visible.values())
     values: dict[str, str] = {}
     for source in container.get("envFrom") or []:
         values.update(await _from_source(pod, source, lookup))
@@ -166,7 +177,7 @@ async def _from_source(pod: JsonObject, source: JsonObject, lookup: ObjectGetter
             if reference.get("optional"):
                 return {}
             raise ContainerConfigError(f'{label} "{reference["name"]}" not found')
-        content = decode_data(found, kind == SECRET_RESOURCE)
+        content = _variable_data(found, kind)
         return {
             prefix + key: value.decode("utf-8", "surrogateescape")
             for key, value in content.items()
@@ -227,7 +238,7 @@ async def _key(pod: JsonObject, reference: JsonObject, kind: str, label: str, lo
         if optional:
             return None
         raise ContainerConfigError(f'{label.lower()} "{name}" not found')
-    content = decode_data(found, kind == SECRET_RESOURCE).get(key)
+    content = _variable_data(found, kind).get(key)
     if content is None:
         if optional:
             return None

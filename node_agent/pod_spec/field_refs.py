@@ -10,6 +10,7 @@ from argosy.node_agent.pod_spec.resources import effective_limit, resource_quant
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
+_ESCAPES = dict(zip('"\\\a\b\f\n\r\t\v', '"\\abfnrtv', strict=True))
 _SUBSCRIPT = re.compile(r"(metadata\.(?:labels|annotations))\['(.*)'\]")
 
 
@@ -45,12 +46,21 @@ def resolve_field_ref(pod: JsonObject, path: str, pod_ips: Sequence[str], host_i
 
 def format_map(values: Mapping[str, str]) -> str:
     """Format labels or annotations for a downward API file, as sorted `key="escaped value"` lines."""
-    return "\n".join(f"{key}={_quote(value)}" for key, value in sorted(values.items()))
+    return "\n".join(f"{key}={go_quote(value)}" for key, value in sorted(values.items()))
 
 
-def _quote(text: str) -> str:
-    escapes = {'"': '\\"', "\\": "\\\\", "\n": "\\n", "\t": "\\t", "\r": "\\r"}
-    return '"' + "".join(escapes.get(char, char) for char in text) + '"'
+def go_quote(text: str) -> str:
+    """Quote text as Go's `%q` does, escaping every character that is not printable."""
+    return '"' + "".join(map(_escape, text)) + '"'
+
+
+def _escape(char: str) -> str:
+    if char in _ESCAPES:
+        return "\\" + _ESCAPES[char]
+    if char.isprintable():
+        return char
+    code = ord(char)
+    return f"\\x{code:02x}" if code < 0x80 else f"\\u{code:04x}" if code < 0x10000 else f"\\U{code:08x}"
 
 
 def resolve_resource_field_ref(

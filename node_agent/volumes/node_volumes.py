@@ -244,9 +244,12 @@ class NodeVolumes:
     def _sub_path(self, entry: JsonObject, env: Mapping[str, str]) -> str:
         path = str(entry.get("subPath") or "")
         if entry.get("subPathExpr"):
-            path = expand_variables(str(entry["subPathExpr"]), env)
-            if "$(" in path:
-                raise VolumeError(str(entry["name"]), f"subPathExpr names a variable that is not set: {path}")
+            # An empty variable would expose the parent directory, so it counts as missing, as upstream.
+            missing: list[str] = []
+            path = expand_variables(str(entry["subPathExpr"]), {key: env[key] for key in env if env[key]}, missing)
+            if missing:
+                message = f"missing value for {', '.join(sorted(set(missing)))}: it is empty or not set"
+                raise VolumeError(str(entry["name"]), message)
         if path.startswith("/") or ".." in path.split("/"):
             raise VolumeError(str(entry["name"]), f"subPath {path!r} must be relative, without '..'")
         return path

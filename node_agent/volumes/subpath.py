@@ -69,11 +69,17 @@ def _step(folder: int, part: str, relative: str, *, create: bool) -> int:
     try:
         os.mkdir(part, 0o750, dir_fd=folder)
     except FileExistsError:
-        pass
-    folder_fd = os.open(part, flags, dir_fd=folder)
-    real = os.stat(folder)
-    os.chmod(f"/proc/self/fd/{folder_fd}", stat.S_IMODE(real.st_mode))
-    os.chown(f"/proc/self/fd/{folder_fd}", -1, real.st_gid)
+        # A container created it first. It is the container's, so its mode and group stay.
+        return os.open(part, flags, dir_fd=folder)
+    # O_DIRECTORY fails if a container has replaced the new directory with a file or a link.
+    folder_fd = os.open(part, flags | os.O_DIRECTORY, dir_fd=folder)
+    try:
+        real = os.stat(folder)
+        os.chmod(f"/proc/self/fd/{folder_fd}", stat.S_IMODE(real.st_mode))
+        os.chown(f"/proc/self/fd/{folder_fd}", -1, real.st_gid)
+    except OSError:
+        os.close(folder_fd)
+        raise
     return folder_fd
 
 

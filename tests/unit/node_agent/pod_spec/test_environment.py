@@ -114,3 +114,28 @@ def test_unresolvable_variable_raises_a_config_error(source: JsonObject, message
 def test_ipv6_services_are_bracketed() -> None:
     service = {"metadata": {"name": "six"}, "spec": {"clusterIP": "fd00::1", "ports": [{"port": 80}]}}
     assert service_variables([service])["SIX_PORT"] == "tcp://[fd00::1]:80"
+
+
+def test_binary_data_of_a_config_map_gives_no_variables() -> None:
+    objects = {("configmaps", "cfg"): {"metadata": {"name": "cfg"}, "data": {"a": "1"}, "binaryData": {"b": "AAE="}}}
+    found = variables({"name": "main", "envFrom": [{"configMapRef": {"name": "cfg"}}]}, objects)
+    assert "a" in found and "b" not in found
+    variable = {"name": "B", "valueFrom": {"configMapKeyRef": {"name": "cfg", "key": "b"}}}
+    with pytest.raises(ContainerConfigError, match="couldn't find key b"):
+        variables({"name": "main", "env": [variable]}, objects)
+
+
+@pytest.mark.parametrize("order", [1, -1])
+def test_a_service_named_kubernetes_in_the_pods_namespace_hides_the_default_one(order: int) -> None:
+    services = [
+        {"metadata": {"name": "kubernetes", "namespace": space}, "spec": {"clusterIP": ip, "ports": [{"port": port}]}}
+        for space, ip, port in (("default", "10.96.0.1", 443), ("own", "10.96.0.7", 80))
+    ]
+
+    async def lookup(*_key: str) -> None:
+        return None
+
+    pod = {"metadata": {"namespace": "own"}, "spec": {}}
+    found = dict(asyncio.run(build_environment(pod, {}, PodRuntimeInfo((), (), {}, services[::order]), lookup)))
+    assert found["KUBERNETES_SERVICE_HOST"] == "10.96.0.7"
+    assert "KUBERNETES_PORT_443_TCP" not in found

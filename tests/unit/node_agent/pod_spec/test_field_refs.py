@@ -17,3 +17,8 @@ def test_fields() -> None:
         resolve_field_ref(pod, "spec.containers", (), ())
     with pytest.raises(DownwardApiError, match="container other not found"):
         resolve_resource_field_ref(pod, {"containerName": "other", "resource": "limits.cpu"}, "", {})
+
+
+def test_unprintable_characters_of_annotations_are_escaped() -> None:
+    pod = make_pod(annotations={"a": "é\x1b\a\u00a0\\"})
+    assert resolve_field_ref(pod, "metadata.annotations", (), ()) == r'a="é\x1b\a\u00a0\\"'

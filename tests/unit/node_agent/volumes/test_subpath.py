@@ -62,3 +62,22 @@ def test_file_sub_path_is_cleaned_up_after_a_kubelet_restart(tmp_path: Path) -> 
     finally:
         Node(tmp_path).tear_down()
     assert os.listdir(tmp_path / "pods") == []
+
+
+def test_what_a_container_creates_first_keeps_its_mode(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    def lose_the_race(name: str, _mode: int, *, dir_fd: int) -> None:
+        os.close(os.open(name, os.O_CREAT, 0o600, dir_fd=dir_fd))
+        raise FileExistsError
+
+    tmp_path.chmod(0o777)
+    monkeypatch.setattr(os, "mkdir", lose_the_race)
+    os.close(open_inside(str(tmp_path), "key", create=True))
+    assert (tmp_path / "key").stat().st_mode & 0o777 == 0o600
+
+
+def test_an_empty_variable_does_not_expose_the_whole_volume(tmp_path: Path) -> None:
+    node, pod = Node(tmp_path), pod_with_volume({"emptyDir": {}})
+    node.set_up(pod)
+    mount = {"name": pod["spec"]["volumes"][0]["name"], "mountPath": "/data", "subPathExpr": "$(TENANT)"}
+    with pytest.raises(VolumeError, match="missing value for TENANT"):
+        node.volumes.mounts(pod, {"name": "main", "volumeMounts": [mount]}, {"TENANT": ""})
