@@ -239,7 +239,7 @@ class NodeAgent:
                 self.config.loopback_registry_hosts,
                 self._keyrings(),
             ),
-            probes=ProbeManager(self._host, machine.prober, self.recorder, self._wake),
+            probes=ProbeManager(self._host, machine.prober, self.recorder, self._on_probe_result),
             recorder=self.recorder,
             pods=self._client.pods,
             get_object=lookup,
@@ -274,6 +274,10 @@ class NodeAgent:
 
     def _wake(self, pod_uid: str) -> None:
         self.pods.wake(pod_uid)
+
+    def _on_probe_result(self, pod_uid: str) -> None:
+        if worker := self.pods.workers.get(pod_uid):
+            worker.on_probe_result()
 
     def _on_pod_relisted(self, pod_uid: str) -> None:
         worker = self.pods.workers.get(pod_uid)

@@ -9,8 +9,9 @@ from __future__ import annotations
 
 import asyncio
 import os
+import re
 import ssl
-from collections.abc import Awaitable, Callable, Mapping
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 from urllib.parse import urlsplit
@@ -20,10 +21,14 @@ from argosy.wire.renewed_tls import ReloadingTlsContext
 MAX_HEADER_BYTES = 64 << 10
 MAX_BODY_BYTES = 4 << 20
 CHUNK_BYTES = 64 << 10
+_STATUS_LINE = re.compile(r"HTTP/\d\.\d +(\d{3})(?: |$)", re.ASCII)
 
 
 class HttpError(Exception):
     """A request got no response: the connection was refused, reset or timed out, or did not speak HTTP."""
+
+    in_body = False
+    """Whether the response's headers had arrived, so that only its body is incomplete."""
 
 
 class DialError(HttpError):
@@ -41,6 +46,8 @@ class Request:
     """An http:// or https:// URL whose host is an IP address or a resolvable name."""
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
+    repeated_headers: Sequence[tuple[str, str]] = ()
+    """Further values of `headers`. `StreamHttpClient` sends each on its own line."""
 
 
 @dataclass(frozen=True)
@@ -138,13 +145,19 @@ class StreamHttpClient:
         server_name: str = "",
         into: BodySink | None = None,
     ) -> Response:
+        body = _Body(max_body_bytes, into)
+        failure: HttpError
         try:
             async with asyncio.timeout(timeout_s):
-                return await self._exchange(request, tls, _Body(max_body_bytes, into), server_name)
+                return await self._exchange(request, tls, body, server_name)
         except TimeoutError:
-            raise HttpTimeout(f"{request.url}: no response within {timeout_s:g} s") from None
-        except (OSError, ssl.SSLError, asyncio.IncompleteReadError, asyncio.LimitOverrunError, ValueError) as error:
-            raise HttpError(f"{request.url}: {describe_connection_error(error)}") from None
+            failure = HttpTimeout(f"{request.url}: no response within {timeout_s:g} s")
+        except asyncio.IncompleteReadError:
+            failure = HttpError(f"{request.url}: unexpected EOF")
+        except (OSError, ssl.SSLError, asyncio.LimitOverrunError, ValueError) as error:
+            failure = HttpError(f"{request.url}: {describe_connection_error(error)}")
+        failure.in_body = body.has_begun
+        raise failure
 
     async def _exchange(
         self, request: Request, tls: ssl.SSLContext | None, body: _Body, server_name: str
@@ -184,13 +197,17 @@ def describe_connection_error(error: BaseException) -> str:
 
 
 def _encode_headers(request: Request, target: str, host: str) -> bytes:
-    headers = {name.lower(): value for name, value in request.headers.items()}
-    headers.setdefault("host", host)
+    """Encode the request as Go does, with names such as `User-Agent`, since hand-written servers match their case."""
+    headers = {"host": host, **{name.lower(): value for name, value in request.headers.items()}}
+    headers["host"] = headers["host"] or host
     headers["connection"] = "close"
     headers.setdefault("accept", "*/*")
     if request.body or request.method in ("POST", "PUT", "PATCH"):
         headers["content-length"] = str(len(request.body))
-    lines = [f"{request.method} {target} HTTP/1.1", *(f"{name}: {value}" for name, value in headers.items())]
+    lines = [f"{request.method} {target} HTTP/1.1"]
+    for name, value in (*headers.items(), *request.repeated_headers):
+        if value or name not in ("accept", "user-agent"):  # An empty value removes these two.
+            lines.append(f"{'-'.join(map(str.capitalize, name.split('-')))}: {value}")
     if any("\r" in line or "\n" in line for line in lines):
         raise ValueError("the request line or a header contains a line break")
     return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1")
@@ -201,6 +218,7 @@ class _Body:
 
     def __init__(self, max_bytes: int, into: BodySink | None) -> None:
         self.buffer = bytearray()
+        self.has_begun = False
         self._max_bytes = max_bytes
         self._into = into
 
@@ -223,20 +241,36 @@ class _Body:
             size -= len(part)
 
 
-async def _read(reader: asyncio.StreamReader, method: str, body: _Body) -> Response:
-    while True:
-        head = (await reader.readuntil(b"\r\n\r\n")).decode("latin-1").split("\r\n")
-        words = head[0].split(" ", 2)
-        if len(words) < 2 or not words[0].startswith("HTTP/1.") or not words[1].isdecimal():
-            raise ValueError(f"malformed HTTP response {head[0][:80]!r}")
-        status = int(words[1])
-        if status >= 200 or status == 101:
-            break
+async def _read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
+    """Read a response's status and headers. As in Go, a line may end in CRLF or in a bare LF."""
+    first = await reader.readline()
+    if not first:
+        raise ValueError("EOF")
+    text = first.decode("latin-1").rstrip("\r\n")
+    if not (status := _STATUS_LINE.match(text)):
+        raise ValueError(f"malformed HTTP response {text[:80]!r}")
     headers: dict[str, str] = {}
-    for line in head[1:]:
+    name, size = "", len(first)
+    while line := (await reader.readuntil(b"\n")).decode("latin-1").rstrip("\r\n"):
+        size += len(line)
+        if size > MAX_HEADER_BYTES:
+            raise ValueError(f"the response's headers are larger than {MAX_HEADER_BYTES} bytes")
+        if name and line[0] in " \t":
+            headers[name] += f" {line.strip()}"
+            continue
         name, colon, value = line.partition(":")
-        if colon:
-            headers[name.strip().lower()] = value.strip()
+        if not colon:
+            raise ValueError(f"malformed MIME header line: {line[:80]!r}")
+        name = name.strip().lower()
+        headers[name] = value.strip()
+    return int(status[1]), headers
+
+
+async def _read(reader: asyncio.StreamReader, method: str, body: _Body) -> Response:
+    status, headers = await _read_head(reader)
+    while status < 200 and status != 101:
+        status, headers = await _read_head(reader)
+    body.has_begun = True
     if method == "HEAD" or status in (101, 204, 304):
         return Response(status, headers, b"")
     if headers.get("transfer-encoding", "").lower().endswith("chunked"):

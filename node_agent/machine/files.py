@@ -96,7 +96,7 @@ class NodeFiles:
         return path
 
     def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str:
-        text = _head(self._message_file(pod, status.name, status.attempt), MAX_TERMINATION_MESSAGE_BYTES)
+        text = _tail(self._message_file(pod, status.name, status.attempt), MAX_TERMINATION_MESSAGE_BYTES)
         policy = (container or {}).get("terminationMessagePolicy")
         if not text and status.exit_code != 0 and policy == "FallbackToLogsOnError":
             return _last_lines(status.log_path)
@@ -223,9 +223,10 @@ def _unlink(path: str) -> None:
         return
 
 
-def _head(path: str, size_bytes: int) -> str:
+def _tail(path: str, size_bytes: int) -> str:
     try:
         with open(path, "rb") as file:
+            file.seek(max(0, os.fstat(file.fileno()).st_size - size_bytes))
             return file.read(size_bytes).decode("utf-8", "replace")
     except (FileNotFoundError, IsADirectoryError):
         return ""

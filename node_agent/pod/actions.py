@@ -205,12 +205,16 @@ def _kill_reason(
     """Return why a running container must stop ("" if it need not), and whether to restart it. Sidecars always
     restart.
     """
-    name = status.name
+    name, sidecar = status.name, is_sidecar(container) and container in (meta.spec(pod).get("initContainers") or [])
     expected = status.annotations.get(HASH_ANNOTATION, "")
     if expected and expected != container_hash(container):
+        if sidecar:
+            return f"Init container {name} definition changed", True
         return f"Container {name} definition changed, will be restarted", True
     restart = restart_policy(pod, container) != "Never"
     failed = health.failed_probes.get(status.id)
+    if failed and sidecar:
+        return f"Init container {name} failed {failed} probe", True
     if failed:
         return f"Container {name} failed {failed} probe" + (", will be restarted" if restart else ""), restart
     resized = health.resize_restarts.get(status.id, "")

@@ -35,10 +35,13 @@ class Backoff:
             return 0.0
         return max(0.0, failed_at + entry.delay_s - now)
 
-    def record_failure(self, key: str, at: float) -> None:
-        """Record a failure. The delay doubles, or starts over if there was no recent failure."""
+    def record_failure(self, key: str, at: float, *, failed_at: float | None = None) -> None:
+        """Record a failure. The delay doubles, or starts over if there was no recent failure.
+
+        Pass `failed_at` if the failure is recorded only after its delay, which must not count as time without one.
+        """
         entry = self._entries.get(key)
-        if entry is None or self._expired(entry, at):
+        if entry is None or self._expired(entry, at if failed_at is None else failed_at):
             self._entries[key] = _Entry(self._initial_s, at)
         else:
             self._entries[key] = _Entry(min(self._max_s, entry.delay_s * 2), at)

@@ -18,6 +18,7 @@ from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, ContainerS
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.container_stopper")
 
@@ -43,13 +44,14 @@ class ContainerStateLost(RuntimeFailure):
 class ContainerStopper:
     def __init__(self, context: PodContext) -> None:
         self._context = context
-        self._pre_stopped: dict[str, None] = {}
-        """The IDs of containers whose preStop hook has been started. Stopping one again only sends the signal."""
+        self._pre_stop_hooks: dict[str, asyncio.Task[None]] = {}
+        """The preStop hooks by container ID. Each runs once, and outlives an interrupted attempt to stop."""
         self._failing_since_s: float | None = None
         """When the first attempt to stop something began, if all attempts since then have failed."""
 
     def forget(self, container_id: str) -> None:
-        self._pre_stopped.pop(container_id, None)
+        if hook := self._pre_stop_hooks.pop(container_id, None):
+            hook.cancel()
 
     async def stop(
         self, pod: JsonObject, status: ContainerStatus, grace_s: int, pod_ips: Sequence[str], message: str
@@ -126,40 +128,47 @@ class ContainerStopper:
         path = container_field_path(pod, container) if container else ""
         text = message or f"Stopping container {status.name}"
         self._context.recorder.event(pod, "Normal", "Killing", text, field_path=path)
-        clock = self._context.host.clock
-        deadline = clock.monotonic() + grace_s
-        if container is not None and grace_s > 0 and status.id not in self._pre_stopped:
-            self._pre_stopped[status.id] = None
-            await self._pre_stop(pod, container, status, grace_s, pod_ips)
-        with contextlib.suppress(TimeoutError):
-            async with asyncio.timeout(max(0.0, deadline - clock.monotonic())):
-                for event in after:
-                    await event.wait()
-        left_s = max(MIN_GRACE_S, int(deadline - clock.monotonic()))
+        handler = ((container or {}).get("lifecycle") or {}).get("preStop") or {}
+        if container is not None and handler and grace_s > 0 and status.id not in self._pre_stop_hooks:
+            self._pre_stop_hooks[status.id] = background.spawn(
+                self._pre_stop(pod, container, status.id, pod_ips), f"preStop {status.id[:12]}"
+            )
+        hook, left_s = self._pre_stop_hooks.get(status.id), grace_s
+        if hook is not None:
+            left_s -= await self._wait_whole_seconds(lambda: asyncio.wait([hook]), left_s)
+        if after:
+            left_s -= await self._wait_whole_seconds(lambda: _all([event.wait() for event in after]), left_s)
+        left_s = max(MIN_GRACE_S, left_s)
         if await self._has_lost_state(status.id):
             await self._terminate_directly(status.id, left_s)
             raise ContainerStateLost(status.id)
         await self._context.runtime.stop_container(status.id, left_s)
         log.info("container stopped", pod=meta.key(pod), container=status.name, id=status.id[:12], grace_s=left_s)
+        if hook is not None and hook.cancel() and "sleep" not in handler:
+            self._report_failed_hook(pod, status.name, path, "it did not finish within the grace period")
+
+    async def _wait_whole_seconds(self, wait: Callable[[], Awaitable[object]], limit_s: int) -> int:
+        """Wait for at most `limit_s`, and return the time spent, rounded down in the container's favour."""
+        clock = self._context.host.clock
+        begun = clock.monotonic()
+        if limit_s > 0:
+            with contextlib.suppress(TimeoutError):
+                async with asyncio.timeout(limit_s):
+                    await wait()
+        return int(clock.monotonic() - begun)
 
     async def _pre_stop(
-        self, pod: JsonObject, container: JsonObject, status: ContainerStatus, grace_s: int, pod_ips: Sequence[str]
+        self, pod: JsonObject, container: JsonObject, container_id: str, pod_ips: Sequence[str]
     ) -> None:
-        handler = (container.get("lifecycle") or {}).get("preStop")
-        if not handler:
-            return
         try:
-            async with asyncio.timeout(grace_s):
-                await run_handler(self._context, pod, handler, container, status.id, pod_ips)
-        except TimeoutError:
-            log.warning(
-                "preStop hook did not finish within the grace period", pod=meta.key(pod), container=status.name
-            )
+            await run_handler(self._context, pod, container["lifecycle"]["preStop"], container, container_id, pod_ips)
         except HookError as error:
-            log.warning("preStop hook failed", pod=meta.key(pod), container=status.name, error=error)
-            # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
-            path = container_field_path(pod, container)
-            self._context.recorder.event(pod, "Warning", "FailedPreStopHook", "PreStopHook failed", field_path=path)
+            self._report_failed_hook(pod, container["name"], container_field_path(pod, container), str(error))
+
+    def _report_failed_hook(self, pod: JsonObject, name: str, path: str, why: str) -> None:
+        log.warning("preStop hook failed", pod=meta.key(pod), container=name, error=why)
+        # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
+        self._context.recorder.event(pod, "Warning", "FailedPreStopHook", "PreStopHook failed", field_path=path)
 
     async def kill_containers(
         self, pod: JsonObject, containers: Sequence[ContainerStatus], pod_ips: Sequence[str]

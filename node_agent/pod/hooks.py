@@ -3,85 +3,52 @@
 from __future__ import annotations
 
 import asyncio
-import re
 from collections.abc import Sequence
-from urllib.parse import quote, urlsplit
+from dataclasses import replace
+from urllib.parse import urlsplit
 
 from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.probes.http_action import HTTP_INSTEAD_OF_HTTPS, build_request, send_with_redirects
+from argosy.node_agent.pod_spec.field_refs import go_quote
 from argosy.node_agent.runtime.interface import RuntimeFailure
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpError, Request
 
-HTTP_TIMEOUT_S = 60.0
-EXEC_TIMEOUT_S = 3600.0
-"""The timeout of exec hooks. The pod's grace period cuts a preStop hook short before that."""
+HOOK_TIMEOUT_S = 86_400.0
+"""Upstream sets no limit. The pod's grace period cuts a preStop hook short before this one."""
+MAX_OUTPUT_CHARS = 1024
 USER_AGENT = "kube-lifecycle/1.36"
-_PATH_CHARS = "/:@!$&'()*+,;=~"
-_NO_ESCAPE = re.compile("%(?![0-9A-Fa-f]{2})")
-_NOT_TLS = "wrong version number"
-"""OpenSSL's error text when a server responds in plain text."""
 
 
 class HookError(Exception):
     """A lifecycle handler failed."""
 
 
-def resolve_port(container: JsonObject, port: object) -> int:
-    """Resolve a probe's or hook's port, given as a number or a port name. Raises ValueError for an unknown name."""
-    if isinstance(port, int):
-        return port
-    for item in container.get("ports") or []:
-        if item.get("name") == port:
-            return int(item["containerPort"])
-    text = str(port)
-    if text.isdecimal():
-        return int(text)
-    raise ValueError(f'couldn\'t find port: "{text}" in container "{container["name"]}"')
-
-
-def build_url(action: JsonObject, port: int, default_host: str) -> str:
-    host = str(action.get("host") or default_host)
-    shown = f"[{host}]" if ":" in host else host
-    path = encode_url_path(str(action.get("path") or "/"))
-    scheme = str(action.get("scheme") or "HTTP").lower()
-    return f"{scheme}://{shown}:{port}{path if path.startswith('/') else '/' + path}"
-
-
-def encode_url_path(path: str) -> str:
-    """Percent-encode a path and its optional query, keeping existing escapes (upstream `formatURL`)."""
-    name, mark, query = path.partition("#")[0].partition("?")
-    if _NO_ESCAPE.search(name):
-        return quote(path)
-    return quote(name, safe=f"{_PATH_CHARS}%") + mark + quote(query, safe=f'{_PATH_CHARS}%?[]|^`{{}}"<>\\')
-
-
-def build_headers(action: JsonObject, user_agent: str) -> dict[str, str]:
-    """Return the request headers by name. An entry with an empty value removes a default header."""
-    result = {"user-agent": user_agent, "accept": "*/*"}
-    for header in action.get("httpHeaders") or []:
-        name, value = str(header["name"]).lower(), str(header.get("value") or "")
-        if value:
-            result[name] = value.encode().decode("latin-1")  # Headers are sent as Latin-1.
-        else:
-            result.pop(name, None)
-    return result
-
-
-async def _send_http_hook(
-    context: PodContext, pod: JsonObject, action: JsonObject, container: JsonObject, pod_ips: Sequence[str]
-) -> None:
-    """Send an HTTP hook's request; any response is a success. Raises HttpError, or ValueError for a bad port."""
-    url = build_url(action, resolve_port(container, action.get("port")), pod_ips[0] if pod_ips else "")
-    headers = build_headers(action, USER_AGENT)
+async def _send(context: PodContext, request: Request) -> None:
+    """Send an HTTP hook's request. Any response is a success, even an incomplete one. Raises HttpError."""
     try:
-        await context.http.send(Request("GET", url, headers), timeout_s=HTTP_TIMEOUT_S, max_body_bytes=10 << 10)
+        await send_with_redirects(context.http, request, HOOK_TIMEOUT_S)
     except HttpError as error:
-        if not url.startswith("https:") or _NOT_TLS not in str(error):
+        if not error.in_body:
             raise
-        headers.pop("authorization", None)
-        plain = Request("GET", "http:" + url.removeprefix("https:"), headers)
-        await context.http.send(plain, timeout_s=HTTP_TIMEOUT_S, max_body_bytes=10 << 10)
-        where = urlsplit(url).netloc
+
+
+async def _send_with_fallback(context: PodContext, pod: JsonObject, request: Request) -> None:
+    """Send the request, and again without TLS and credentials if the server has no TLS. Raises HttpError."""
+    try:
+        await _send(context, request)
+    except HttpError as error:
+        if not request.url.startswith("https:") or not str(error).endswith(HTTP_INSTEAD_OF_HTTPS):
+            raise
+        plain = replace(
+            request,
+            url="http:" + request.url.removeprefix("https:"),
+            headers={name: value for name, value in request.headers.items() if name != "authorization"},
+            repeated_headers=[header for header in request.repeated_headers if header[0] != "authorization"],
+        )
+        await _send(context, plain)
+        where = urlsplit(request.url).netloc
         message = f"request to HTTPS lifecycle hook {where} got HTTP response, retry with HTTP succeeded"
         context.recorder.event(pod, "Warning", "LifecycleHTTPFallback", message)
 
@@ -95,21 +62,28 @@ async def run_handler(
     pod_ips: Sequence[str],
 ) -> None:
     """Run a lifecycle handler. Raises HookError if it fails. Cancellation abandons the handler."""
+    shown_pod = f"{meta.name(pod)}_{meta.namespace(pod)}({meta.uid(pod)})"
+    failed = f'for Container "{container["name"]}" in Pod "{shown_pod}" failed - error:'
     if handler.get("exec"):
         command = [str(word) for word in handler["exec"].get("command") or []]
+        shown = " ".join(command)
         try:
-            result = await context.runtime.exec_sync(container_id, command, EXEC_TIMEOUT_S)
+            result = await context.runtime.exec_sync(container_id, command, HOOK_TIMEOUT_S)
         except RuntimeFailure as failure:
-            raise HookError(f"Exec lifecycle hook ({command}) failed - error: {failure.message}") from None
+            raise HookError(f'Exec lifecycle hook ([{shown}]) {failed} {failure.message}, message: ""') from None
         if result.exit_code != 0:
-            output = (result.stdout + result.stderr).decode("utf-8", "replace")[:1024]
-            raise HookError(f"command '{' '.join(command)}' exited with {result.exit_code}: {output}")
-    elif handler.get("httpGet"):
+            stderr, output = (
+                data.decode("utf-8", "replace")[:MAX_OUTPUT_CHARS]
+                for data in (result.stderr, result.stdout + result.stderr)
+            )
+            why = f"command '{shown}' exited with {result.exit_code}: {stderr}"
+            raise HookError(f"Exec lifecycle hook ([{shown}]) {failed} {why}, message: {go_quote(output)}")
+    elif action := handler.get("httpGet"):
         try:
-            await _send_http_hook(context, pod, handler["httpGet"], container, pod_ips)
+            await _send_with_fallback(context, pod, build_request(action, container, pod_ips, USER_AGENT))
         except (HttpError, ValueError) as error:
-            raise HookError(f"HTTP lifecycle hook failed - error: {error}") from None
-    elif handler.get("sleep"):
+            raise HookError(f"HTTP lifecycle hook ({action.get('path', '')}) {failed} {error}") from None
+    elif handler.get("sleep") is not None:
         await asyncio.sleep(float(handler["sleep"].get("seconds", 0)))
     else:
         raise HookError(f"invalid handler: {', '.join(sorted(handler)) or 'empty'}")

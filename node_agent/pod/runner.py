@@ -45,9 +45,11 @@ class PodRunner:
         self._local = local
         self._context = local.context
         self._terminator = terminator
-        self._starter = ContainerStarter(local.context)
+        self._starter = ContainerStarter(local.context, local.stopper)
         self._crashes = backoff.Backoff()
         """The crash backoff by container name. A restart for a resize does not count."""
+        self._crashed_specs: dict[str, tuple[object, object]] = {}
+        """The image and resources that each backoff applies to. A change ends it (upstream `GetBackoffKey`)."""
         self._started: dict[str, float] = {}
         """Start times by container name, so that a container that the runtime has lost also counts as crashed."""
         self._sandboxes = backoff.Backoff(RETRY_MIN_S, RETRY_MAX_S * 6)
@@ -212,7 +214,7 @@ class PodRunner:
         if wait_s > 0:
             self._crash_loop(find_container(local.pod, source.name) or {}, self._crashes.delay_s(source.name))
             return wait_s
-        self._crashes.record_failure(source.name, now)
+        self._crashes.record_failure(source.name, now, failed_at=source.finished_at)
         log.info("restarting all containers", pod=meta.key(local.pod), container=source.name, code=source.exit_code)
         status.update(pod_state, restarting=True)
         running = [item for item in containers if item in pod_state.running_containers()]
@@ -286,6 +288,10 @@ class PodRunner:
             local.status.waiting[name] = WaitingState("PodFault", "a PodFault keeps the container from starting")
             return IDLE_RESYNC_S
         now = self._context.host.clock.now()
+        spec = (container.get("image"), container.get("resources"))
+        if self._crashed_specs.get(name, spec) != spec:
+            self._crashes.forget(name)
+        self._crashed_specs[name] = spec
         latest = pod_state.latest_container(name)
         ended_at = latest.finished_at if latest and latest.state is ContainerState.EXITED else self._started.get(name)
         if ended_at is not None:
@@ -293,7 +299,7 @@ class PodRunner:
             if wait_s > 0:
                 self._crash_loop(container, self._crashes.delay_s(name))
                 return wait_s
-            self._crashes.record_failure(name, now)
+            self._crashes.record_failure(name, now, failed_at=ended_at)
         try:
             container_id = await self._starter.start(
                 local.reporter.pod_with_status, container, sandbox_id, config, pod_state

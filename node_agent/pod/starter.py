@@ -16,9 +16,11 @@ from argosy.node_agent.pod import runtime_support
 from argosy.node_agent.pod.actions import container_hash
 from argosy.node_agent.pod.assignments import AssignmentError
 from argosy.node_agent.pod.claim_interface import ClaimError
+from argosy.node_agent.pod.container_stopper import ContainerStopper
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod.images.image_manager import ImageError
+from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.status.pod_status import restart_count
 from argosy.node_agent.pod_spec import huge_pages
@@ -45,7 +47,6 @@ from argosy.objects.types import JsonObject
 log = logs.get("node_agent.pod.starter")
 
 RETRY_DELAY_S = 5.0
-POST_START_GRACE_S = 2
 
 
 class StartError(Exception):
@@ -69,8 +70,9 @@ def sandbox_labels(pod: JsonObject) -> dict[str, str]:
 
 
 class ContainerStarter:
-    def __init__(self, context: PodContext) -> None:
+    def __init__(self, context: PodContext, stopper: ContainerStopper) -> None:
         self._context = context
+        self._stopper = stopper
 
     async def sandbox_config(self, pod: JsonObject, attempt: int, log_directory: str) -> rt.SandboxConfig:
         """Build the pod's sandbox config. Raises ContainerConfigError, ApiError, OSError or RuntimeFailure on
@@ -233,7 +235,7 @@ class ContainerStarter:
                 mounts.append(mount)
         lifetime = meta.metadata(pod).get("deletionGracePeriodSeconds")
         if lifetime is None:
-            lifetime = meta.spec(pod).get("terminationGracePeriodSeconds", 30)
+            lifetime = meta.spec(pod).get("terminationGracePeriodSeconds", DEFAULT_GRACE_S)
         security = container_security(pod, container, image, self._context.settings.masked_paths)
         return rt.ContainerConfig(
             name=name,
@@ -287,6 +289,7 @@ class ContainerStarter:
             log.warning("postStart hook failed", pod=meta.key(pod), container=container["name"], error=error)
             # The hook's command and output may hold secrets, so they stay out of the Event, as upstream.
             self._warn(pod, "FailedPostStartHook", "PostStartHook failed", path)
-            grace = int(meta.spec(pod).get("terminationGracePeriodSeconds") or POST_START_GRACE_S)
-            await self._context.runtime.stop_container(container_id, grace)
+            grace_s = int(meta.spec(pod).get("terminationGracePeriodSeconds", DEFAULT_GRACE_S))
+            status = await self._context.runtime.container_status(container_id)
+            await self._stopper.stop(pod, status, grace_s, pod_ips, "FailedPostStartHook")
             raise StartError("PostStartHookError", str(error)) from None

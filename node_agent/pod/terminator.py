@@ -141,6 +141,7 @@ class PodTerminator:
         await self._tear_down_volumes()
         for container in pod_state.containers:
             await context.runtime.remove_container(container.id)
+            local.stopper.forget(container.id)
         for sandbox in pod_state.sandboxes:
             await context.runtime.remove_sandbox(sandbox.id)
         await run_cleanup_step(context.cgroups.remove, local.uid, "cgroup")

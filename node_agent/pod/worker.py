@@ -198,6 +198,12 @@ class PodWorker:
         self._wake.set()
         self._terminator.wake()
 
+    def on_probe_result(self) -> None:
+        """Trigger a sync for a changed probe result, and report readiness at once if one is already running."""
+        if self._running_sync is not None:
+            self._local.status.update_probe_results()
+        self.wake()
+
     def retry_resize(self) -> None:
         """Retry a pending resize after another pod released resources. Raises OSError if checkpointing fails."""
         if self._running_sync is None and self._steady and self._termination() is None and self.is_active:

@@ -37,7 +37,8 @@ _RUNTIME_REASONS = {
 }
 """Error prefixes that a runtime may use (k8s.io/cri-api/pkg/errors), with their explanations."""
 _REFERENCE = re.compile(
-    r"(?:[a-zA-Z0-9][a-zA-Z0-9.-]*(?::[0-9]+)?/)?[a-z0-9]+(?:(?:\.|_{1,2}|-+|/)[a-z0-9]+)*"
+    r"(?:(?:[a-zA-Z0-9][a-zA-Z0-9.-]*|\[[0-9a-fA-F:]+\])(?::[0-9]+)?/)?"
+    r"[a-z0-9]+(?:(?:\.|_{1,2}|-+|/)[a-z0-9]+)*"
     r"(?::[A-Za-z0-9_][A-Za-z0-9_.-]{0,127})?(?:@[a-z0-9]+:[0-9a-f]{32,})?"
 )
 
@@ -55,7 +56,8 @@ class ImageError(Exception):
 def apply_default_tag(image: str) -> str:
     """Return the reference with the default tag added if needed. Raises ValueError if it is invalid."""
     if not _REFERENCE.fullmatch(image):
-        raise ValueError(f'couldn\'t parse image name "{image}": invalid reference format')
+        why = ": repository name must be lowercase" if _REFERENCE.fullmatch(image.lower()) else ""
+        raise ValueError(f'couldn\'t parse image name "{image}": invalid reference format{why}')
     last = image.rsplit("/", 1)[-1]
     return image if ":" in last or "@" in last else f"{image}:latest"
 
@@ -240,11 +242,12 @@ class ImageManager:
     async def _pull_with_any(
         self, pod: JsonObject, reference: str, sandbox: SandboxConfig, slot: _Slot
     ) -> tuple[Image, Credential | None]:
-        """Pull with each matching credential, then anonymously. Raises the last RuntimeFailure if all fail."""
+        """Pull with each matching credential, or anonymously if none matches. Raises the last RuntimeFailure."""
         runtime = self._runtime
         loopback_hosts.link_registry_config(self._loopback_folder, reference)
         last: RuntimeFailure | None = None
-        for credential in [*await self._credentials(pod, reference), None]:
+        credentials: Sequence[Credential | None] = await self._credentials(pod, reference)
+        for credential in credentials or [None]:
             auth = credential.auth if credential is not None else None
             try:
                 pulled = await runtime.pull_image(reference, auth, sandbox, slot.on_no_progress)

@@ -17,10 +17,10 @@ async def probe_exec(runtime: Runtime, action: JsonObject, subject: ProbeTarget,
         done = await runtime.exec_sync(subject.container_id, command, timeout_s)
     except RuntimeFailure as failure:
         shown = " ".join(command)
-        if failure.reason == TIMEOUT or "timeout" in failure.message:
+        if failure.reason == TIMEOUT:
             return ProbeResult(ProbeOutcome.FAILURE, f'command timed out: "{shown}" timed out after {timeout_s:g}s')
         if failure.reason == UNAVAILABLE:
             return ProbeResult(ProbeOutcome.UNKNOWN, failure.message)
-        return ProbeResult(ProbeOutcome.UNKNOWN, f"rpc error: {failure.message}")
+        return ProbeResult(ProbeOutcome.UNKNOWN, f"rpc error: code = Unknown desc = {failure.message}")
     text = (done.stdout + done.stderr)[:MAX_OUTPUT_BYTES].decode("utf-8", "replace")
     return ProbeResult(ProbeOutcome.SUCCESS if done.exit_code == 0 else ProbeOutcome.FAILURE, text)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from google.protobuf.message import DecodeError
 
-from argosy.node_agent.pod.hooks import resolve_port
+from argosy.node_agent.pod.probes.http_action import resolve_port
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects.types import JsonObject
 from argosy.pb import health_pb2 as pb
@@ -41,4 +41,4 @@ async def probe_grpc(network: Network, action: JsonObject, subject: ProbeTarget,
     if response.status == pb.HealthCheckResponse.SERVING:
         return ProbeResult(ProbeOutcome.SUCCESS, f"service healthy (responded with {response.status})")
     name = pb.HealthCheckResponse.ServingStatus.Name(response.status)
-    return ProbeResult(ProbeOutcome.FAILURE, f"service unhealthy (responded with {name!r})")
+    return ProbeResult(ProbeOutcome.FAILURE, f'service unhealthy (responded with "{name}")')

@@ -23,6 +23,8 @@ class ProbeOutcome(Enum):
 class ProbeResult:
     outcome: ProbeOutcome
     message: str = ""
+    error_state: str = "unknown"
+    """The state that the Event names if the outcome is UNKNOWN."""
 
 
 @dataclass(frozen=True)

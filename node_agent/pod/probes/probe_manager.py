@@ -2,7 +2,7 @@
 
 Each probe of a running container has its own task. Liveness and readiness probes wait for the startup probe to
 succeed. A liveness or startup probe that reaches its failure threshold marks the container, and the pod's worker
-stops it.
+stops it. Its readiness probe continues until then.
 """
 
 from __future__ import annotations
@@ -58,6 +58,8 @@ class ProbeManager:
         self._recorder = recorder
         self._changed = on_change
         self._pods: dict[str, dict[str, _Probed]] = {}
+        self._first_sync_s: dict[str, float] = {}
+        """When each pod was first synced. Liveness and startup probes count their periods from then."""
         self.metrics = ProbeMetrics()
 
     def readiness_results(self, pod_uid: str) -> Mapping[str, bool]:
@@ -77,6 +79,7 @@ class ProbeManager:
     def sync(self, pod: JsonObject, pod_state: PodState) -> None:
         """Start the probes of newly running containers and cancel those of stopped ones."""
         probed = self._pods.setdefault(meta.uid(pod), {})
+        self._first_sync_s.setdefault(meta.uid(pod), self._host.clock.monotonic())
         spec = meta.spec(pod)
         current: dict[str, None] = {}
         inits = [container for container in spec.get("initContainers") or [] if is_sidecar(container)]
@@ -112,6 +115,7 @@ class ProbeManager:
 
     def forget(self, pod_uid: str) -> None:
         self.metrics.forget(pod_uid)
+        self._first_sync_s.pop(pod_uid, None)
         for item in self._pods.pop(pod_uid, {}).values():
             _cancel(item)
 
@@ -152,6 +156,9 @@ class ProbeManager:
         # The runtime's clock may be ahead of ours, so treat a future start time as now.
         age_s = max(0.0, self._host.clock.now() - container_started_at)
         await asyncio.sleep(max(0.0, delay_s - age_s))
+        if kind != "readiness":
+            # As upstream, wait for the next whole period. An earlier failure would kill a slow starter too soon.
+            await asyncio.sleep((self._first_sync_s[item.pod_uid] - self._host.clock.monotonic()) % period_s)
         last = ProbeOutcome.UNKNOWN
         run_length = 0
         while True:
@@ -172,7 +179,7 @@ class ProbeManager:
                 spent_s = self._host.clock.monotonic() - begun
                 await asyncio.sleep(max(0.05, period_s - spent_s))
             else:
-                await asyncio.sleep(min(period_s, 0.5))
+                await asyncio.sleep(0.5 if kind == "readiness" else period_s)
 
     async def _probe_with_retries(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
         result = ProbeResult(ProbeOutcome.UNKNOWN)
@@ -195,7 +202,7 @@ class ProbeManager:
         if before != (item.started, item.ready, item.failed):
             log.info("probe result changed", kind=kind, container=item.container_id[:12], outcome=outcome.value)
             self._changed(item.pod_uid)
-        return (kind == "startup" and success) or bool(item.failed)
+        return kind == "startup" or (kind == "liveness" and not success)
 
     def _record_event(self, kind: str, subject: ProbeTarget, result: ProbeResult) -> None:
         path = container_field_path(subject.pod, subject.container)
@@ -203,7 +210,7 @@ class ProbeManager:
             message = f"{_TITLES[kind]} probe failed: {result.message}"
             self._recorder.event(subject.pod, "Warning", "Unhealthy", message, field_path=path)
         elif result.outcome is ProbeOutcome.UNKNOWN:
-            message = f"{_TITLES[kind]} probe errored and resulted in unknown state: {result.message}"
+            message = f"{_TITLES[kind]} probe errored and resulted in {result.error_state} state: {result.message}"
             self._recorder.event(subject.pod, "Warning", "Unhealthy", message, field_path=path)
         elif result.outcome is ProbeOutcome.WARNING:
             message = f"{_TITLES[kind]} probe warning: {result.message}"

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 
-from argosy.node_agent.pod.hooks import resolve_port
+from argosy.node_agent.pod.probes.http_action import resolve_port
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects.types import JsonObject
 from argosy.wire.http import describe_connection_error

@@ -111,7 +111,7 @@ def container_statuses(pod: JsonObject, inputs: StatusInputs, field_name: str) -
     old = {item["name"]: item for item in meta.status(pod).get(old_field) or []}
     default = "PodInitializing" if init or spec.get("initContainers") else "ContainerCreating"
     containers = spec.get(field_name) or []
-    statuses = [_container(item, inputs, old.get(item["name"]), default, field_name) for item in containers]
+    statuses = [_container(pod, item, inputs, old.get(item["name"]), default, field_name) for item in containers]
     if init and is_initialized(pod, inputs.pod_state):
         for container, status in zip(containers, statuses, strict=True):
             ended = status["state"].get("terminated") or {}
@@ -125,7 +125,12 @@ def container_statuses(pod: JsonObject, inputs: StatusInputs, field_name: str) -
 
 
 def _container(
-    container: JsonObject, inputs: StatusInputs, old: JsonObject | None, default: str, field_name: str
+    pod: JsonObject,
+    container: JsonObject,
+    inputs: StatusInputs,
+    old: JsonObject | None,
+    default: str,
+    field_name: str,
 ) -> JsonObject:
     name, init = container["name"], field_name == "initContainers"
     history = inputs.pod_state.container_history(name)
@@ -153,7 +158,10 @@ def _container(
         if name in inputs.removed_containers and old is not None:
             result["containerID"] = old["containerID"]
             result["state"] = {"waiting": dict(_REMOVED)}
-    if waiting is not None and "running" not in result["state"]:
+    exit_code = result["state"].get("terminated", {}).get("exitCode")
+    # An init container that has succeeded runs again in a new sandbox, whatever its policy.
+    is_final = exit_code is not None and not should_restart_on_exit(pod, container, exit_code)
+    if waiting is not None and "running" not in result["state"] and (not is_final or (init and exit_code == 0)):
         if "terminated" in result["state"]:
             result["lastState"] = {"terminated": result["state"]["terminated"]}
         shown = {"reason": waiting.reason, "message": waiting.message}

@@ -46,8 +46,8 @@ async def exchange_with_server(
 def test_bodies_in_every_framing(answer: bytes, body: bytes) -> None:
     response, heard = asyncio.run(exchange_with_server(answer))
     assert response.body == body
-    assert heard.startswith(b"GET /a?b=c HTTP/1.1\r\n") and b"\r\nx-one: 1\r\n" in heard
-    assert b"\r\nconnection: close\r\n" in heard
+    assert heard.startswith(b"GET /a?b=c HTTP/1.1\r\n") and b"\r\nX-One: 1\r\n" in heard
+    assert b"\r\nConnection: close\r\n" in heard
 
 
 def test_a_long_body_is_cut() -> None:

@@ -42,7 +42,7 @@ def test_termination_messages(tmp_path: Path) -> None:
     assert message.startswith("line 20\n") and message.endswith("line 99\n")
     log.write_text("2026-01-01T00:00:00Z stdout P no break at the end\n")
     assert files.termination_message(pod, container, exited_status(1, str(log))) == "no break at the end"
-    Path(mounts["/dev/termination-log"]).write_text("x" * 5000)
+    Path(mounts["/dev/termination-log"]).write_text("cut" * 300 + "x" * 4096)
     assert files.termination_message(pod, container, exited_status(1, str(log))) == "x" * 4096
 
 

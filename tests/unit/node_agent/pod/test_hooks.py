@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from argosy.node_agent.pod.hooks import build_url, resolve_port
+from argosy.node_agent.pod.probes.http_action import build_url, resolve_port
 from argosy.node_agent.runtime.interface import ExecResult
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpError, MemoryHttpClient, Request, Response
@@ -154,3 +154,85 @@ async def test_a_container_that_takes_all_the_time_leaves_its_sidecar_two_second
     await world.wait_until(lambda: world.status("default/web")["phase"] == "Failed", limit_s=14)
     assert world.container("default/web")["state"]["terminated"]["exitCode"] == 137
     assert world.container("default/web", "side")["state"]["terminated"]["exitCode"] == 143
+
+
+def record_stops(world: World, monkeypatch: pytest.MonkeyPatch) -> list[tuple[float, int]]:
+    """Return a list that receives the time and the grace period of each SIGTERM."""
+    stops: list[tuple[float, int]] = []
+    stop = world.runtime.stop_container
+
+    async def recording(container_id: str, timeout_s: int) -> None:
+        stops.append((asyncio.get_running_loop().time(), timeout_s))
+        await stop(container_id, timeout_s)
+
+    monkeypatch.setattr(world.runtime, "stop_container", recording)
+    return stops
+
+
+@pytest.mark.parametrize(("hook_s", "left_s"), [(0.01, 10), (0.9, 10), (3.5, 7), (9.5, 2), (50, 2)])
+@scene(run_on_node)
+async def test_only_whole_seconds_of_a_hook_shorten_the_grace_period(
+    world: World, *, monkeypatch, hook_s: float, left_s: int
+) -> None:
+    stops = record_stops(world, monkeypatch)
+    serve_hook(world, 81, 200, [], take_s=hook_s)
+    containers = [container_with_hook("main", "preStop", 81)]
+    world.api.put("pods", make_pod(containers=containers, terminationGracePeriodSeconds=10))
+    await world.wait_for_ready("default/web")
+    await world.delete("web")
+    await world.wait_until(lambda: world.pod("default/web") is None)
+    assert [grace_s for _, grace_s in stops] == [left_s]
+    assert world.events("FailedPreStopHook") == (["PreStopHook failed"] if hook_s > 10 else [])
+
+
+@scene(run_on_node)
+async def test_http_hook_may_take_minutes(world: World) -> None:
+    serve_hook(world, 81, 200, [], take_s=200)
+    world.api.put("pods", make_pod(containers=[container_with_hook("main", "postStart", 81)]))
+    await asyncio.sleep(205)
+    assert (world.condition("default/web", "Ready"), world.events("FailedPostStartHook")) == ("True", [])
+
+
+@scene(run_on_node)
+async def test_http_hook_follows_a_redirect_on_its_host(world: World) -> None:
+    async def redirect(_request: Request) -> Response:
+        return Response(308, {"location": "http://hooks.test:82/hook/"}, b"")
+
+    asked: list[tuple[int, float]] = []
+    serve_hook(world, 82, 200, asked)
+    assert world.agent is not None and isinstance(world.agent.machine.http, MemoryHttpClient)
+    world.agent.machine.http.serve("hooks.test:81", redirect)
+    world.api.put("pods", make_pod(containers=[container_with_hook("main", "postStart", 81)]))
+    await world.wait_for_ready("default/web")
+    assert [port for port, _ in asked] == [82]
+
+
+@scene(run_on_node)
+async def test_failed_post_start_hook_stops_the_container_like_any_other(world: World) -> None:
+    """It gets a Killing Event and its preStop hook, and is shown as terminated if it will not restart."""
+    asked: list[tuple[int, float]] = []
+    serve_hook(world, 82, 200, asked)
+    container = container_with_hook("main", "postStart", 83)
+    container["lifecycle"].update(container_with_hook("main", "preStop", 82)["lifecycle"])
+    other = {"name": "other", "image": "busybox:1"}
+    world.api.put("pods", make_pod(containers=[container, other], restartPolicy="Never"))
+    await asyncio.sleep(10)
+    assert world.events("Killing") == ["FailedPostStartHook"]
+    assert [port for port, _ in asked] == [82]
+    assert list(world.container("default/web")["state"]) == ["terminated"]
+
+
+@scene(run_on_node)
+async def test_deleting_the_pod_does_not_cut_a_running_pre_stop_hook_short(world: World, *, monkeypatch) -> None:
+    stops = record_stops(world, monkeypatch)
+    asked: list[tuple[int, float]] = []
+    serve_hook(world, 81, 200, asked, take_s=15)
+    world.api.put("pods", make_pod(containers=[container_with_hook("main", "preStop", 81)]))
+    await world.wait_for_ready("default/web")
+    changed = container_with_hook("main", "preStop", 81, image="other:1")
+    world.api.change("pods", "default/web", {"spec": {"containers": [changed]}})
+    await world.wait_until(lambda: asked)
+    await world.delete("web")
+    await world.wait_until(lambda: world.pod("default/web") is None)
+    [(_, hook_at)], [(signal_at, _)] = asked, stops
+    assert signal_at - hook_at == pytest.approx(15, abs=0.2)

@@ -53,7 +53,7 @@ def test_token_and_headers_are_sent_only_to_a_verified_server(tmp_path: Path) ->
     spoken = load_credentials(str(tmp_path / "ca.crt"), "", "", str(tmp_path / "token"), ["X-Scope-OrgID=team=a"])
     value, head = query_over_tls(tmp_path, spoken)
     assert value == 7
-    assert b"authorization: Bearer secret\r\n" in head and b"x-scope-orgid: team=a\r\n" in head
+    assert b"Authorization: Bearer secret\r\n" in head and b"X-Scope-Orgid: team=a\r\n" in head
 
     pki.CertificateAuthority.create("stranger", real_host()).key_pair.write(str(tmp_path / "other"))
     with pytest.raises(PrometheusError, match="certificate verify failed"):

@@ -133,3 +133,26 @@ async def test_runtime_pull_failure_reason_appears_in_container_status(
     await world.wait_until(lambda: waiting_reason(world, "web") == reason)
     message = world.container("default/web")["state"]["waiting"]["message"]
     assert message == f"image pull failed for {PRIVATE} because {because}: no"
+
+
+@scene(run_on_node)
+async def test_a_matching_credential_that_fails_is_not_followed_by_an_anonymous_pull(
+    world: World, *, monkeypatch
+) -> None:
+    tried: list[RegistryAuth | None] = []
+
+    async def refuse(_image: str, auth: RegistryAuth | None, *_more: object) -> str:
+        tried.append(auth)
+        raise RuntimeFailure("401 Unauthorized")
+
+    monkeypatch.setattr(world.runtime, "pull_image", refuse)
+    put_pull_secret(world, "expired")
+    world.api.put("pods", pod_with_pull_secrets("web", "expired"))
+    await world.wait_until(lambda: waiting_reason(world, "web") == "ErrImagePull")
+    assert tried == [RegistryAuth("u", "p")]
+
+
+def test_image_names_allow_ipv6_registries_but_no_capitals() -> None:
+    assert apply_default_tag("[fd00::1]:5000/app") == "[fd00::1]:5000/app:latest"
+    with pytest.raises(ValueError, match="repository name must be lowercase"):
+        apply_default_tag("team/App:1")

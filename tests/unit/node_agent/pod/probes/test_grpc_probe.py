@@ -28,5 +28,5 @@ async def test_grpc_outcomes() -> None:
     assert up.outcome is ProbeOutcome.SUCCESS
     assert (down.outcome, down.message) == (
         ProbeOutcome.FAILURE,
-        "service unhealthy (responded with 'NOT_SERVING')",
+        'service unhealthy (responded with "NOT_SERVING")',
     )

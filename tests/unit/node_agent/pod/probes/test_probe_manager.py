@@ -2,6 +2,8 @@
 
 import asyncio
 
+import pytest
+
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -205,3 +207,57 @@ async def test_probes_do_not_count_while_the_agent_has_paused_a_pod(world: World
         await asyncio.sleep(60)
         assert not world.events("Unhealthy")
     await world.wait_until(lambda: bool(world.events("Killing")), limit_s=5)
+
+
+@scene(run_on_node)
+async def test_readiness_is_reported_while_a_failed_container_is_being_stopped(world: World) -> None:
+    probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
+    pod = pod_with_probes(readinessProbe=probe, livenessProbe=dict(probe))
+    pod["metadata"]["annotations"] = {"fake.argosy.dev/stop-after-s": "25"}
+    world.api.put("pods", pod)
+    await world.wait_for_ready("default/web")
+    annotate(world, "live", "false")
+    await world.wait_until(lambda: world.events("Killing"))
+    await asyncio.sleep(3)
+    assert world.condition("default/web", "Ready") == "True"
+    annotate(world, "ready", "false")
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False", limit_s=3)
+    assert "running" in world.container("default/web")["state"]
+
+
+@scene(run_on_node)
+async def test_readiness_is_reported_while_another_containers_image_is_pulled(world: World) -> None:
+    pod = pod_with_probes(readinessProbe={"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1})
+    world.api.put("pods", pod)
+    await world.wait_for_ready("default/web")
+    world.runtime.stalled_images.append("debug:1")
+    world.api.change("pods", "default/web", {"spec": {"ephemeralContainers": [{"name": "x", "image": "debug:1"}]}})
+    await world.wait_until(lambda: world.events("Pulling"))
+    annotate(world, "ready", "false")
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "False", limit_s=3)
+
+
+@pytest.mark.parametrize(("kind", "word"), [("livenessProbe", "live"), ("startupProbe", "started")])
+@pytest.mark.parametrize(("delay_s", "killed_at_s"), [(0, 30), (15, 40)])
+@scene(run_on_node)
+async def test_a_slow_starter_gets_a_whole_period_for_each_allowed_failure(
+    world: World, *, kind: str, word: str, delay_s: int, killed_at_s: int
+) -> None:
+    """Probes that can kill run at multiples of their period, counted from the pod's start."""
+    await asyncio.sleep(5)
+    probe = {"exec": {"command": ["x"]}, "periodSeconds": 10, "failureThreshold": 3, "initialDelaySeconds": delay_s}
+    pod = pod_with_probes(**{kind: probe})
+    pod["metadata"]["annotations"] = {f"fake.argosy.dev/{word}": "false"}
+    world.api.put("pods", pod)
+    await asyncio.sleep(killed_at_s - 1)
+    assert world.events("Killing") == []
+    await world.wait_until(lambda: world.events("Killing"), limit_s=2)
+
+
+@scene(run_on_node)
+async def test_a_sidecar_that_fails_its_probe_is_called_an_init_container(world: World) -> None:
+    probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
+    sidecar = {"name": "side", "image": "busybox:1", "restartPolicy": "Always", "livenessProbe": probe}
+    world.api.put("pods", make_pod(initContainers=[sidecar], annotations={"fake.argosy.dev/live": "false"}))
+    await world.wait_until(lambda: world.events("Killing"))
+    assert world.events("Killing") == ["Init container side failed liveness probe"]
