@@ -12,6 +12,8 @@ import base64
 from collections.abc import Sequence
 from typing import TYPE_CHECKING, Final
 
+import orjson
+
 from argosy import logs
 from argosy.client import Client, Resource
 from argosy.host import Host
@@ -30,6 +32,8 @@ log = logs.get("argosy.operator")
 
 WITHDRAW_S: Final = 5.0
 WAIT_S: Final = 0.1
+REPLACED: Final = "operators.argosy.dev/replaced-webhooks"
+"""The annotation that keeps the webhooks which a URL replaced, so that they can be restored even after a crash."""
 
 
 class Registrar(ObjectKeeper):
@@ -75,14 +79,21 @@ class Registrar(ObjectKeeper):
             old = existing.get(hook["name"], {})
             merged = {**hook, **old} if self._endpoint.service else {**old, **hook}
             hooks[hook["name"]] = {**merged, "clientConfig": {**hook["clientConfig"], "caBundle": bundle}}
+        patch: JsonObject = {"webhooks": list(hooks.values())}
         if not self._endpoint.service:
+            replaced = meta.annotations(found or {}).get(REPLACED)
             if any("service" in hook["clientConfig"] for hook in existing.values()):
-                self._undo[handle, meta.name(wanted)] = {"webhooks": list(existing.values())}
-            self._undo.setdefault((handle, meta.name(wanted)), None)
+                replaced = orjson.dumps(list(existing.values())).decode()
+                patch["metadata"] = {"annotations": {REPLACED: replaced}}
+            self._undo[handle, meta.name(wanted)] = (
+                {"webhooks": orjson.loads(replaced), "metadata": {"annotations": {REPLACED: None}}}
+                if replaced
+                else None
+            )
         if found is None:
-            await handle.create({**wanted, "webhooks": list(hooks.values())})
+            await handle.create({**wanted, "webhooks": patch["webhooks"]})
         elif hooks != existing:
-            await _patch(handle, found, {"webhooks": list(hooks.values())})
+            await _patch(handle, found, patch)
 
     async def _register_conversion(self, crd: JsonObject, bundle: str) -> None:
         old, new = meta.spec(crd).get("conversion") or {}, configurations.conversion(self._endpoint)
@@ -98,11 +109,25 @@ class Registrar(ObjectKeeper):
         for (handle, name), patch in self._undo.items():
             try:
                 async with asyncio.timeout(WITHDRAW_S):
-                    await (handle.delete(name) if patch is None else handle.patch(name, patch))
+                    await _restore(handle, name, patch)
             except (ApiError, TimeoutError) as error:
-                if not isinstance(error, ApiError) or error.code != 404:
-                    log.warning("cannot remove the webhook's URL", resource=handle.plural, name=name, error=error)
+                log.warning("cannot remove the webhook's URL", resource=handle.plural, name=name, error=error)
+
+
+async def _restore(handle: Resource, name: str, patch: JsonObject | None) -> None:
+    """Patch an object, or delete it if there is no patch. Server errors are retried until this is cancelled."""
+    while True:
+        try:
+            await (handle.delete(name) if patch is None else handle.patch(name, patch))
+            return
+        except ApiError as error:
+            if error.code == 404:
+                return
+            if error.code < 500:
+                raise
+        await asyncio.sleep(WAIT_S)
 
 
 async def _patch(handle: Resource, obj: JsonObject, patch: JsonObject) -> None:
-    await handle.patch(meta.name(obj), {**patch, "metadata": {"resourceVersion": meta.resource_version(obj)}})
+    metadata = {**meta.metadata(patch), "resourceVersion": meta.resource_version(obj)}
+    await handle.patch(meta.name(obj), {**patch, "metadata": metadata})

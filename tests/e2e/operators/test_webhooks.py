@@ -58,8 +58,8 @@ def test_requests_are_mutated_and_validated_while_the_operator_runs(api: Cluster
         assert create(api, space, "a", text="one", copies=2)["spec"] == {"text": "ONE", "copies": 2}
         with pytest.raises(ApiError, match="denied the request: copies cannot shrink"):
             change(api, space, "a", copies=1)
-        with pytest.warns(Warning, match="that is a lot"):
-            change(api, space, "a", copies=6)
+        many = ("patch", "widget/a", "-n", space, "--type=merge", "-p", '{"spec": {"copies": 6}}')
+        assert api.kubectl_result(*many, check=True).stderr == "Warning: that is a lot\n"
         create(api, space, "b", {"unguarded": "yes"}, copies=2)
         change(api, space, "b", copies=1)
         assert (
@@ -149,3 +149,18 @@ def test_versions_are_converted_for_clients_and_for_the_operator_itself(api: Clu
             "address": "db:1"
         }
         api.delete("crd", "servers.convert.test")
+
+
+def test_the_service_is_restored_although_an_earlier_run_on_the_host_left_its_url(api: Cluster, space: str) -> None:
+    installed = guard().manifests(namespace=space, watch_namespaces=[space])[-2]
+    api.apply(installed)
+    before = api.get("mutatingwebhookconfiguration", "guard")
+    with running(guard(), api, space):
+        wait_until_mutating(api, space)
+        left = api.get("mutatingwebhookconfiguration", "guard")
+    crashed = {"webhooks": left["webhooks"], "metadata": {"annotations": left["metadata"]["annotations"]}}
+    api.ask(lambda client: client.mutatingwebhookconfigurations.patch("guard", crashed))
+    with running(guard(), api, space):
+        wait_until_mutating(api, space)
+    assert api.get("mutatingwebhookconfiguration", "guard")["webhooks"] == before["webhooks"]
+    api.delete("mutatingwebhookconfiguration", "guard")
