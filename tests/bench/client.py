@@ -20,6 +20,7 @@ from argosy.testing import Cluster
 from tests.bench.bench import Bench, CannotMeasure, median
 from tests.bench.client_contenders import GETS, NAMESPACE
 from tests.bench.table import Table, ratio
+from tests.root import ROOT
 
 OBJECTS = 10_000
 ROUNDS = 3
@@ -70,9 +71,10 @@ def measure(bench: Bench) -> Iterator[Table]:
         table.notes += [f"{name} is not installed" for name in PEERS if name not in peers]
         yield table
     table = Table(f"imports (fastest of {ROUNDS})", ("", "ms"))
-    for statement in ("import argosy", "from argosy import Client"):
-        command = [sys.executable, "-c", TIME_IMPORT.format(statement)]
-        table.add(statement, 1000 * min(float(subprocess.check_output(command)) for _ in range(ROUNDS)))
+    # Without -S, argosy.pth would have imported the package before the clock starts.
+    for flags, statement in ((["-S"], "import argosy"), ([], "from argosy import Client")):
+        command = [sys.executable, *flags, "-c", TIME_IMPORT.format(statement)]
+        table.add(statement, 1000 * min(float(subprocess.check_output(command, cwd=ROOT)) for _ in range(ROUNDS)))
     yield table
 
 
