@@ -18,6 +18,8 @@ MAX_HOLD_S: Final = 4.0
 """The longest time for which a step holds back events from an operator that keeps writing."""
 MAX_CRASH_TICKS: Final = 40
 """How long a crash waits for the operator's last write to finish."""
+DRAIN_TICKS: Final = 4
+"""How long a killed operator stays cut off, so that a request that it had already sent is dropped and not applied."""
 
 
 class Injection:
@@ -33,7 +35,7 @@ class Injection:
         """Whether the operator is being kept from seeing the scenario's steps."""
         self._is_armed = self._has_crashed = False
         self._disturbed_step = -1
-        self._stale_revision = self._crash_ticks = 0
+        self._stale_revision = self._crash_ticks = self._drain_ticks = 0
 
     @property
     def is_disturbed(self) -> bool:
@@ -119,9 +121,14 @@ class Injection:
             self._note_firing()
         if self.is_crashing:
             self._crash_ticks += 1
-            if self._world.tracer.in_flight[self._point.verb] and self._crash_ticks < MAX_CRASH_TICKS:
+            in_flight, can_wait = self._world.tracer.in_flight, self._crash_ticks < MAX_CRASH_TICKS
+            if not self._drain_ticks:
+                if in_flight[self._point.verb] and can_wait:
+                    return
+                await self._world.kill_operators()
+            self._drain_ticks += 1
+            if self._drain_ticks <= DRAIN_TICKS or (in_flight.total() and can_wait):
                 return
-            await self._world.kill_operators()
             await self.release()
             self._has_crashed = True
 
