@@ -1,0 +1,4 @@
+apiVersion: example.com/v1
+kind: Alert
+metadata: {name: errors}
+spec: {expression: errors > 5}

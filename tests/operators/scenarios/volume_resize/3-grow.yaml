@@ -1,0 +1,4 @@
+apiVersion: example.com/v1
+kind: Broker
+metadata: {name: mq}
+spec: {sizeGi: 15}
