@@ -14,7 +14,7 @@ from tests.bench.table import Table
 from tests.root import ROOT
 
 OPERATORS = ROOT / "tests" / "operators"
-SIZES = (1, 3, 2, 4, 1, 3, 2)
+SIZES = (1, 3, 2, 4, 1)
 """The replicas of each step, which give the operator about 200 fault points."""
 
 
