@@ -93,6 +93,10 @@ class PodRunner:
         context.probes.sync(pod, pod_state)
         resize_s = await local.resizer.apply_resize(local.reporter.pod, pod_state)
         todo = compute_actions(pod, pod_state, self._health(pod_state))
+        has_exits = any(item.state is ContainerState.EXITED for item in pod_state.containers)
+        if has_exits and not todo.kill_pod and (todo.init_to_start or todo.containers_to_start):
+            # Report the exit first, as upstream does. The next start may wait minutes for an image or a hook.
+            local.status.update(pod_state)
         retry_s = await self._carry_out(todo, pod_state, log_directory)
         if todo.create_sandbox and has_user_namespace(pod):
             context.metrics.user_namespace_starts += 1

@@ -1,4 +1,4 @@
-"""Tests for what resets a container's restart backoff, and what does not."""
+"""Tests for what resets a container's restart backoff, and what is reported before the next container starts."""
 
 import asyncio
 
@@ -38,3 +38,23 @@ async def test_time_spent_in_backoff_does_not_count_as_running_well(world: World
         world.runtime.kill(world.container(WEB)["containerID"].rpartition("//")[2], 1)
         await asyncio.sleep(3)
         assert "back-off 5m0s " in waiting_message(world)
+
+
+@scene(run_on_node)
+async def test_an_exit_is_reported_before_a_slow_restart_finishes(world: World) -> None:
+    container = {"name": "main", "image": "busybox:1", "lifecycle": {"postStart": {"sleep": {"seconds": 20}}}}
+    world.api.put("pods", make_pod(containers=[container]))
+    await world.wait_for_ready(WEB)
+    world.runtime.kill(world.container(WEB)["containerID"].rpartition("//")[2], 3)
+    await world.wait_until(lambda: world.condition(WEB, "Ready") == "False", limit_s=3)
+    assert world.container(WEB)["state"]["terminated"]["exitCode"] == 3
+    await world.wait_for_ready(WEB)
+
+
+@scene(run_on_node)
+async def test_a_finished_init_container_is_reported_while_the_next_image_is_pulled(world: World) -> None:
+    world.runtime.stalled_images.append("slow:1")
+    inits, mains = [{"name": "init", "image": "busybox:1"}], [{"name": "main", "image": "slow:1"}]
+    annotations = {"fake.argosy.dev/exit-after-s.init": "2"}
+    world.api.put("pods", make_pod(initContainers=inits, containers=mains, annotations=annotations))
+    await world.wait_until(lambda: world.condition(WEB, "Initialized") == "True", limit_s=10)
