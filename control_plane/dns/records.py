@@ -2,7 +2,7 @@
 
 This follows the Kubernetes DNS specification 1.1 (github.com/kubernetes/dns, docs/specification.md) as CoreDNS
 implements it. `SERVICE.NAMESPACE.svc.DOMAIN` resolves to the cluster IP, or to each endpoint of a headless Service.
-Such endpoints also have their own names, named ports have SRV records, and addresses have PTR records.
+Endpoints of any Service have their own names, named ports have SRV records, and addresses have PTR records.
 
 `zone.py` indexes these records by name and answers queries. It also resolves `1-2-3-4.NAMESPACE.pod.DOMAIN` to that
 address.
@@ -19,7 +19,7 @@ from argosy.control_plane.dns import names
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
 
-RecordType = Literal["A", "AAAA", "CNAME", "SRV", "PTR"]
+RecordType = Literal["A", "AAAA", "CNAME", "SRV", "PTR", "NS"]
 
 
 @dataclass(frozen=True)
@@ -48,18 +48,16 @@ def is_headless(service: JsonObject) -> bool:
 def service_records(service: JsonObject, slices: Iterable[JsonObject], domain: str) -> tuple[Record, ...]:
     """Return all of a Service's DNS records, without duplicates and in a stable order.
 
-    `slices` are its EndpointSlices, which only headless Services need.
+    `slices` are its EndpointSlices.
     """
     spec = service.get("spec") or {}
     base = service_domain(service, domain)
     if spec.get("type") == "ExternalName":
         target = names.normalize_name(str(spec.get("externalName") or ""))
-        if not target:
-            return ()
-        if _is_address(target):
-            return (address_record(base, target),)
-        return (Record(base, "CNAME", target),)
-    found = _headless(service, slices, base) if is_headless(service) else _cluster_ip(service, base)
+        # CoreDNS serves no record for an external name that is an IP address.
+        is_name = target and not _is_address(str(spec["externalName"]))
+        return (Record(base, "CNAME", target),) if is_name else ()
+    found = (*_cluster_ip(service, base), *_endpoints(service, slices, base))
     return tuple(dict.fromkeys(found))
 
 
@@ -74,7 +72,7 @@ def _cluster_ip(service: JsonObject, base: str) -> Iterator[Record]:
             yield from _srv(port, base, base)
 
 
-def _headless(service: JsonObject, slices: Iterable[JsonObject], base: str) -> Iterator[Record]:
+def _endpoints(service: JsonObject, slices: Iterable[JsonObject], base: str) -> Iterator[Record]:
     unready = bool((service.get("spec") or {}).get("publishNotReadyAddresses"))
     for slice_ in slices:
         if slice_.get("addressType") not in ("IPv4", "IPv6"):
@@ -84,20 +82,28 @@ def _headless(service: JsonObject, slices: Iterable[JsonObject], base: str) -> I
                 continue
             for address in endpoint.get("addresses") or ():
                 if _is_address(str(address)):
-                    yield from _endpoint(str(address), endpoint, slice_.get("ports") or (), base)
+                    yield from _endpoint(
+                        str(address), endpoint, slice_.get("ports") or (), base, is_headless(service)
+                    )
 
 
-def _endpoint(ip: str, endpoint: JsonObject, ports: Sequence[JsonObject], base: str) -> Iterator[Record]:
-    """Yield an endpoint's records. Its name is the pod's hostname if one is set, or else derived from its IP."""
+def _endpoint(
+    ip: str, endpoint: JsonObject, ports: Sequence[JsonObject], base: str, headless: bool
+) -> Iterator[Record]:
+    """Yield an endpoint's records. Its name is the pod's hostname if one is set, or else derived from its IP.
+
+    The Service's own name leads to the endpoint only if the Service is `headless`.
+    """
     hostname = str(endpoint.get("hostname") or "")
     name = f"{names.normalize_name(hostname) if hostname else names.ip_to_label(ip)}.{base}"
-    yield address_record(base, ip)
+    if headless:
+        yield address_record(base, ip)
     yield address_record(name, ip)
-    if hostname:
-        yield Record(names.ptr_name(ip), "PTR", name)
+    yield Record(names.ptr_name(ip), "PTR", name)
     for port in ports:
         if isinstance(port.get("port"), int):
-            yield from _srv(port, base, name)
+            if headless:
+                yield from _srv(port, base, name)
             yield Record(name, "SRV", name, port["port"])
 
 

@@ -55,12 +55,16 @@ class DnsServer:
         self._addresses = ClusterIpResolver(self._services, self._slices)
         self._namespaces = Informer(client.namespaces, host, transform=slim)
         self.zone = ClusterZone(config.cluster_domain, lambda name: self._namespaces.get(name) is not None)
+        self._indexed: dict[str, dict[str, tuple[JsonObject, ...]]] = {}
+        """For each Service, the owners of its records in the zone and the objects that those were built from."""
         self._tcp_connections = 0
         self._tasks: set[asyncio.Task[None]] = set()
         """The queries in progress. Only forwarded ones take long, and `UpstreamClient` limits their number."""
         upstream = UpstreamClient(host, self.metrics.record_upstream_response, self._dial_targets)
         resolvers = [parse_server(text) for text in config.upstream]
-        env = PluginEnvironment(host, self.zone, self.metrics, upstream, resolvers, self._look_up, self._spawn)
+        env = PluginEnvironment(
+            host, self.zone, self.metrics, upstream, resolvers, self._look_up, self._spawn, self._is_own_server
+        )
         self._reloader = CorefileReloader(client, env)
 
     @property
@@ -87,19 +91,25 @@ class DnsServer:
         `changed` is the object that caused the update, or None if one was removed.
         """
         service = self._services.get(key) if key else None
-        found: tuple[records.Record, ...] = ()
+        before = self._indexed.pop(key, {})
+        sources: dict[str, tuple[JsonObject, ...]] = {}
         if service is not None:
-            try:
-                slices = self._slices.by_index(SERVICE_INDEX, key) if records.is_headless(service) else []
-                found = records.service_records(service, slices, self.zone.domain)
-            except (KeyError, TypeError, ValueError, AttributeError):
-                log.exception("skipping malformed Service", service=key)
-        if (
-            self.zone.set_records(key, found)
-            and changed is not None
-            and service is not None
-            and records.is_headless(service)
-        ):
+            # Each EndpointSlice owns its records, so that one change does not rebuild all of a large Service's.
+            slices = self._slices.by_index(SERVICE_INDEX, key)
+            sources = {key: (service,), **{f"{key}/{meta.name(each)}": (service, each) for each in slices}}
+            self._indexed[key] = sources
+        has_changed = False
+        for owner, objects in sources.items():
+            if objects != before.get(owner):
+                try:
+                    found = records.service_records(objects[0], objects[1:], self.zone.domain)
+                except (KeyError, TypeError, ValueError, AttributeError):
+                    log.exception("skipping malformed Service", service=key)
+                    found = ()
+                has_changed |= self.zone.set_records(owner, found)
+        for owner in before.keys() - sources.keys():
+            self.zone.set_records(owner, ())
+        if has_changed and changed is not None and service is not None and records.is_headless(service):
             self.metrics.record_programming_latency(changed)
 
     async def _serve(self) -> None:
@@ -127,10 +137,11 @@ class DnsServer:
         task.add_done_callback(self._tasks.discard)
 
     def _dial_targets(self, server: UpstreamServer, protocol: str) -> list[UpstreamServer]:
-        """Return the addresses to dial for a resolver, excluding this server so that queries cannot loop."""
-        return [
-            target for target in self._addresses.resolve_endpoints(server, protocol) if target[:2] != self.address
-        ]
+        """Return the addresses to dial for a resolver, or none for the cluster's own, so that queries cannot loop."""
+        return [] if self._is_own_server(server) else self._addresses.resolve_endpoints(server, protocol)
+
+    def _is_own_server(self, server: UpstreamServer) -> bool:
+        return any(target[:2] == self.address for target in self._addresses.resolve_endpoints(server, "UDP"))
 
     def handle_datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
         async def answer() -> None:

@@ -20,6 +20,7 @@ from dns.rdata import Rdata
 from dns.rdataclass import IN
 from dns.rdatatype import RdataType
 from dns.rdtypes.ANY.CNAME import CNAME
+from dns.rdtypes.ANY.NS import NS
 from dns.rdtypes.ANY.PTR import PTR
 from dns.rdtypes.ANY.SOA import SOA
 from dns.rdtypes.IN.SRV import SRV
@@ -41,6 +42,8 @@ from argosy.control_plane.dns.zone import ClusterZone, LookupOutcome, LookupResu
 from argosy.host import Rng
 
 DEFAULT_TTL_S: Final = 5
+DNS_VERSION_TTL_S: Final = 28_800
+MAX_SOA_TTL_S: Final = 300
 NON_EDNS_UDP_BYTES: Final = 512
 MAX_UDP_BYTES: Final = 1232
 """The largest UDP response. One larger than this, or than the client's EDNS size (RFC 6891), is truncated so that the
@@ -139,22 +142,17 @@ def _header(data: bytes, code: str) -> bytes:
     return Message(int.from_bytes(data[:2], "big"), FLAG_QR | data[2] << 8 & FLAG_RD | RCODES.index(code)).to_wire()
 
 
-def append_cname_target(question: Question, chain: bytes, target_response: bytes) -> bytes:
-    """Append `target_response`, the response for a CNAME's target, to the response `chain`, and take its response
-    code.
+def append_cname_target(chain: bytes, target_response: bytes) -> bytes:
+    """Append the answers of `target_response`, the response for a CNAME's target, to the response `chain`.
 
-    If the lookup of the target was refused, return only the CNAME chain.
+    As in CoreDNS, a failed lookup of the target leaves the chain and its response code unchanged.
     """
-    if response_code(target_response) == "REFUSED":
-        return chain
     target_reply = try_parse_message(target_response)
-    if target_reply is None or classify_response(target_response) == "error":
-        return error_response(question, "SERVFAIL")
+    if target_reply is None:
+        return chain
     reply = Message.parse(chain)
-    reply.rcode = target_reply.rcode
     reply.copy_flags(FLAG_TC, target_reply.flags)
     reply.answer += target_reply.answer
-    reply.authority += (record for record in target_reply.authority if record.type == RdataType.SOA)
     return reply.to_wire()
 
 
@@ -180,7 +178,7 @@ def render_response(
             reply.answer.append(to_resource_record(record, ttl_s, owner, services))
         if found.text:
             text = bytes([len(found.text)]) + found.text.encode("ascii")
-            reply.answer.append(ResourceRecord(question.name, RdataType.TXT, ttl_s, text))
+            reply.answer.append(ResourceRecord(question.name, RdataType.TXT, DNS_VERSION_TTL_S, text))
         reply.additional[:0] = [to_resource_record(record, ttl_s, _name(record.name)) for record in found.additional]
     else:
         if found.outcome is LookupOutcome.NXDOMAIN:
@@ -229,7 +227,9 @@ def truncate_for_udp(data: bytes, question: Question) -> bytes:
 
 
 def soa_record(zone: ClusterZone, ttl_s: int) -> ResourceRecord:
-    return ResourceRecord(_name(zone.domain), RdataType.SOA, ttl_s, _soa_data(zone.domain, zone.serial, ttl_s))
+    return ResourceRecord(
+        _name(zone.domain), RdataType.SOA, min(ttl_s, MAX_SOA_TTL_S), _soa_data(zone.domain, zone.serial, ttl_s)
+    )
 
 
 @lru_cache(4)
@@ -264,6 +264,8 @@ def to_resource_record(record: Record, ttl_s: int, owner: Name, services: int = 
             data = socket.inet_pton(socket.AF_INET6, record.value)
         case "CNAME":
             data = CNAME(IN, kind, _name(record.value))
+        case "NS":
+            data = NS(IN, kind, _name(record.value))
         case "PTR":
             data = PTR(IN, kind, _name(record.value))
         case "SRV":

@@ -1,14 +1,14 @@
 """The in-memory index of the cluster's DNS records, which is updated incrementally and answers queries.
 
-A name exists if it has records or is the suffix of a name that does (an empty non-terminal). An existing name without
+A name exists if it has records or is one of the levels above a Service or pod. An existing name without
 records of the queried type is NODATA, and any other name is NXDOMAIN. Both responses carry the zone's SOA, so that
-resolvers can cache them (RFC 2308).
+resolvers can cache them (RFC 2308). Upstream: CoreDNS `plugin/kubernetes` and `plugin/backend_lookup.go`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from enum import Enum
 from typing import Final
 
@@ -16,6 +16,8 @@ from argosy.control_plane.dns import names
 from argosy.control_plane.dns.records import Record, address_record
 
 MAX_CNAME_DEPTH: Final = 8
+DNS_SERVICE: Final = "kube-dns.kube-system.svc"
+ADDRESS_TYPES: Final = ("A", "AAAA")
 REVERSE_ZONES: Final = ("in-addr.arpa", "ip6.arpa")
 DNS_SPEC_VERSION: Final = "1.1.0"
 """The version of the Kubernetes DNS specification, served as the TXT record of `dns-version.DOMAIN`."""
@@ -85,30 +87,45 @@ class ClusterZone:
         return name == self.domain or name.endswith("." + self.domain)
 
     def lookup(self, name: str, kind: str) -> LookupResult:
-        """Look up a name. `kind` is a record type such as `A`, or `ANY`."""
+        """Look up a name. `kind` is a record type such as `A`."""
         name = names.normalize_name(name)
         if not self.is_in_domain(name):
             entry = self._entries.get(name)
             if entry is None or not name.endswith(REVERSE_ZONES):
                 return LookupResult(LookupOutcome.OUT_OF_ZONE)
             return self._choose(entry, kind)
+        labels = name.removesuffix(self.domain).split(".")[:-1]
+        server = f"{DNS_SERVICE}.{self.domain}"
+        match labels:
+            case [] if kind == "NS":
+                return LookupResult(LookupOutcome.ANSWER, [Record(name, "NS", server)], self.address_records(server))
+            case []:
+                return LookupResult(LookupOutcome.NODATA)
+            case ["dns-version"] if kind == "TXT":
+                return LookupResult(LookupOutcome.ANSWER, text=DNS_SPEC_VERSION)
+            case ["ns", "dns"]:
+                return _answer_as(name, kind, self.address_records(server))
+            case [port, protocol, service, namespace, "svc"]:
+                srv_name = f"_{port.removeprefix('_')}._{protocol.removeprefix('_')}.{service}.{namespace}.svc"
+                return self._look_up_port(name, f"{srv_name}.{self.domain}", kind)
         entry = self._entries.get(name)
-        if entry is not None:
+        if entry is not None and (entry.records or len(labels) < 3):
             return self._choose(entry, kind)
-        if name == f"dns-version.{self.domain}":
-            return (
-                LookupResult(LookupOutcome.ANSWER, text=DNS_SPEC_VERSION)
-                if kind in ("TXT", "ANY")
-                else LookupResult(LookupOutcome.NODATA)
-            )
-        if name == self.domain:
-            return LookupResult(LookupOutcome.NODATA)
         return self._pod(name, kind)
 
+    def _look_up_port(self, name: str, srv_name: str, kind: str) -> LookupResult:
+        """Look up a named port, which also has the addresses of its SRV targets."""
+        entry = self._entries.get(srv_name)
+        if entry is None:
+            return LookupResult(LookupOutcome.NXDOMAIN)
+        found = self._choose(entry, "SRV")
+        answer = _answer_as(name, kind, [*found.records, *found.additional])
+        return replace(answer, additional=found.additional) if kind == "SRV" else answer
+
     def _choose(self, entry: _Entry, kind: str) -> LookupResult:
-        records = [record for record in entry.records if kind in (record.type, "ANY")]
+        records = [record for record in entry.records if record.type == kind]
         if not records:
-            aliases = [record for record in entry.records if record.type == "CNAME"]
+            aliases = [record for record in entry.records if record.type == "CNAME" and kind in ADDRESS_TYPES]
             return self._follow_cnames(aliases, kind) if aliases else LookupResult(LookupOutcome.NODATA)
         additional: dict[Record, None] = {}
         for record in records:
@@ -144,25 +161,20 @@ class ClusterZone:
 
     def address_records(self, name: str) -> list[Record]:
         entry = self._entries.get(names.normalize_name(name))
-        return [record for record in entry.records if record.type in ("A", "AAAA")] if entry else []
+        return [record for record in entry.records if record.type in ADDRESS_TYPES] if entry else []
 
     def _pod(self, name: str, kind: str) -> LookupResult:
         labels = name[: -len(self.domain) - 1].split(".")
-        if labels[-1] != "pod" or len(labels) not in (2, 3) or not self._namespace_exists(labels[-2]):
+        if labels[-1] != "pod" or not 2 <= len(labels) <= 5 or not self._namespace_exists(labels[-2]):
             if labels[-1] == "svc" and len(labels) == 2 and self._namespace_exists(labels[0]):
                 return LookupResult(LookupOutcome.NODATA)
             return LookupResult(LookupOutcome.NXDOMAIN)
         if len(labels) == 2:
             return LookupResult(LookupOutcome.NODATA)
-        ip = names.label_to_ip(labels[0])
+        ip = names.label_to_ip(labels[-3])
         if not ip:
             return LookupResult(LookupOutcome.NXDOMAIN)
-        record = address_record(name, ip)
-        return (
-            LookupResult(LookupOutcome.ANSWER, [record])
-            if kind in (record.type, "ANY")
-            else LookupResult(LookupOutcome.NODATA)
-        )
+        return _answer_as(name, kind, [address_record(name, ip)])
 
     def _add(self, record: Record) -> None:
         entry = self._entry(record.name, 0)
@@ -205,3 +217,9 @@ class ClusterZone:
         entry = self._entries.get(name)
         if entry is not None and not entry.records and entry.below <= 0:
             del self._entries[name]
+
+
+def _answer_as(name: str, kind: str, records: Iterable[Record]) -> LookupResult:
+    """Return the records of one type as the answer for `name`, or NODATA if there are none."""
+    found = [replace(record, name=name) for record in records if record.type == kind]
+    return LookupResult(LookupOutcome.ANSWER if found else LookupOutcome.NODATA, found)

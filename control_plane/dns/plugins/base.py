@@ -38,6 +38,8 @@ class PluginEnvironment:
     """Resolves another name, with the question's type, through all server blocks."""
     spawn: Callable[[Coroutine[Any, Any, None]], None]
     """Starts a background task that no client waits for."""
+    is_own_server: Callable[[UpstreamServer], bool]
+    """Returns whether a resolver's address is this server's or its Service's."""
 
 
 @dataclass(frozen=True)

@@ -14,6 +14,8 @@ from argosy.control_plane.dns.upstream import MAX_PENDING_QUERIES, TooManyQuerie
 
 RESOLV_CONF: Final = "/etc/resolv.conf"
 MAX_SERVERS: Final = 15
+MAX_OWN_FORWARDS: Final = 4
+"""How often a query may be forwarded to this server itself before that counts as a loop."""
 TLS_PORT: Final = 853
 _OPTIONS: Final = (
     "except force_tcp prefer_udp policy max_concurrent next failover tls tls_servername max_fails health_check expire"
@@ -113,11 +115,19 @@ class _Forward:
         udp = "force_tcp" not in self._transport_options and (
             exchange.is_udp or "prefer_udp" in self._transport_options
         )
+        own = [server for server in servers if self._env.is_own_server(server)]
+        # Queries to this server stay in the process, where their depth reveals a loop.
+        if own and exchange.lookup_depth < MAX_OWN_FORWARDS:
+            servers = servers[: servers.index(own[0])]
+        else:
+            own = []
         self._free_slots -= 1
         try:
             reply = await upstream.send_query(question.data, servers, udp=udp, failover=self._failover)
             if udp and reply is not None and "prefer_udp" in self._transport_options and wire.is_truncated(reply):
                 reply = await upstream.send_query(question.data, servers, udp=False, failover=self._failover)
+            if own and (reply is None or wire.response_code(reply) in self._failover):
+                return await self._env.resolve_name(exchange, question, question.name.to_text())
             return reply
         finally:
             self._free_slots += 1

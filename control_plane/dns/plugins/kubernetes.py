@@ -47,17 +47,19 @@ class KubernetesPlugin:
         name, env = question.normalized_name, self._env
         if not names.is_in_zones(name, self._zones):
             return await self._next_handler(exchange, question)
+        if question.type in ("AXFR", "IXFR"):
+            return wire.error_response(question, "REFUSED")
         found = env.zone.lookup(name, question.type)
         if found.outcome is LookupOutcome.OUT_OF_ZONE or (not self._has_pods and names.is_in_zones(name, self._pods)):
             found = _UNKNOWN
+        if question.type == "SOA" and env.zone.is_in_domain(name):
+            found = LookupResult(LookupOutcome.NODATA)  # CoreDNS does not check that the name exists.
         if found.outcome is LookupOutcome.NXDOMAIN and names.is_in_zones(name, self._fallthrough):
             return await self._next_handler(exchange, question)
         reply = wire.render_response(
             question, found, env.zone, env.host.rng, self._ttl_s, recursion=exchange.recursion_available
         )
         if found.external_target:
-            reply = wire.append_cname_target(
-                question, reply, await env.resolve_name(exchange, question, found.external_target)
-            )
-        exchange.plugin = "kubernetes" if wire.response_code(reply) != "SERVFAIL" else ""
+            reply = wire.append_cname_target(reply, await env.resolve_name(exchange, question, found.external_target))
+        exchange.plugin = "kubernetes"
         return reply

@@ -76,7 +76,7 @@ class _Template:
 
     async def __call__(self, exchange: QueryContext, question: wire.Question) -> bytes:
         zone = names.longest_matching_zone(question.normalized_name, self._zones)
-        is_meant = self._class in ("ANY", question.class_) and (
+        is_meant = (self._class in ("ANY", question.class_) or question.class_ == "ANY") and (
             self._type in ("ANY", question.type) or question.type == "ANY"
         )
         if zone is None or not is_meant:
@@ -87,7 +87,12 @@ class _Template:
             if names.is_in_zones(question.normalized_name, self._fallthrough):
                 return await self._next_handler(exchange, question)
             return wire.error_response(question, "SERVFAIL")
-        fields = {"Name": name, "Zone": zone + ".", "Type": question.type, "Class": question.class_}
+        fields = {
+            "Name": name,
+            "Zone": zone + ".",
+            "Type": self._type if question.type == "ANY" else question.type,
+            "Class": self._class if question.class_ == "ANY" else question.class_,
+        }
         fields |= {f"Group.{group}": text for group, text in found.groupdict("").items()}
         fields |= {f"Group.{number}": text for number, text in enumerate((found[0], *found.groups("")))}
         return await self._answer(exchange, question, {**fields, "Remote": exchange.client_ip})
@@ -111,7 +116,7 @@ class _Template:
         last = reply.answer[-1].data if reply.answer else None
         if question.type in ("A", "AAAA") and isinstance(last, CNAME):
             further = await self._env.resolve_name(exchange, question, last.target.to_text())
-            data = wire.append_cname_target(question, data, further)
+            data = wire.append_cname_target(data, further)
         exchange.plugin = "template"
         return data
 

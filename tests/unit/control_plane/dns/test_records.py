@@ -58,7 +58,6 @@ def test_nodata_and_nxdomain_are_distinguished() -> None:
     known = zone(*service_records(CLUSTER_IP, [], DOMAIN))
     for name, kind in (
         ("web.production.svc.cluster.local", "MX"),
-        ("_tcp.web.production.svc.cluster.local", "A"),
         ("production.svc.cluster.local", "A"),
         ("svc.cluster.local", "A"),
         ("cluster.local", "A"),
@@ -72,6 +71,8 @@ def test_nodata_and_nxdomain_are_distinguished() -> None:
         "nowhere.svc.cluster.local",
         "web.production.svc.cluster.local.production.svc.cluster.local",
         "a.web.production.svc.cluster.local",
+        "_tcp.web.production.svc.cluster.local",
+        "dns-version.cluster.local",
         "1-2-3-4.nowhere.pod.cluster.local",
         "hello.production.pod.cluster.local",
     ):
@@ -101,7 +102,7 @@ def test_headless_service_names_each_endpoint() -> None:
         (f"10-244-2-6.{base}", 8080),
     ]
     assert record_values(known.lookup("5.1.244.10.in-addr.arpa", "PTR")) == [f"web-0.{base}"]
-    assert known.lookup("6.2.244.10.in-addr.arpa", "PTR").outcome is LookupOutcome.OUT_OF_ZONE
+    assert record_values(known.lookup("6.2.244.10.in-addr.arpa", "PTR")) == [f"10-244-2-6.{base}"]
     everyone = service(clusterIP="None", publishNotReadyAddresses=True)
     assert len(zone(*service_records(everyone, slices, DOMAIN)).lookup(base, "A").records) == 3
 
@@ -153,3 +154,33 @@ def test_dashed_pod_names_resolve_to_their_ip() -> None:
     assert record_values(known.lookup("10-244-1-5.production.pod.cluster.local", "A")) == ["10.244.1.5"]
     assert known.lookup("10-244-1-5.production.pod.cluster.local", "AAAA").outcome is LookupOutcome.NODATA
     assert record_values(known.lookup("fd00--5.production.pod.cluster.local", "AAAA")) == ["fd00::5"]
+
+
+def test_endpoints_have_names_below_a_cluster_ip_service() -> None:
+    slices = [endpoint_slice({"addresses": ["10.244.1.5"], "hostname": "web-0"}, {"addresses": ["10.244.2.6"]})]
+    known, base = zone(*service_records(CLUSTER_IP, slices, DOMAIN)), "web.production.svc.cluster.local"
+    assert record_values(known.lookup(f"web-0.{base}", "A")) == ["10.244.1.5"]
+    assert record_values(known.lookup("6.2.244.10.in-addr.arpa", "PTR")) == [f"10-244-2-6.{base}"]
+    assert record_values(known.lookup(base, "A")) == ["10.96.0.80"]
+    assert record_values(known.lookup(f"_http._tcp.{base}", "SRV")) == [base]
+
+
+def test_port_names_have_addresses_and_need_no_underscores() -> None:
+    known, base = zone(*service_records(CLUSTER_IP, [], DOMAIN)), "web.production.svc.cluster.local"
+    assert known.lookup(f"http.tcp.{base}", "SRV").records == [Record(f"http.tcp.{base}", "SRV", base, 80)]
+    assert known.lookup(f"_http._tcp.{base}", "A").records == [Record(f"_http._tcp.{base}", "A", "10.96.0.80")]
+
+
+def test_external_name_answers_only_address_queries_and_cannot_be_an_ip() -> None:
+    name = "web.production.svc.cluster.local"
+    alias = zone(*service_records(service(type="ExternalName", externalName="example.org"), [], DOMAIN))
+    assert {alias.lookup(name, kind).outcome for kind in ("SRV", "TXT", "MX")} == {LookupOutcome.NODATA}
+    assert alias.lookup(name, "CNAME").external_target == ""
+    address = zone(*service_records(service(type="ExternalName", externalName="192.0.2.1"), [], DOMAIN))
+    assert address.lookup(name, "A").outcome is LookupOutcome.NXDOMAIN
+
+
+def test_pod_name_may_have_up_to_two_more_labels() -> None:
+    name = "10-244-1-5.production.pod.cluster.local"
+    assert record_values(zone().lookup(f"a.b.{name}", "A")) == ["10.244.1.5"]
+    assert zone().lookup(f"a.b.c.{name}", "A").outcome is LookupOutcome.NXDOMAIN

@@ -231,7 +231,7 @@ async def test_external_names_are_completed_with_addresses_from_outside(*, api: 
             "192.0.2.1",
         ]
         missing = DNSRecord.parse(await query_udp(dns.address, query("no.default.svc.cluster.local")))
-        assert missing.header.rcode == RCODE.NXDOMAIN and len(missing.rr) == 1
+        assert missing.header.rcode == RCODE.NOERROR and len(missing.rr) == 1
         assert values(await query_udp(dns.address, query("out.default.svc.cluster.local", "CNAME"))) == [
             "example.org."
         ]
@@ -253,7 +253,8 @@ async def test_dead_upstream_times_out_without_blocking_other_queries(*, api: An
             begun_s = loop.time()
             assert values(await query_udp(dns.address, query("web.default.svc.cluster.local"))) == ["10.96.0.80"]
             assert not waiting.done() and loop.time() - begun_s < 1
-            assert DNSRecord.parse(await waiting).header.rcode == RCODE.SERVFAIL
+            alias = DNSRecord.parse(await waiting)
+        assert (alias.header.rcode, [str(record.rdata) for record in alias.rr]) == (RCODE.NOERROR, ["example.org."])
         transport, _ = await loop.create_datagram_endpoint(UpstreamResolver, local_addr=("127.0.0.1", 0))
         alive = f"127.0.0.1:{transport.get_extra_info('sockname')[1]}"
         async with run_dns_server(api, upstream=(dead, alive)) as dns:
