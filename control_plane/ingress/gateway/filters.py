@@ -6,6 +6,7 @@ import re
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
+from urllib.parse import quote as percent_encode
 from urllib.parse import unquote
 
 from argosy.control_plane.ingress.gateway.backends import Backend
@@ -16,6 +17,7 @@ from argosy.objects.types import JsonObject
 
 _TOKEN: Final = re.compile(r"[A-Za-z0-9!#$%&'*+.^_`|~-]{1,200}")
 _CONTROL: Final = re.compile(r"[\x00-\x08\x0a-\x1f\x7f]")
+_IN_PATHS: Final = "/%!$&'()*+,;=:@"
 _FRAMING: Final = ("connection", "content-length", "transfer-encoding", "upgrade")
 _RESERVED_RESPONSE_HEADERS: Final = (*_FRAMING, "date", "server")
 """The response headers that nginx sets itself, which filters therefore cannot change."""
@@ -110,6 +112,11 @@ def get_replacement_path(path: JsonObject) -> str:
     return str(path.get("replaceFullPath") or path.get("replacePrefixMatch") or "/")
 
 
+def encode_replacement_path(path: JsonObject) -> str:
+    """Return the replacement path as it appears in a URL. Escapes that it already has are kept."""
+    return percent_encode(get_replacement_path(path), safe=_IN_PATHS)
+
+
 def _check_path(path: JsonObject | None) -> JsonObject | None:
     """Validate an HTTPPathModifier and return it. Raises ProblemError if nginx cannot use its path."""
     if path:
@@ -119,7 +126,8 @@ def _check_path(path: JsonObject | None) -> JsonObject | None:
             raise ProblemError(
                 UNSUPPORTED_VALUE_REASON, f"the new path {text!r} must begin with a slash, and be UTF-8"
             )
-        _check_text(f"the new path {text!r}", decoded)
+        for form in (decoded, encode_replacement_path(path)):
+            _check_text(f"the new path {text!r}", form)
     return path
 
 

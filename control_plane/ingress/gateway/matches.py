@@ -17,7 +17,7 @@ from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REAS
 from argosy.control_plane.ingress.nginx_text import MAX_TOKEN_BYTES
 from argosy.objects.types import JsonObject
 
-_HEADER: Final = re.compile(r"[A-Za-z0-9-]+")
+_HEADER: Final = re.compile(r"[A-Za-z0-9_-]+")
 _ANY_CASE: Final = "(?i)"
 _PATH_RANKS: Final = {"Exact": 0, "RegularExpression": 1, "PathPrefix": 2}
 _GRPC_RANK: Final = -1
@@ -78,9 +78,11 @@ def translate_grpc_match(match: JsonObject) -> RouteMatch:
 
 
 def header_variable(name: str) -> str:
-    """Return the nginx variable for a request header. Raises ProblemError for names that nginx drops."""
+    """Return the nginx variable for a request header. Raises ProblemError for names that have none."""
     if not _HEADER.fullmatch(name):
-        message = f"header {name!r}: nginx reads only headers whose names have letters, digits and dashes"
+        message = (
+            f"header {name!r}: nginx reads only headers whose names have letters, digits, dashes and underscores"
+        )
         raise ProblemError(UNSUPPORTED_VALUE_REASON, message)
     return "$http_" + name.lower().replace("-", "_")
 

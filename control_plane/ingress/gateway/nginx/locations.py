@@ -8,7 +8,12 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.control_plane.ingress.gateway.backends import Backend
-from argosy.control_plane.ingress.gateway.filters import RequestMirror, RouteFilters, get_replacement_path
+from argosy.control_plane.ingress.gateway.filters import (
+    RequestMirror,
+    RouteFilters,
+    encode_replacement_path,
+    get_replacement_path,
+)
 from argosy.control_plane.ingress.gateway.listeners import Listener
 from argosy.control_plane.ingress.gateway.matches import header_variable
 from argosy.control_plane.ingress.gateway.nginx.shared import SharedDefinitions, short_hash
@@ -25,7 +30,9 @@ CONNECT_TIMEOUT_MS: Final = 5000
 MAX_MIRRORED_BODY_BYTES: Final = 10**8
 """The size limit for a mirrored request body, which nginx must first buffer on disk."""
 _USUAL_PORTS: Final = {"http": 80, "https": 443}
-_IN_PATHS: Final = "/%!$&'()*+,;=:@"
+GATEWAY_HEADERS: Final = PROXY_HEADERS | {"X-Forwarded-For": "$proxy_add_x_forwarded_for"}
+"""The request headers sent to pods. Unlike ingress-nginx, Gateway implementations append to X-Forwarded-For."""
+_NO_DOT_SEGMENT: Final = r"(?![^?]*(?:/|%2f)(?:\.|%2e){1,2}(?:/|%2f|[?#]|$))"
 _PREFLIGHT: Final = '"$request_method $http_access_control_request_method"'
 
 
@@ -74,9 +81,27 @@ class LocationRenderer:
             yield f"set $proxy_upstream_name {backend.name};"
             yield from self._mirrors(filters)
             yield from _timeouts(rule.timeout_s, module)
+            uri = ""
             if filters.path_rewrite:
                 yield from _rewrite(filters.path_rewrite, prefix)
-            yield from self._proxy_directives(backend, filters, module)
+                # If this is empty, nginx sends the result of `rewrite`. `grpc_pass` takes no URI and always does.
+                uri = self._define_new_uri(filters.path_rewrite, prefix) if module == "proxy" else ""
+            yield from self._proxy_directives(backend, filters, module, uri)
+
+    def _define_new_uri(self, path: JsonObject, prefix: str) -> str:
+        """Define a variable with the modified path and the query, in which the client's escapes are kept.
+
+        It is empty if the request has dot segments, or an escaped slash in the prefix. The route then matched
+        another path than the one that was sent, and only that normalized path may be used.
+        """
+        new = escape_dollars(encode_replacement_path(path))
+        if path["type"] != "ReplacePrefixMatch":
+            return self._shared.define_map("$request_uri", {"default": quote(f"{new}$is_args$args")})
+        new = new.rstrip("/")
+        segments = f"(?:/+(?:(?!%2f)[^/?#])++){{{prefix.count('/')}}}"
+        rest = rf"{'' if new else '/?'}(?<gateway_raw_rest>[^#\s]*)$"
+        expression = f"~*^{_NO_DOT_SEGMENT}{segments}(?=[/?]|$){rest}"
+        return self._shared.define_map("$request_uri", {quote(expression): quote(f"{new or '/'}$gateway_raw_rest")})
 
     def _can_dial(self, backend: Backend) -> bool:
         return backend.tls is None or (bool(backend.tls.ca_path) and not self._gateway.unresolved_ref)
@@ -102,8 +127,8 @@ class LocationRenderer:
         """Yield the request header directives. A location that sets any header inherits none, so repeat them all."""
         if not filters.request_headers and module == "proxy":
             return
-        usual = {name.lower(): value for name, value in PROXY_HEADERS.items()}
-        for name, value in PROXY_HEADERS.items():
+        usual = {name.lower(): value for name, value in GATEWAY_HEADERS.items()}
+        for name, value in GATEWAY_HEADERS.items():
             if name.lower() not in filters.request_headers and (
                 module == "proxy" or name not in ("Upgrade", "Connection")
             ):
@@ -141,13 +166,13 @@ class LocationRenderer:
         )
         rest = "$request_uri"
         if path := redirect.get("path"):
-            rest = escape_dollars(urllib.parse.quote(get_replacement_path(path), safe=_IN_PATHS))
+            rest = self._define_new_uri(path, prefix)
             if path["type"] == "ReplacePrefixMatch":
+                yield f"if ({rest}) {{ return {redirect['statusCode']} {quote(place + rest)}; }}"
                 # `set` percent-encodes a numbered group again. A named group would let a line break into the header.
-                rest = rest.rstrip("/")
+                rest = escape_dollars(encode_replacement_path(path)).rstrip("/")
                 yield f"if ($uri ~ {quote(_after(prefix, '(', rest))}) {{ set $gateway_rest $1; }}"
-                rest = f"{rest or '/'}$gateway_rest"
-            rest += "$is_args$args"
+                rest = f"{rest or '/'}$gateway_rest$is_args$args"
         yield f"return {redirect['statusCode']} {quote(place + rest)};"
 
     def _cors(self, cors: JsonObject, module: str) -> Iterator[str]:

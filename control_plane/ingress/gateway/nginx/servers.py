@@ -12,14 +12,25 @@ from typing import Final
 from argosy.control_plane.ingress.gateway import hostnames
 from argosy.control_plane.ingress.gateway.listeners import Listener
 from argosy.control_plane.ingress.gateway.matches import RegexTest, RouteMatch
-from argosy.control_plane.ingress.gateway.nginx.locations import LocationRenderer
+from argosy.control_plane.ingress.gateway.nginx.locations import GATEWAY_HEADERS, LocationRenderer
 from argosy.control_plane.ingress.gateway.nginx.shared import SharedDefinitions
 from argosy.control_plane.ingress.gateway.plan import Gateway
 from argosy.control_plane.ingress.gateway.routes import Route
 from argosy.control_plane.ingress.nginx_text import DOLLAR_VARIABLE, quote
 
 HTTP_PREAMBLE: Final = f'  geo ${DOLLAR_VARIABLE} {{ default "$"; }}'
+_REQUEST_PARSING: Final = (
+    "large_client_header_buffers 4 64k;",
+    "ignore_invalid_headers off;",
+    "underscores_in_headers on;",
+)
+"""Routes have no fields for these limits, so they follow Envoy's. A port's default server needs them too, because it
+reads a request until the host is known.
+"""
 _COMMON: Final = (
+    "proxy_buffer_size 64k; proxy_buffers 4 64k; grpc_buffer_size 64k;",
+    "proxy_pass_header Server;",
+    *(f"proxy_set_header {name} {value};" for name, value in GATEWAY_HEADERS.items()),
     "client_max_body_size 0;",
     "proxy_request_buffering off;",
     "proxy_next_upstream error;",
@@ -83,7 +94,7 @@ def most_specific_listener(by_name: dict[str, Listener], name: str) -> Listener:
 
 
 def _server(lines: Sequence[str]) -> list[str]:
-    return ["  server {", *(f"    {line}" for line in lines), "  }"]
+    return ["  server {", *(f"    {line}" for line in (*_REQUEST_PARSING, *lines)), "  }"]
 
 
 def _tls(listener: Listener) -> Iterator[str]:

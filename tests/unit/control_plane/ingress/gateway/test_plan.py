@@ -271,7 +271,7 @@ def test_a_reference_grant_permits_only_the_kind_that_it_names(world: World) -> 
     ("bad", "named"),
     [
         (rule("web", path("/(?<x>a)", "RegularExpression")), "not a supported regular expression"),
-        (rule("web", {"headers": [{"name": "a_b", "value": "c"}]}), "'a_b'"),
+        (rule("web", {"headers": [{"name": "a.b", "value": "c"}]}), "'a.b'"),
         (rule("web", {"headers": pairs(a="." * 4096)}), "too long for nginx"),
         (rule(filters=[route_filter("RequestHeaderModifier", set=pairs(a="b\r\nc: d"))]), "line break"),
         (rule(filters=[route_filter("RequestHeaderModifier", set=pairs(a="$" * 4096))]), "too long for nginx"),

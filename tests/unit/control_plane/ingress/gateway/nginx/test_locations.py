@@ -6,13 +6,14 @@ import queue
 import socket
 from collections import Counter
 from collections.abc import Callable
+from http.client import HTTPConnection
 from typing import Any
 
 import pytest
 
 from argosy.objects.types import JsonObject
-from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, Backend, certificate
-from tests.unit.control_plane.ingress.gateway.front import GatewayHarness
+from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, Backend, certificate, exchange
+from tests.unit.control_plane.ingress.gateway.front import FIRST_GATEWAY_IP, GatewayHarness
 from tests.unit.control_plane.ingress.gateway.world import backend, listener, pairs, path, route_filter, rule
 
 NGINX_SPECIAL_TEXT = "$host ${x} \\n \"; } # 'ä"
@@ -100,11 +101,35 @@ def test_rewrites(front: GatewayHarness) -> None:
     }
     rules = [rule("web", path(at), filters=[route_filter("URLRewrite", path=new)]) for at, new in changes.items()]
     serve(front, *rules, rule("web", path("/h"), filters=[route_filter("URLRewrite", hostname="inner.test")]))
-    expected = {"/a": "/x", "/a/": "/x/", "/a/b?c=%20": "/x/b?c=%20", "/a/%3F%25%0d%0a": "/x/%3F%25%0D%0A"}
+    expected = {"/a": "/x", "/a/": "/x/", "/a/b?c=%20": "/x/b?c=%20", "/a/%3F%25%0d%0a": "/x/%3F%25%0d%0a"}
     expected |= {"/b": "/", "/b/": "/", "/b/c": "/c", "/c/d?e": "/$host%3F%20y?e", "/z": "/root/z"}
     expected |= {"/a/../a/b": "/x/b"}
     assert {each: front.request(each).echoed_request["path"] for each in expected} == expected
     assert front.request("/h").echoed_request["headers"]["Host"] == "inner.test"
+
+
+def test_rewrites_keep_the_rest_of_the_path_as_it_was_sent(front: GatewayHarness) -> None:
+    changes = {"/a/b": replace_prefix("/x%2Fy"), "/c": replace_prefix("/"), "/d": replace_full_path("/e%2Ff")}
+    serve(
+        front, *(rule("web", path(at), filters=[route_filter("URLRewrite", path=to)]) for at, to in changes.items())
+    )
+    expected = {"/c/team%2Frepo?a=%2F": "/team%2Frepo?a=%2F", "/c/a%3Ab%40+;c//d": "/a%3Ab%40+;c//d", "/c?e": "/?e"}
+    expected |= {"/%61//b/%2f": "/x%2Fy/%2f", "/a/b": "/x%2Fy", "/d/z?q": "/e%2Ff?q", "/c/a.b/..c%2F": "/a.b/..c%2F"}
+    # Dot segments are resolved first, so that they cannot lead out of the new prefix.
+    expected |= {"/c/z/..%2F%2e%2E/c/y": "/y", "/c%2Fz": "/z"}
+    assert {each: front.request(each).echoed_request["path"] for each in expected} == expected
+
+
+def test_large_and_unusual_headers_pass_in_both_directions(front: GatewayHarness) -> None:
+    serve(front, rule(), rule("other", {"headers": [{"name": "api_key", "value": "1", "type": "Exact"}]}))
+    large = "0" * 20_000
+    answer = front.request(f"/?{large}", X_Answer_Headers=f"Set-Cookie={large}", X_Forwarded_For="192.0.2.1")
+    assert (answer.status, answer.headers.get("Set-Cookie")) == (200, large)
+    assert answer.echoed_request["headers"]["X-Forwarded-For"] == "192.0.2.1, 127.0.0.1"
+    assert answer.headers["Server"].startswith("BaseHTTP")
+    connection = HTTPConnection(FIRST_GATEWAY_IP, front.port, timeout=READY_TIMEOUT_S)
+    said = exchange(connection, "/", None, {"api_key": "1", "trace.id": "2"}).echoed_request
+    assert (said["service"], said["headers"]["api_key"], said["headers"]["trace.id"]) == ("other", "1", "2")
 
 
 def test_redirects(front: GatewayHarness) -> None:
@@ -115,7 +140,9 @@ def test_redirects(front: GatewayHarness) -> None:
         ({"port": 80, "statusCode": 303}, "/2", "http://a.test/2"),
         ({"scheme": "https", "port": 8443, "statusCode": 307}, "/3", "https://a.test:8443/3"),
         ({"path": replace_full_path("/$host ä"), "statusCode": 308}, "/4/x?y", f"{here}/$host%20%C3%A4?y"),
-        ({"path": replace_prefix("/new")}, "/5/x%0d%0aA:%20b?y", f"{here}/new/x%0D%0AA:%20b?y"),
+        ({"path": replace_prefix("/new")}, "/5/x%0d%0aA:%20b?y", f"{here}/new/x%0d%0aA:%20b?y"),
+        ({"path": replace_prefix("/new")}, "/8/a%2Fb+c//d?e", f"{here}/new/a%2Fb+c//d?e"),
+        ({"path": replace_prefix("/new")}, "/9/a/../x%0d%0a", f"{here}/new/x%0D%0A"),
         ({"path": replace_prefix("")}, "/6", f"{here}/"),
         ({"path": replace_prefix("/")}, "/7/x", f"{here}/x"),
     ]
