@@ -1,8 +1,8 @@
 """Resolves a Service's DNS name to its endpoints, for processes that cannot reach cluster IPs.
 
 The control plane's network namespaces have routes to pods but no kube-proxy. The names resolved are
-NAME.NAMESPACE.svc, with or without the cluster domain, and NAME.NAMESPACE if that Service has EndpointSlices. Either
-can be prefixed with a pod's hostname. Other hosts are returned unchanged.
+NAME.NAMESPACE.svc, with or without the cluster domain, and NAME.NAMESPACE if that Service exists. Either can be
+prefixed with a pod's hostname. Cluster IPs are resolved too, and other hosts are returned unchanged.
 """
 
 from __future__ import annotations
@@ -11,11 +11,14 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.informer import Informer, InformerFactory
+from argosy.objects import meta
 from argosy.objects.endpoint_slice import index_by_service, is_ready
 from argosy.objects.types import JsonObject
 
 ENDPOINT_SLICES: Final = ("discovery.k8s.io", "v1", "endpointslices")
 _INDEX: Final = "service"
+_ADDRESS_INDEX: Final = "cluster IP"
+_MAX_ALIASES: Final = 8
 
 
 class NoReadyEndpoint(Exception):
@@ -23,23 +26,27 @@ class NoReadyEndpoint(Exception):
 
 
 class ServiceLookup:
-    """Resolves Service names from an EndpointSlice informer, which the caller must start."""
+    """Resolves Service names from EndpointSlice and Service informers, which the caller must start."""
 
-    def __init__(self, slices: Informer) -> None:
-        self._slices = slices
+    def __init__(self, slices: Informer, services: Informer | None = None) -> None:
+        self._slices, self._services = slices, services
         slices.add_index(_INDEX, index_by_service)
+        if services is not None:
+            services.add_index(_ADDRESS_INDEX, index_by_cluster_ip)
 
     @classmethod
     def from_informers(cls, informers: InformerFactory) -> ServiceLookup:
-        return cls(informers.informer(*ENDPOINT_SLICES))
+        return cls(informers.informer(*ENDPOINT_SLICES), informers.informer("", "v1", "services"))
 
     async def wait_synced(self) -> None:
         await self._slices.wait_synced()
+        if self._services is not None:
+            await self._services.wait_synced()
 
     def resolve(self, host: str, port: int) -> tuple[str, int]:
         """Return the address and port to connect to. Raises NoReadyEndpoint if the Service has no ready endpoint.
 
-        `port` is the Service's port. If the endpoints do not have that port, their first one is used.
+        `port` is the Service's port, which leads to its target port unless the host names pods directly.
         """
         return next(self._ready_endpoints(host, port))
 
@@ -47,34 +54,67 @@ class ServiceLookup:
         """Return every ready address and port for a host. Raises NoReadyEndpoint if there is none."""
         return list(dict.fromkeys(self._ready_endpoints(host, port)))
 
-    def _ready_endpoints(self, host: str, port: int) -> Iterator[tuple[str, int]]:
+    def _ready_endpoints(self, host: str, port: int, aliases: int = 0) -> Iterator[tuple[str, int]]:
         """Yield the ready addresses and ports for a host, or raise NoReadyEndpoint if there is none."""
-        labels = host.split(".")
-        pod = labels.pop(0) if self._has_pod_prefix(labels) else ""
-        is_ours = labels[2:3] == ["svc"]
-        slices = self._slices_of(labels) if is_ours or len(labels) == 2 else []
-        if not is_ours and not slices:
+        key, pod = self._parse_host(host)
+        if not key:
             yield host, port
             return
+        service = self._get_service(key)
+        spec = meta.spec(service or {})
+        if spec.get("type") == "ExternalName" and not pod:
+            if aliases == _MAX_ALIASES:
+                raise NoReadyEndpoint(f"the Service {key} is part of a loop of external names")
+            yield from self._ready_endpoints(str(spec.get("externalName")), port, aliases + 1)
+            return
+        # These names resolve directly to pods, so the Service's port mapping does not apply.
+        is_direct = bool(pod) or spec.get("clusterIP") == "None"
         found = False
-        for item in slices:
+        for item in self._slices.by_index(_INDEX, key):
+            target = port if is_direct else _find_target_port(service, item, port)
             for endpoint in item.get("endpoints") or ():
-                if is_ready(endpoint) and pod in ("", endpoint.get("hostname")):
+                address = str(endpoint["addresses"][0])
+                name = endpoint.get("hostname") or address.replace(".", "-").replace(":", "-")
+                if target and is_ready(endpoint) and pod in ("", name):
                     found = True
-                    # A pod's hostname resolves directly to the pod, so the Service's port mapping does not apply.
-                    yield str(endpoint["addresses"][0]), port if pod else _choose_port(item, port)
+                    yield address, target
         if not found:
-            raise NoReadyEndpoint(f"the Service {labels[1]}/{labels[0]} has no ready endpoint {pod}".rstrip())
+            raise NoReadyEndpoint(f"the Service {key} has no ready endpoint {pod}".rstrip())
 
-    def _has_pod_prefix(self, labels: list[str]) -> bool:
-        if labels[2:3] == ["svc"]:
-            return False
-        return labels[3:4] == ["svc"] or (len(labels) == 3 and bool(self._slices_of(labels[1:])))
+    def _parse_host(self, host: str) -> tuple[str, str]:
+        """Return the key of the Service that a host names and the pod's hostname. Either is "" if there is none."""
+        if self._services is not None and (owners := self._services.by_index(_ADDRESS_INDEX, host)):
+            return meta.key(owners[0]), ""
+        match host.lower().removesuffix(".").split("."):
+            case [name, namespace, "svc", *_]:
+                return f"{namespace}/{name}", ""
+            case [pod, name, namespace, "svc", *_]:
+                return f"{namespace}/{name}", pod
+            case [*pods, name, namespace] if len(pods) <= 1:
+                key = f"{namespace}/{name}"
+                if self._get_service(key) or self._slices.by_index(_INDEX, key):
+                    return key, "".join(pods)
+        return "", ""
 
-    def _slices_of(self, labels: list[str]) -> list[JsonObject]:
-        return list(self._slices.by_index(_INDEX, f"{labels[1]}/{labels[0]}"))
+    def _get_service(self, key: str) -> JsonObject | None:
+        return None if self._services is None else self._services.get(key)
 
 
-def _choose_port(item: JsonObject, wanted: int) -> int:
-    ports = [int(port["port"]) for port in item.get("ports") or () if port.get("port")]
-    return wanted if wanted in ports or not ports else ports[0]
+def index_by_cluster_ip(service: JsonObject) -> list[str]:
+    """Return a Service's cluster IPs, as the keys of an informer's index."""
+    spec = meta.spec(service)
+    return [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and ip != "None"]
+
+
+def _find_target_port(service: JsonObject | None, item: JsonObject, wanted: int) -> int:
+    """Return the port of an EndpointSlice that the Service's port leads to, or 0 if it has none.
+
+    Raises NoReadyEndpoint if the Service lacks the port. Without the Service, only a slice's single port is certain.
+    """
+    targets = {port.get("name") or "": int(port.get("port") or 0) for port in item.get("ports") or ()}
+    if service is None:
+        return next(iter(targets.values())) if len(targets) == 1 else wanted
+    for port in meta.spec(service).get("ports") or ():
+        if (port.get("port"), port.get("protocol", "TCP")) == (wanted, "TCP"):
+            return targets.get(port.get("name") or "", 0)
+    raise NoReadyEndpoint(f"the Service {meta.key(service)} has no TCP port {wanted}")

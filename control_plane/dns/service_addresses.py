@@ -5,14 +5,13 @@ Corefiles name such resolvers by cluster IP, but this process has no kube-proxy 
 
 from __future__ import annotations
 
-from collections.abc import Iterable
 from typing import Final
 
 from argosy.control_plane.dns.upstream import UpstreamServer
 from argosy.informer import Informer
+from argosy.lookup.service_lookup import index_by_cluster_ip
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import index_by_service, is_ready
-from argosy.objects.types import JsonObject
 
 SERVICE_INDEX: Final = "service"
 CLUSTER_IP_INDEX: Final = "address"
@@ -21,7 +20,7 @@ CLUSTER_IP_INDEX: Final = "address"
 class ClusterIpResolver:
     def __init__(self, services: Informer, slices: Informer) -> None:
         self._services, self._slices = services, slices
-        services.add_index(CLUSTER_IP_INDEX, _addresses)
+        services.add_index(CLUSTER_IP_INDEX, index_by_cluster_ip)
         slices.add_index(SERVICE_INDEX, index_by_service)
 
     def resolve_endpoints(self, server: UpstreamServer, protocol: str) -> list[UpstreamServer]:
@@ -43,8 +42,3 @@ class ClusterIpResolver:
             for endpoint in item.get("endpoints") or ()
             if is_ready(endpoint)
         ]
-
-
-def _addresses(service: JsonObject) -> Iterable[str]:
-    spec = service.get("spec") or {}
-    return [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and ip != "None"]

@@ -154,6 +154,7 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule(READ_VERBS, "", "nodes pods configmaps"),
         rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),
         rule("list", "", "services namespaces"),
+        rule("watch", "", "services"),
         rule("list", "apps", "deployments statefulsets daemonsets replicasets"),
     ),
     # The scheduler resolves extenders that are addressed by their Service.
@@ -164,6 +165,8 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get update", "coordination.k8s.io", "leases", "vpa-admission-controller"),
         rule(READ_VERBS, "autoscaling", "horizontalpodautoscalers"),
         rule("update", "autoscaling", "horizontalpodautoscalers/status"),
+        rule("patch", "autoscaling", "horizontalpodautoscalers"),  # For those that a ScaledObject takes over.
+        rule("list watch", "", "services"),
         rule("get update", "*", "*/scale"),
         rule(READ_VERBS, "", "pods"),
         rule("create get patch", "apiextensions.k8s.io", "customresourcedefinitions"),
