@@ -15,6 +15,7 @@ from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.registration.webhook_configuration import register_webhook
 from argosy.control_plane.autoscaler.vertical.admission_webhook import WEBHOOK_PATH, AdmissionWebhook
+from argosy.control_plane.autoscaler.vertical.owners import OwnerCache
 from argosy.control_plane.autoscaler.vertical.recommender import VERTICAL_POD_AUTOSCALERS
 from argosy.control_plane.autoscaler.vertical.target_selectors import TargetSelectorCache
 from argosy.controller import Context, Controller, Loop
@@ -58,7 +59,10 @@ class AdmissionController(Controller[Config]):
         super().__init__(context)
         targets = TargetSelectorCache(context.client, self.host.clock)
         self._webhook = AdmissionWebhook(
-            self.informer(VERTICAL_POD_AUTOSCALERS).list, targets.get_selector, self.informer(LIMIT_RANGES).list
+            self.informer(VERTICAL_POD_AUTOSCALERS).list,
+            targets.get_selector,
+            OwnerCache(context.client, self.host.clock).find_pod_controller,
+            self.informer(LIMIT_RANGES).list,
         )
 
     async def reconcile(self, key: str) -> float | None:

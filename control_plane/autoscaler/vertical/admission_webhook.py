@@ -12,6 +12,7 @@ import orjson
 
 from argosy import logs
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
+from argosy.control_plane.autoscaler.vertical.owners import ControllerKey, get_target_key
 from argosy.control_plane.autoscaler.vertical.pod_patch import (
     WEBHOOK_UPDATE_MODES,
     build_admission_patch,
@@ -37,17 +38,19 @@ class AdmissionWebhook:
     """The webhook's request handler and server.
 
     `autoscalers` and `ranges` list a namespace's VPAs and LimitRanges. `selector_of` returns a VPA's pod selector or
-    raises TargetLookupError.
+    raises TargetLookupError. `top_controller_of` returns the topmost controller of a pod in a namespace.
     """
 
     def __init__(
         self,
         autoscalers: Callable[[str], Iterable[JsonObject]],
         selector_of: Callable[[JsonObject], Awaitable[Selector]],
+        top_controller_of: Callable[[str, JsonObject], Awaitable[ControllerKey | None]],
         limit_ranges: Callable[[str], Iterable[JsonObject]] = lambda _namespace: (),
     ) -> None:
         self._autoscalers = autoscalers
         self._selector_of = selector_of
+        self._top_controller_of = top_controller_of
         self._ranges = limit_ranges
 
     async def review(self, review: JsonObject) -> JsonObject:
@@ -74,7 +77,9 @@ class AdmissionWebhook:
                 selector = await self._selector_of(autoscaler)
             except TargetLookupError:
                 continue
-            if selector.matches(labels):
+            if selector.matches(labels) and await self._top_controller_of(namespace, pod) == get_target_key(
+                autoscaler
+            ):
                 return build_admission_patch(pod, autoscaler, self._ranges(namespace))
         return []
 

@@ -38,6 +38,8 @@ def build_replacement_pod(pod: JsonObject) -> JsonObject:
         "metadata": {
             **metadata,
             "annotations": annotations,
+            # The webhook needs the owner. Blocking its deletion could need a permission that the updater lacks.
+            "ownerReferences": [{**owner, "blockOwnerDeletion": False} for owner in meta.owner_references(pod)],
             "generateName": "vpa-trial-",
             "namespace": meta.namespace(pod),
         },

@@ -16,6 +16,7 @@ from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical import vpa_crds
 from argosy.control_plane.autoscaler.vertical.container_usage import AggregateUsage, parse_memory_config
+from argosy.control_plane.autoscaler.vertical.owners import ControllerKey, OwnerCache, get_target_key
 from argosy.control_plane.autoscaler.vertical.recommendation import (
     build_container_recommendation,
     compute_recommendation,
@@ -75,7 +76,9 @@ class Recommender(Controller[Config]):
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
         self._model = UsageModel()
-        self._restored: set[str] = set()
+        self._owners = OwnerCache(context.client, self.host.clock)
+        self._restored: dict[str, ControllerKey] = {}
+        """The VPAs whose checkpoints were loaded, each with the target that its history describes."""
         self._collected_s = 0.0
         self._unmeasured: dict[str, str] = {}
         """The namespaces whose metrics could not be fetched, each with the reason."""
@@ -96,7 +99,7 @@ class Recommender(Controller[Config]):
     async def _round(self) -> None:
         autoscalers = {meta.key(item): item for item in self._autoscalers.list() if _is_ours(item)}
         self._model.retain_autoscalers(set(autoscalers))
-        self._restored &= set(autoscalers)
+        self._restored = {key: target for key, target in self._restored.items() if key in autoscalers}
         measured = await self._measurements(autoscalers)
         seen: set[str] = set()
         for key, autoscaler in autoscalers.items():
@@ -139,6 +142,10 @@ class Recommender(Controller[Config]):
         if key not in self._restored:
             await self._restore(key, autoscaler)
         status = meta.status(autoscaler)
+        if self._restored[key] != get_target_key(autoscaler):
+            self._restored[key] = get_target_key(autoscaler)
+            self._model.retain_autoscalers(self._restored.keys() - {key})
+            status = {name: value for name, value in status.items() if name != "recommendation"}
         current = list(status.get("conditions") or ())
         spec = meta.spec(autoscaler)
         try:
@@ -147,6 +154,7 @@ class Recommender(Controller[Config]):
             )
             _check(spec)
             selector = await fetch_target_selector(self._client, autoscaler)
+            await self._owners.check_target_is_topmost(autoscaler)
         except (TargetLookupError, ValueError) as error:
             current = self._set_condition(current, "ConfigUnsupported", True, str(error))
             await write_status(self.writer(VERTICAL_POD_AUTOSCALERS), autoscaler, {**status, "conditions": current})
@@ -229,7 +237,7 @@ class Recommender(Controller[Config]):
                 log.warning("a checkpoint cannot be used", checkpoint=meta.key(checkpoint), error=error)
                 continue
             self._model.aggregates[key, str(spec.get("containerName"))] = aggregate
-        self._restored.add(key)
+        self._restored[key] = get_target_key(autoscaler)
 
     async def _save(self, autoscaler: JsonObject, container: str) -> None:
         status = build_checkpoint_status(

@@ -12,10 +12,11 @@ from argosy import logs
 from argosy.client import PatchType
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.status_writer import write_conditions
-from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.control_plane.autoscaler.vertical.admission_controller import check_webhook_lease
 from argosy.control_plane.autoscaler.vertical.capping import cap_recommendations
 from argosy.control_plane.autoscaler.vertical.dry_run import dry_run_replacement
+from argosy.control_plane.autoscaler.vertical.owners import OwnerCache, get_target_key
 from argosy.control_plane.autoscaler.vertical.pod_patch import (
     WEBHOOK_UPDATE_MODES,
     build_resize_patch,
@@ -24,7 +25,6 @@ from argosy.control_plane.autoscaler.vertical.pod_patch import (
 from argosy.control_plane.autoscaler.vertical.recommender import VERTICAL_POD_AUTOSCALERS
 from argosy.control_plane.autoscaler.vertical.target_selectors import (
     fetch_target_selector,
-    get_target_ref,
     sort_oldest_first,
 )
 from argosy.control_plane.autoscaler.vertical.update_priority import (
@@ -72,6 +72,7 @@ class Updater(Controller[Config]):
         self._autoscalers = self.informer(VERTICAL_POD_AUTOSCALERS)
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
+        self._owners = OwnerCache(context.client, self.host.clock)
         self._infeasible: dict[str, dict[tuple[str, str], int]] = {}
         """In InPlace mode, the recommendation that each pod could not be resized to, by pod UID."""
 
@@ -140,11 +141,22 @@ class Updater(Controller[Config]):
         except TargetLookupError:
             return None  # The recommender reports this error.
         pods = filter_live_pods(select_pods(self._pods, meta.namespace(autoscaler), selector))
-        pods = [pod for pod in pods if meta.uid(pod) not in evicted]
-        evicted.update(meta.uid(pod) for pod in pods)
-        mode = get_update_mode(autoscaler)
-        if mode not in UPDATING_MODES:
+        groups: dict[str, list[JsonObject]] = {}
+        for pod in pods:
+            top = await self._owners.find_pod_controller(meta.namespace(pod), pod)
+            if top == get_target_key(autoscaler) and meta.uid(pod) not in evicted:
+                evicted.add(meta.uid(pod))
+                groups.setdefault(str((meta.controller_of(pod) or {}).get("uid")), []).append(pod)
+        if get_update_mode(autoscaler) not in UPDATING_MODES:
             return None
+        for group in groups.values():
+            if held := await self._update_replicas(autoscaler, group):
+                return held
+        return None
+
+    async def _update_replicas(self, autoscaler: JsonObject, pods: list[JsonObject]) -> tuple[str, str] | None:
+        """Update the pods of one ReplicaSet, Job or other direct owner, which has its own disruption limits."""
+        mode = get_update_mode(autoscaler)
         chosen = self._choose(autoscaler, pods)
         if not chosen:
             return None
@@ -155,7 +167,7 @@ class Updater(Controller[Config]):
         ready = {meta.uid(pod) for pod in pods if conditions.is_true(pod, "Ready")}
         # Unready pods, such as one in an OOM crash loop, serve no traffic and do not count as disruptions.
         free = {meta.uid(pod) for pod in pods} - ready if len(pods) >= least else set()
-        wanted = await self._target_replicas(autoscaler, len(pods))
+        wanted = await self._owners.count_desired_replicas(pods[0]) or len(pods)
         left = count_evictable_pods(wanted, len(ready), 0, self.config.vpa_eviction_tolerance, least)
         if mode == IN_PLACE_MODE:
             recommended = get_recommended_targets(autoscaler)
@@ -257,14 +269,6 @@ class Updater(Controller[Config]):
             type=PatchType.STRATEGIC,
             subresource=subresource,
         )
-
-    async def _target_replicas(self, autoscaler: JsonObject, there: int) -> int:
-        """Return the target's desired replicas, or `there` if it has no such field, as for a DaemonSet."""
-        reference = get_target_ref(autoscaler)
-        resource = await resolve_target_resource(self._client, reference)
-        target = await resource.get(str(reference["name"]), namespace=meta.namespace(autoscaler))
-        replicas = meta.spec(target).get("replicas")
-        return int(replicas) if isinstance(replicas, int) else there
 
     async def _evict(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
         """Evict a pod. Return False if a PDB blocks that, and raise ApiError on any other failure."""

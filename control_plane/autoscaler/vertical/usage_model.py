@@ -31,9 +31,9 @@ MemoryConfigLookup = Callable[[str], MemoryAggregationConfig]
 @dataclass
 class UsageModel:
     aggregates: dict[AggregateKey, AggregateUsage] = field(default_factory=dict)
-    _containers: dict[tuple[str, str], ContainerSampler] = field(default_factory=dict)
-    """The sampling state by (pod UID, container name)."""
-    _ended: dict[tuple[str, str], str] = field(default_factory=dict)
+    _containers: dict[tuple[str, str, str], ContainerSampler] = field(default_factory=dict)
+    """The sampling state by (pod UID, container name, VPA), because several VPAs can observe one pod."""
+    _ended: dict[tuple[str, str, str], str] = field(default_factory=dict)
     """The time of each container's last recorded OOM kill, so that it counts only once."""
     _rules: dict[str, MemoryConfigLookup] = field(default_factory=dict)
     """The memory settings of each VPA, by key."""
@@ -80,7 +80,7 @@ class UsageModel:
             name, usage = str(item.get("name")), item.get("usage") or {}
             if name not in requested:
                 continue
-            state = self._containers.setdefault((meta.uid(pod), name), ContainerSampler())
+            state = self._containers.setdefault((meta.uid(pod), name, autoscaler), ContainerSampler())
             to = self.get_aggregate(autoscaler, name)
             cpu, memory = quantity.parse_milli(usage["cpu"]) / 1000, float(quantity.parse_value(usage["memory"]))
             if state.add_cpu(to, cpu, requested[name], at_s):
@@ -90,10 +90,10 @@ class UsageModel:
         """Record the pod's OOM kills, each only once."""
         requested = {item["name"]: _request(item, "memory") for item in meta.spec(pod).get("containers") or ()}
         for status in meta.status(pod).get("containerStatuses") or ():
-            for place in (status.get("state"), status.get("lastState")):
+            for place in (status.get("lastState"), status.get("state")):
                 ended = (place or {}).get("terminated") or {}
-                at, key = ended.get("finishedAt"), (meta.uid(pod), str(status.get("name")))
-                if ended.get("reason") != "OOMKilled" or not at or self._ended.get(key) == at:
+                at, key = ended.get("finishedAt"), (meta.uid(pod), str(status.get("name")), autoscaler)
+                if ended.get("reason") != "OOMKilled" or not at or at <= self._ended.get(key, ""):
                     continue
                 self._ended[key] = at
                 state = self._containers.setdefault(key, ContainerSampler())

@@ -25,7 +25,14 @@ async def test_webhook_patches_pods_and_rejects_malformed_reviews() -> None:
             raise TargetLookupError("gone")
         return selectors.parse("app=web")
 
-    webhook = AdmissionWebhook(lambda namespace: [lost, item] if namespace == "default" else [], selector_of)
+    async def top_controller_of(_namespace: str, each: JsonObject) -> tuple[str, str]:
+        return "Deployment", meta.labels(each).get("owner", "web")
+
+    webhook = AdmissionWebhook(
+        lambda namespace: [lost, item] if namespace == "default" else [], selector_of, top_controller_of
+    )
+    foreign = {**pod(), "metadata": {"labels": {"app": "web", "owner": "other"}}}
+    assert "patch" not in (await webhook.review({"request": {"namespace": "default", "object": foreign}}))["response"]
     review = {"request": {"uid": "u", "namespace": "default", "object": pod()}}
     answer = (await webhook.review(review))["response"]
     assert (answer["uid"], answer["allowed"], answer["patchType"]) == ("u", True, "JSONPatch")
