@@ -17,6 +17,7 @@ ConditionUpdate = tuple[str, bool | str, tuple[str, str]]
 
 PAUSED_ANNOTATION: Final = "autoscaling.keda.sh/paused"
 TRIGGER_ERROR_REASON: Final = "TriggerError"
+PARTIAL_ERROR_REASON: Final = "PartialTriggerError"
 SCALER_FAILED_REASON: Final = "KEDAScalerFailed"
 ACTIVE_REASON_AND_MESSAGE: Final = ("ScalerActive", "Scaling is performed because triggers are active")
 INACTIVE_REASON_AND_MESSAGE: Final = ("ScalerNotActive", "Scaling is not performed because triggers are not active")

@@ -13,6 +13,7 @@ from typing import ClassVar, Final
 from argosy.base.errors import describe_error
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.horizontal.adoption import is_adopted
 from argosy.control_plane.autoscaler.horizontal.behavior import (
     BehaviorDefaults,
     ScalingHistory,
@@ -116,6 +117,8 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         autoscaler = self._autoscalers.get(key)
         if autoscaler is None or meta.is_deleting(autoscaler):
             return None
+        if is_adopted(autoscaler):
+            return self.config.horizontal_pod_autoscaler_sync_period
         status = HpaStatusBuilder(autoscaler, self.host.clock.now())
         try:
             await self._scale(key, autoscaler, status)

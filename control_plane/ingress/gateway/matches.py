@@ -80,9 +80,7 @@ def translate_grpc_match(match: JsonObject) -> RouteMatch:
 def header_variable(name: str) -> str:
     """Return the nginx variable for a request header. Raises ProblemError for names that have none."""
     if not _HEADER.fullmatch(name):
-        message = (
-            f"header {name!r}: nginx reads only headers whose names have letters, digits, dashes and underscores"
-        )
+        message = f"header {name!r}: nginx can read only names made of letters, digits, dashes and underscores"
         raise ProblemError(UNSUPPORTED_VALUE_REASON, message)
     return "$http_" + name.lower().replace("-", "_")
 

@@ -27,7 +27,7 @@ from argosy.control_plane.autoscaler.event_driven.triggers.poller import Trigger
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.controller import CONTROLLER_INDEX, Context, Controller, by_controller, controlled_by
-from argosy.lookup.resource_names import ENDPOINT_SLICES, JOBS, PODS
+from argosy.lookup.resource_names import ENDPOINT_SLICES, JOBS, PODS, SERVICES
 from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
@@ -52,6 +52,7 @@ class ScaledJobController(Controller[Config]):
         CLUSTER_TRIGGER_AUTHENTICATIONS,
         OPERATOR_LEASES,
         ENDPOINT_SLICES,
+        SERVICES,
         JOBS,
         PODS,
     )
@@ -71,7 +72,7 @@ class ScaledJobController(Controller[Config]):
             self.informer(TRIGGER_AUTHENTICATIONS).get,
             self.informer(CLUSTER_TRIGGER_AUTHENTICATIONS).get,
         )
-        services = ServiceLookup(self.informer(ENDPOINT_SLICES))
+        services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
         self._poller = TriggerPoller(credentials, self.http, self.network, services, self.host.clock)
 
     @property
@@ -203,7 +204,7 @@ class ScaledJobController(Controller[Config]):
         )
         if problems := "; ".join(each.problem for each in polled if each.problem):
             self.events.event(item, "Warning", words.SCALER_FAILED_REASON, problems)
-            partly = ("Ready", "Unknown", ("PartialTriggerError", problems))
+            partly = ("Ready", "Unknown", (words.PARTIAL_ERROR_REASON, problems))
             ready = partly if active else ("Ready", False, (words.TRIGGER_ERROR_REASON, problems))
         if create_error:
             ready = ("Ready", False, (CREATE_FAILED_REASON, create_error))

@@ -48,7 +48,7 @@ from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
 from argosy.controller import LABEL_INDEX, Context, Controller, ResourceName, by_labels
 from argosy.lookup.pod_lookup import select_pods
-from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS
+from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects import meta, selectors
 from argosy.objects.errors import ApiError
@@ -80,8 +80,8 @@ class ScaleTarget:
 class ScaledObjectController(Controller[Config]):
     name = "event-driven-scaler"
     objects: ClassVar[ResourceName] = SCALED_OBJECTS
-    watches: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS, ENDPOINT_SLICES, PODS)
-    writes = (SCALED_OBJECTS,)
+    watches: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS, ENDPOINT_SLICES, SERVICES, PODS)
+    writes: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS,)
     http: ClassVar[HttpClient] = StreamHttpClient()
     network: ClassVar[Network] = Http2Network()
     metrics_source: ClassVar[type[ApiMetricsClient]] = ApiMetricsClient
@@ -106,7 +106,7 @@ class ScaledObjectController(Controller[Config]):
             config.horizontal_pod_autoscaler_cpu_initialization_period,
             config.horizontal_pod_autoscaler_initial_readiness_delay,
         )
-        services = ServiceLookup(self.informer(ENDPOINT_SLICES))
+        services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
         self.poller = TriggerPoller(
             self.make_credential_resolver(), self.http, self.network, services, self.host.clock, self.queue.add_after
         )

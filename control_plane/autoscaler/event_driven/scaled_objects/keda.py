@@ -1,7 +1,7 @@
 """The controller for KEDA's ScaledObjects.
 
-It adds KEDA-only features to the base controller: pausing, restoring the original replica count, and rejecting a
-workload that another autoscaler already manages.
+It adds KEDA-only features to the base controller: pausing, restoring the original replica count, taking over an
+HPA, and rejecting a workload that another autoscaler already manages.
 """
 
 from __future__ import annotations
@@ -31,11 +31,12 @@ from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
 )
 from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
+from argosy.control_plane.autoscaler.horizontal.adoption import build_adoption_patch
 from argosy.control_plane.autoscaler.registration.crd_installer import restore_deleted_crds
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.controller import Context, Loop
-from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, PODS
+from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, PODS, SERVICES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
@@ -46,12 +47,14 @@ log = logs.get("autoscaler.event_driven.keda")
 CRD_RESTORE_INTERVAL_S: Final = 60.0
 FINALIZER: Final = "finalizer.keda.sh"
 HPA_OWNERSHIP_ANNOTATION: Final = "validations.keda.sh/hpa-ownership"
+HPA_TRANSFER_ANNOTATION: Final = "scaledobject.keda.sh/transfer-hpa-ownership"
 TARGET_INDEX: Final = "target"
 
 
 def _by_target(obj: JsonObject) -> Iterable[str]:
     reference = meta.spec(obj).get("scaleTargetRef") or {}
-    return (f"{meta.namespace(obj)}/{reference.get('kind') or 'Deployment'}/{reference.get('name')}",)
+    group = str(reference.get("apiVersion") or "apps/v1").rpartition("/")[0]
+    return (f"{meta.namespace(obj)}/{group}/{reference.get('kind') or 'Deployment'}/{reference.get('name')}",)
 
 
 class KedaController(ScaledObjectController):
@@ -64,9 +67,10 @@ class KedaController(ScaledObjectController):
         HORIZONTAL_POD_AUTOSCALERS,
         OPERATOR_LEASES,
         ENDPOINT_SLICES,
+        SERVICES,
         PODS,
     )
-    writes = (SCALED_OBJECTS,)
+    writes = (SCALED_OBJECTS, HORIZONTAL_POD_AUTOSCALERS)
     is_keda = True
     event_reason_prefix = "KEDA"
     failed_reason = SCALER_FAILED_REASON
@@ -111,7 +115,11 @@ class KedaController(ScaledObjectController):
         return await super().reconcile(key)
 
     async def poll_and_scale(self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> float:
-        self._check_target_conflicts(item, scaled)
+        for hpa in self._check_target_conflicts(item, scaled):
+            bounds = (scaled.limits.clamp_replicas(0), scaled.limits.max_replicas)
+            if patch := build_adoption_patch(hpa, item, bounds):
+                writer = self.writer(HORIZONTAL_POD_AUTOSCALERS)
+                await writer.patch(meta.name(hpa), patch, namespace=meta.namespace(hpa))
         if scaled.restores_replicas and await self._record_original_replicas(item, target):
             return CACHE_SYNC_DELAY_S
         if not scaled.is_paused:
@@ -137,20 +145,32 @@ class KedaController(ScaledObjectController):
             return scaled.polling_s
         return min(scaled.polling_s, self.config.horizontal_pod_autoscaler_sync_period)
 
-    def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> None:
-        """Raise InvalidTriggerError if an HPA or an older ScaledObject has the same target, since the two would
-        fight.
+    def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> list[JsonObject]:
+        """Return the target's HPAs that the object owns or takes over (KEDA's `verifyHpas`).
+
+        Raises InvalidTriggerError if another HPA or an older ScaledObject has the same target.
         """
-        target = scaled.target
-        place = f"{meta.namespace(item)}/{target['kind']}/{target['name']}"
-        workload = f"the workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
-        for autoscaler in self._autoscalers.by_index(TARGET_INDEX, place):
-            if meta.annotations(autoscaler).get(HPA_OWNERSHIP_ANNOTATION) != "false":
-                raise InvalidTriggerError(f"{workload} is already managed by the hpa '{meta.name(autoscaler)}'")
+        target, (place,) = scaled.target, _by_target(item)
+        workload = f"workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
+        transfers = meta.annotations(item).get(HPA_TRANSFER_ANNOTATION) == "true"
+        wanted = ((meta.spec(item).get("advanced") or {}).get("horizontalPodAutoscalerConfig") or {}).get("name")
         others = [other for other in self._objects.by_index(TARGET_INDEX, place) if not meta.is_deleting(other)]
         first = min(others, key=_age, default=item)
         if meta.uid(first) != meta.uid(item):
-            raise InvalidTriggerError(f"{workload} is already managed by the ScaledObject '{meta.name(first)}'")
+            raise InvalidTriggerError(f"the {workload} is already managed by the ScaledObject '{meta.name(first)}'")
+        owned = []
+        for hpa in self._autoscalers.by_index(TARGET_INDEX, place):
+            owners = [(owner.get("kind"), owner.get("name")) for owner in meta.owner_references(hpa)]
+            if ("ScaledObject", meta.name(item)) in owners or (transfers and meta.name(hpa) == wanted):
+                owned.append(hpa)
+            elif meta.annotations(hpa).get(HPA_OWNERSHIP_ANNOTATION) != "false":
+                raise InvalidTriggerError(
+                    f"the existing hpa '{meta.name(hpa)}' for {workload} must be specified by name in "
+                    "spec.advanced.horizontalPodAutoscalerConfig to transfer its ownership"
+                    if transfers
+                    else f"the {workload} is already managed by the hpa '{meta.name(hpa)}'"
+                )
+        return owned
 
     async def _record_original_replicas(self, item: JsonObject, target: ScaleTarget) -> bool:
         """Add the finalizer and record the target's original replica count, before the target is first scaled.

@@ -53,17 +53,10 @@ def build_status(
     last_active: str,
 ) -> JsonObject:
     """Return the complete new status. `before` is the target's replica count at the start of the poll."""
-    ready: ConditionUpdate = (
-        "Ready",
-        True,
-        (READY_REASON_AND_MESSAGE[0], "; ".join((READY_REASON_AND_MESSAGE[1], *poll.warnings))),
-    )
-    if poll.format_errors():
-        ready = ("Ready", False, (words.TRIGGER_ERROR_REASON, poll.format_errors()))
     resting = _COOLING if decision.is_cooling_down else words.INACTIVE_REASON_AND_MESSAGE
     active = (_FORCED if scaled.is_forced_active else words.ACTIVE_REASON_AND_MESSAGE) if decision.active else resting
     updates = [
-        ready,
+        _ready_condition(scaled, poll, decision),
         ("Active", decision.active, active),
         ("Fallback", decision.uses_fallback, _FALLBACK if decision.uses_fallback else _NO_FALLBACK),
     ]
@@ -93,6 +86,24 @@ def build_status(
         },
         "conditions": merge_conditions(item, True, now, *updates),
     }
+
+
+def _ready_condition(scaled: ScaledObject, poll: PollResult, decision: ScalingDecision) -> ConditionUpdate:
+    """Return the Ready condition. For KEDA, a failing trigger makes it False only if nothing else sets the count."""
+    errors, fallback = poll.format_errors(), scaled.limits.fallback
+    is_covered = False
+    if scaled.is_keda and fallback is not None and not poll.formula_problem:
+        # A trigger's error counts until the fallback replaces it, but only while the object is active.
+        is_covered = not decision.active or not any(
+            0 < count < fallback.after_failures and not result.is_resource_trigger
+            for count, result in zip(poll.failure_counts, poll.results, strict=True)
+        )
+    if not errors or is_covered:
+        reason, message = READY_REASON_AND_MESSAGE
+        return ("Ready", True, (reason, "; ".join(filter(None, (message, *poll.warnings, errors)))))
+    if scaled.is_keda and decision.active:
+        return ("Ready", "Unknown", (words.PARTIAL_ERROR_REASON, errors))
+    return ("Ready", False, (words.TRIGGER_ERROR_REASON, errors))
 
 
 def build_paused_status(item: JsonObject, scaled: ScaledObject, now: str) -> JsonObject:

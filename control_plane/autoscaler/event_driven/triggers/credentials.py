@@ -21,14 +21,20 @@ from argosy.control_plane.autoscaler.event_driven.triggers.parameters import FRO
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from argosy.lookup.resource_names import CONFIG_MAPS, SECRETS
 from argosy.objects import meta
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 CLUSTER_AUTH_NAMESPACE: Final = "keda"
 """The namespace of the Secrets that ClusterTriggerAuthentications use. It is the one in KEDA's install guide."""
-_REFERENCE: Final = re.compile(r"\$\(([-._a-zA-Z][-._a-zA-Z0-9]*)\)")
+_REFERENCE: Final = re.compile(r"\$\$|\$\(([^)]*)\)")
+MAX_REFERENCE_DEPTH: Final = 32
 MAX_FILE_BYTES: Final = 1 << 20
 
 AuthenticationLookup = Callable[[str], JsonObject | None]
+
+
+class MissingValueError(TriggerReadError):
+    """A variable, or a key of a Secret or ConfigMap, does not exist."""
 
 
 @dataclass(frozen=True)
@@ -72,20 +78,27 @@ class CredentialResolver:
             if key.endswith(FROM_ENV_SUFFIX) and name
         }
         environment = _Environment(self, namespace, workload)
-        env = {parameter: await environment.value(name) for parameter, name in names.items()}
-        reference = trigger.get("authenticationRef")
-        return ResolvedParameters(
-            env, await self._resolve_auth_ref(namespace, reference, environment) if reference else {}
-        )
+        missing: list[str] = []
+        env, auth = {}, {}
+        for parameter, name in names.items():
+            try:
+                env[parameter] = await environment.value(name, workload.container)
+            except MissingValueError as error:
+                missing.append(str(error))
+        if reference := trigger.get("authenticationRef"):
+            auth = await self._resolve_auth_ref(namespace, reference, environment, missing)
+        return ResolvedParameters(env, auth, missing)
 
     async def _resolve_auth_ref(
-        self, namespace: str, reference: JsonObject, environment: _Environment
+        self, namespace: str, reference: JsonObject, environment: _Environment, missing: list[str]
     ) -> dict[str, str]:
+        """Return an authentication's parameters, and append to `missing` what does not exist."""
         name, kind = str(reference["name"]), reference.get("kind") or "TriggerAuthentication"
         is_cluster = kind == "ClusterTriggerAuthentication"
         found = self._cluster_authentication(name) if is_cluster else self._authentication(f"{namespace}/{name}")
         if found is None:
-            raise TriggerReadError(f"{kind} {name} not found")
+            missing.append(f"{kind} {name} not found")
+            return {}
         spec, space = meta.spec(found), CLUSTER_AUTH_NAMESPACE if is_cluster else namespace
         for source in UNSUPPORTED_AUTH_SOURCES:
             if spec.get(source) and spec[source] != {"provider": "none"}:
@@ -94,20 +107,31 @@ class CredentialResolver:
             raise InvalidTriggerError(
                 f"{kind} {name}: spec.filePath is only supported for ClusterTriggerAuthentication"
             )
-        result = _read_auth_file(self._auth_dir, spec["filePath"], f"{kind} {name}") if spec.get("filePath") else {}
-        for item in spec.get("env") or ():
-            result[item["parameter"]] = await environment.value(item["name"], item.get("containerName") or "")
-        for item in spec.get("configMapTargetRef") or ():
-            result[item["parameter"]] = await self.read_config_map_key(space, item["name"], item["key"])
-        for item in spec.get("secretTargetRef") or ():
-            result[item["parameter"]] = await self.read_secret_key(space, item["name"], item["key"])
+        if spec.get("filePath"):
+            return _read_auth_file(self._auth_dir, spec["filePath"], f"{kind} {name}")
+        readers: dict[str, Callable[[JsonObject], Awaitable[str]]] = {
+            "env": lambda item: environment.value(item["name"], item.get("containerName") or ""),
+            "configMapTargetRef": lambda item: self.read_config_map_key(space, item["name"], item["key"]),
+            "secretTargetRef": lambda item: self.read_secret_key(space, item["name"], item["key"]),
+        }
+        result = {}
+        for source, read in readers.items():
+            for item in spec.get(source) or ():
+                try:
+                    result[item["parameter"]] = await read(item)
+                except MissingValueError as error:
+                    missing.append(str(error))
+                except ApiError as error:
+                    if error.code != 404:
+                        raise
+                    missing.append(error.message)
         return result
 
     async def read_secret_key(self, namespace: str, name: str, key: str) -> str:
         """Return one key of a Secret as text. Raises TriggerReadError or ApiError if it cannot be read."""
         text = ((await self._secrets.get(name, namespace=namespace)).get("data") or {}).get(key)
         if text is None:
-            raise TriggerReadError(f"the Secret {name} has no key {key}")
+            raise MissingValueError(f"the Secret {name} has no key {key}")
         try:
             return base64.b64decode(text).decode()
         except (binascii.Error, UnicodeDecodeError):
@@ -117,7 +141,7 @@ class CredentialResolver:
         """Return one key of a ConfigMap. Raises TriggerReadError or ApiError if it cannot be read."""
         text = ((await self._config_maps.get(name, namespace=namespace)).get("data") or {}).get(key)
         if text is None:
-            raise TriggerReadError(f"the ConfigMap {name} has no key {key}")
+            raise MissingValueError(f"the ConfigMap {name} has no key {key}")
         return str(text)
 
 
@@ -150,46 +174,73 @@ class _Environment:
         self._namespace = namespace
         self._workload = workload
         self._containers: list[JsonObject] | None = None
+        self._known: dict[tuple[str, str, int], str | None] = {}
 
-    async def value(self, name: str, container: str = "") -> str:
-        """Return a container's environment variable. Raises TriggerReadError or ApiError if it cannot be resolved."""
+    async def value(self, name: str, container: str) -> str:
+        """Return a variable of the named container, or else of the first one.
+
+        Raises MissingValueError if it is not set, and TriggerReadError or ApiError if it cannot be resolved.
+        """
         if self._containers is None:
             self._containers = list(meta.spec(await self._workload.template()).get("containers") or ())
-        wanted = container or self._workload.container
         for each in self._containers:
-            if not wanted or each.get("name") == wanted:
-                return await self._resolve(each, name, depth=0)
-        raise TriggerReadError(f"the target has no container {wanted}".rstrip())
+            if not container or each.get("name") == container:
+                text = await self._resolve(each, name, len(each.get("env") or ()), 0)
+                if text is None:
+                    raise MissingValueError(
+                        f"the container {each.get('name')} has no variable {name} that can be read"
+                    )
+                return text
+        raise TriggerReadError(f"the target has no container {container}".rstrip())
 
-    async def _resolve(self, container: JsonObject, name: str, *, depth: int) -> str:
-        for item in reversed(container.get("env") or []):
-            if item.get("name") == name:
-                return await self._expand(container, item, depth)
+    async def _resolve(self, container: JsonObject, name: str, before: int, depth: int) -> str | None:
+        """Return the value that `envFrom` and the first `before` entries of `env` give a variable, if any."""
+        key = (str(container.get("name")), name, before)
+        if key not in self._known:
+            self._known[key] = await self._find(container, name, before, depth)
+        return self._known[key]
+
+    async def _find(self, container: JsonObject, name: str, before: int, depth: int) -> str | None:
+        for position in reversed(range(before)):
+            item = container["env"][position]
+            if item.get("name") != name:
+                continue
+            if item.get("value") or not item.get("valueFrom"):
+                return await self._expand(container, position, depth)
+            # Other sources, such as `fieldRef`, have a value only inside a pod.
+            for kind in item["valueFrom"].keys() & {"secretKeyRef", "configMapKeyRef"}:
+                reference = item["valueFrom"][kind]
+                if (text := await self._read(kind, reference, reference["key"])) is not None:
+                    return text
         for source in reversed(container.get("envFrom") or []):
-            prefix = source.get("prefix") or ""
-            if not name.startswith(prefix):
-                continue
-            key = name.removeprefix(prefix)
-            try:
-                if "secretRef" in source:
-                    return await self._sources.read_secret_key(self._namespace, source["secretRef"]["name"], key)
-                return await self._sources.read_config_map_key(self._namespace, source["configMapRef"]["name"], key)
-            except TriggerReadError:
-                continue
-        raise TriggerReadError(f"the container {container.get('name')} has no variable {name}")
+            prefix, kind = source.get("prefix") or "", "secretRef" if "secretRef" in source else "configMapRef"
+            text = (
+                await self._read(kind, source[kind], name.removeprefix(prefix)) if name.startswith(prefix) else None
+            )
+            if text is not None:
+                return text
+        return None
 
-    async def _expand(self, container: JsonObject, item: JsonObject, depth: int) -> str:
-        """Return the value of an `env` entry, following `valueFrom` and expanding `$(NAME)` one level deep."""
-        source = item.get("valueFrom") or {}
-        if "secretKeyRef" in source:
-            reference = source["secretKeyRef"]
-            return await self._sources.read_secret_key(self._namespace, reference["name"], reference["key"])
-        if "configMapKeyRef" in source:
-            reference = source["configMapKeyRef"]
-            return await self._sources.read_config_map_key(self._namespace, reference["name"], reference["key"])
-        if source:
-            raise TriggerReadError(f"the variable {item['name']} can only be resolved inside the pod")
-        text = str(item.get("value") or "")
-        for name in _REFERENCE.findall(text) if depth < 1 else ():
-            text = text.replace(f"$({name})", await self._resolve(container, name, depth=depth + 1))
-        return text
+    async def _read(self, kind: str, reference: JsonObject, key: str) -> str | None:
+        """Return a key of a Secret or ConfigMap, or None if the key or an optional object does not exist."""
+        read = self._sources.read_secret_key if kind.startswith("secret") else self._sources.read_config_map_key
+        try:
+            return await read(self._namespace, reference["name"], key)
+        except MissingValueError:
+            return None
+        except ApiError as error:
+            if error.code == 404 and reference.get("optional"):
+                return None
+            raise
+
+    async def _expand(self, container: JsonObject, position: int, depth: int) -> str:
+        """Return an `env` entry's value, with `$$` unescaped and each `$(NAME)` of an earlier variable replaced."""
+        item = container["env"][position]
+        text, result, end = str(item.get("value") or ""), "", 0
+        for found in _REFERENCE.finditer(text):
+            if depth == MAX_REFERENCE_DEPTH or len(result) > MAX_FILE_BYTES:
+                raise TriggerReadError(f"the references in the variable {item['name']} are too deep or too large")
+            value = "$" if found[1] is None else await self._resolve(container, found[1], position, depth + 1)
+            result += text[end : found.start()] + (found[0] if value is None else value)
+            end = found.end()
+        return result + text[end:]

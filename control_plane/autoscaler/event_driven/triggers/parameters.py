@@ -39,6 +39,8 @@ class ResolvedParameters:
     env: Mapping[str, str] = field(default_factory=dict, repr=False)
     """The values of the environment variables that the metadata names (`passwordFromEnv`), by parameter."""
     auth: Mapping[str, str] = field(default_factory=dict, repr=False)
+    missing: Sequence[str] = ()
+    """Messages about the values that do not exist. As in KEDA, their parameters are left unset."""
 
 
 NO_RESOLVED_PARAMETERS: Final = ResolvedParameters()

@@ -12,7 +12,12 @@ from argosy.control_plane.autoscaler.event_driven.triggers.parameters import Res
 from argosy.control_plane.autoscaler.event_driven.triggers.push_listener import PushListener
 from argosy.control_plane.autoscaler.event_driven.triggers.registry import Trigger, parse_triggers
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import ResourceTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.trigger import MetricReading, PollContext, TriggerReadError
+from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
+    InvalidTriggerError,
+    MetricReading,
+    PollContext,
+    TriggerReadError,
+)
 from argosy.host import Clock
 from argosy.lookup.service_lookup import NoReadyEndpoint, ServiceLookup
 from argosy.objects import meta
@@ -81,7 +86,13 @@ class TriggerPoller:
             *(self._resolve_parameters(meta.namespace(item), workload, each) for each in given)
         )
         known = [each if isinstance(each, ResolvedParameters) else None for each in found]
-        triggers = parse_triggers(given, known, is_keda=is_keda, feed_formula=feed_formula, warnings=warnings)
+        missing = [each.missing if each else () for each in known]
+        notes = [note for each in missing for note in each]
+        try:
+            triggers = parse_triggers(given, known, is_keda=is_keda, feed_formula=feed_formula, warnings=warnings)
+        except InvalidTriggerError as error:
+            raise InvalidTriggerError("; ".join((str(error), *notes))) from None
+        warnings += notes
 
         async def poll(index: int, trigger: Trigger | None) -> TriggerReadings:
             if trigger is None:
@@ -94,7 +105,7 @@ class TriggerPoller:
             try:
                 readings = await trigger.read(context)
             except (TriggerReadError, NoReadyEndpoint) as error:
-                return TriggerReadings(trigger, problem=str(error))
+                return TriggerReadings(trigger, problem="; ".join((str(error), *missing[index])))
             return TriggerReadings(trigger, [replace(each, active=True) for each in readings] if pushes else readings)
 
         return await asyncio.gather(*(poll(*pair) for pair in enumerate(triggers)))

@@ -47,10 +47,8 @@ async def test_server_block_can_forward_to_the_servers_own_service(*, api: Any) 
     async with run_dns_server(api) as dns:
         put_slice(api, "own", "own", *dns.address)
         rewrite = "rewrite name suffix .alias.test .default.svc.cluster.local answer auto"
-        blocks = (
-            f"alias.test {{\n {rewrite}\n forward . 10.96.0.10\n}}\n"
+        blocks = f"alias.test {{\n {rewrite}\n forward . 10.96.0.10\n}}\n"
         blocks += "loop.test {\n cache\n forward . 10.96.0.10\n}"
-        )
         put_corefile(api, f"{DEFAULT_COREFILE}\n{blocks}")
         await wait_for_answer(dns, "web.alias.test", ["10.96.0.80"])
         assert await resolve(dns, "a.loop.test") == "SERVFAIL"

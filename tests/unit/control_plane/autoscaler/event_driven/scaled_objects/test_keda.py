@@ -172,13 +172,12 @@ async def test_fallback_replicas_apply_while_a_trigger_fails(world: World) -> No
     assert replicas(world) == 1 and status(world)["health"]["s0-redis-mylist"] == {
         "numberOfFailures": 3, "status": "Failing",
     }  # fmt: skip
-    assert get_condition(world, "Ready") == (
-        "False",
-        "TriggerError",
-        "redis.default.svc.cluster.local:6379: connection refused",
-    )
+    ready = get_condition(world, "Ready")
+    assert ready[:2] == ("True", "ScaledObjectReady"), "the fallback covers the failure"
+    assert ready[2].endswith("redis.default.svc.cluster.local:6379: connection refused")
     await world.settle(10)
     assert replicas(world) == 6 and get_condition(world, "Fallback")[:2] == ("True", "FallbackExists")
+    assert get_condition(world, "Ready")[0] == "True"
     queues.jobs = 10
     await world.settle(10)
     assert get_condition(world, "Fallback")[:2] == ("False", "NoFallbackFound")
