@@ -29,7 +29,7 @@ REVIEWED = {
     "deploy/chaos/pods/probe.py:__init__": "`wait` and `stop` raise the thread's failure",
     "deploy/envtest/spare.py:adopt_launcher_context": "the thread only waits for its client to go",
     "deploy/linux/netns.py:run_in_namespace": "the caller joins the thread and raises its failure",
-    "deploy/network/registry_gateway.py:_serve": "_while_wanted raises the task's failure",
+    "deploy/network/registry_gateway.py:_serve": "_until_client_disconnects raises the task's failure",
     "etcd/storage/writers.py:__init__": "the thread passes every failure to the event loop",
     "node_agent/volumes/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
 }

@@ -1,7 +1,7 @@
 """A node provider without real machines, for tests and the simulator. Nodes appear after a delay.
 
     provider = HollowProvider(machines, [Group("small", 0, 5, 0, template)])
-    provider.faults.never_comes = True
+    provider.faults.never_registers = True
 
 `faults` injects failures. `machines` starts and stops whatever represents a node: a hollow kubelet, or just a Node
 object.

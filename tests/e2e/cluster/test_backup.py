@@ -137,10 +137,10 @@ def test_killed_restore_of_a_stored_backup_can_be_resumed(stored: Path, tmp_path
         assert done.returncode == -signal.SIGKILL
 
     try:
-        restore_until("_begin_stores")
+        restore_until("_initialize_etcd_members")
         for command in ("start", "up"):
             assert f"was interrupted; run `argosy restore {file}" in cluster.argosy(command, check=False)
-        restore_until("finish")
+        restore_until("mark_restore_finished")
         cluster.argosy("restore", str(file), timeout_s=180.0)
         assert "already exists: choose another --name" in cluster.argosy("restore", str(file), check=False)
         assert cluster.get("configmap", "known")["data"] == {"a": "b"}

@@ -97,7 +97,7 @@ def _failure(text: str) -> ApiError:
 
 
 def _converted_objects(body: JsonObject, version: str, uid: str) -> list[Any]:
-    """Return the objects in a ConversionReview response. Raises _Unusable if it is invalid or reports a failure."""
+    """Return the objects in a ConversionReview response. Raises _InvalidResponse if it is invalid or reports a failure."""
     if version == "v1":
         wanted = f"{REVIEW_GROUP}/v1, Kind=ConversionReview"
         given = f"{body.get('apiVersion', '')}, Kind={body.get('kind', '')}"
@@ -122,7 +122,7 @@ def _converted_objects(body: JsonObject, version: str, uid: str) -> list[Any]:
 def _check_metadata(original: JsonObject, given: Any, api_version: str) -> JsonObject:
     """Return the converted object with the original metadata, except for labels and annotations.
 
-    Raises _Unusable if the webhook changed the object's identity or returned invalid metadata.
+    Raises _InvalidResponse if the webhook changed the object's identity or returned invalid metadata.
     """
     if not isinstance(given, dict):
         raise _InvalidResponse("not a JSON object")

@@ -213,7 +213,7 @@ async def test_streams_are_limited(api, connect, *, monkeypatch):
     client = await connect()
     for stream_id in (1, 3, 5):
         client.ask(stream_id, f"{CONFIG_MAPS}?watch=true")
-    refused = await client.until(frames.RST_STREAM)
+    refused = await client.read_until(frames.RST_STREAM)
     assert (refused.stream_id, int.from_bytes(refused.payload, "big")) == (5, frames.REFUSED_STREAM)
 
 
@@ -249,9 +249,9 @@ async def test_fast_path_response_has_the_same_headers_as_a_normal_one(api, conn
     await api.configmaps.create(config_map("one"), namespace="default")
     client = await connect()
     client.ask(1, f"{CONFIG_MAPS}/one", ("audit-id", "mine"))
-    content, brief = await client.answer(1)
+    content, brief = await client.read_response(1)
     client.ask(3, f"{CONFIG_MAPS}/one?pretty=true", ("audit-id", "mine"))
-    pretty, other = await client.answer(3)
+    pretty, other = await client.read_response(3)
     assert json.loads(content) == json.loads(pretty) and content != pretty
     assert brief == {**other, "date": brief["date"], "content-length": str(len(content))}
 
