@@ -29,6 +29,7 @@ PROXY_HEADERS: Final = {
     "Connection": "$connection_upgrade",
     "X-Real-IP": "$remote_addr",
     "X-Forwarded-For": "$remote_addr",
+    "X-Original-Forwarded-For": "$http_x_forwarded_for",
     "X-Forwarded-Host": "$asked_host",
     "X-Forwarded-Port": "$server_port",
     "X-Forwarded-Proto": "$scheme",

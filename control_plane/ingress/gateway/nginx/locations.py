@@ -30,7 +30,10 @@ CONNECT_TIMEOUT_MS: Final = 5000
 MAX_MIRRORED_BODY_BYTES: Final = 10**8
 """The size limit for a mirrored request body, which nginx must first buffer on disk."""
 _USUAL_PORTS: Final = {"http": 80, "https": 443}
-GATEWAY_HEADERS: Final = PROXY_HEADERS | {"X-Forwarded-For": "$proxy_add_x_forwarded_for"}
+GATEWAY_HEADERS: Final = {
+    **{name: value for name, value in PROXY_HEADERS.items() if name != "X-Original-Forwarded-For"},
+    "X-Forwarded-For": "$proxy_add_x_forwarded_for",
+}
 """The request headers sent to pods. Unlike ingress-nginx, Gateway implementations append to X-Forwarded-For."""
 _NO_DOT_SEGMENT: Final = r"(?![^?]*(?:/|%2f)(?:\.|%2e){1,2}(?:/|%2f|[?#]|$))"
 _PREFLIGHT: Final = '"$request_method $http_access_control_request_method"'

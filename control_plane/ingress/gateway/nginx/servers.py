@@ -29,14 +29,14 @@ reads a request until the host is known.
 """
 _COMMON: Final = (
     "proxy_buffer_size 64k; proxy_buffers 4 64k; grpc_buffer_size 64k;",
-    "proxy_pass_header Server;",
+    "proxy_pass_header Server; proxy_pass_header X-Accel-Buffering;",
     *(f"proxy_set_header {name} {value};" for name, value in GATEWAY_HEADERS.items()),
     "client_max_body_size 0;",
     "proxy_request_buffering off;",
     "proxy_next_upstream error;",
     "grpc_next_upstream error;",
     # Otherwise a pod could redirect a request internally to the location of another route's rule.
-    "proxy_ignore_headers X-Accel-Redirect;",
+    "proxy_ignore_headers X-Accel-Redirect X-Accel-Buffering X-Accel-Limit-Rate X-Accel-Charset;",
     "grpc_ignore_headers X-Accel-Redirect;",
     "error_page 418 = $gateway_rule;",
     "location / { return 418; }",

@@ -72,6 +72,7 @@ def test_headers_body_size_limits_and_streamed_responses(edge: IngressHarness) -
     assert len(headers["X-Request-ID"]) == 32
     kept = edge.request("x.test", **{"X-Request-ID": "mine", "X-Forwarded-For": "forged"}).echoed_request["headers"]
     assert (kept["X-Request-ID"], kept["X-Forwarded-For"]) == ("mine", "127.0.0.1")
+    assert kept["X-Original-Forwarded-For"] == "forged"
     assert edge.request("x.test", "/a%2Fb?c=%20").echoed_request["path"] == "/a%2Fb?c=%20", "as it came"
     assert edge.request("x.test", body=b"x" * 2**20).echoed_request["length"] == 2**20
     assert edge.request("x.test", body=b"x" * (2**20 + 1)).status == 413

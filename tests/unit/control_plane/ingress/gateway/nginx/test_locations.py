@@ -127,6 +127,7 @@ def test_large_and_unusual_headers_pass_in_both_directions(front: GatewayHarness
     assert (answer.status, answer.headers.get("Set-Cookie")) == (200, large)
     assert answer.echoed_request["headers"]["X-Forwarded-For"] == "192.0.2.1, 127.0.0.1"
     assert answer.headers["Server"].startswith("BaseHTTP")
+    assert front.request(X_Answer_Headers="X-Accel-Buffering=no").headers.get("X-Accel-Buffering") == "no"
     connection = HTTPConnection(FIRST_GATEWAY_IP, front.port, timeout=READY_TIMEOUT_S)
     said = exchange(connection, "/", None, {"api_key": "1", "trace.id": "2"}).echoed_request
     assert (said["service"], said["headers"]["api_key"], said["headers"]["trace.id"]) == ("other", "1", "2")
