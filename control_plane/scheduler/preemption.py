@@ -88,6 +88,11 @@ def _start_time(info: PodInfo) -> str:
     return str(meta.status(info.pod).get("startTime") or NO_START_TIME)
 
 
+def victim_state(pod: JsonObject) -> tuple[object, ...]:
+    """Return what only preemption and its extenders read from a bound pod, so that the snapshot can follow it."""
+    return meta.status(pod).get("startTime"), conditions.get(pod, "DisruptionTarget"), meta.annotations(pod)
+
+
 def importance_key(info: PodInfo) -> tuple[int, str, str]:
     """Return a sort key that puts the most important pod first: highest priority, then earliest start."""
     return -info.priority, _start_time(info), info.key
@@ -191,6 +196,16 @@ def select_victims_on_node(
     )
 
 
+def _reasons_without_victims(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile) -> list[str]:
+    """Return why the pod would not fit on a node even if all pods of lower priority left it."""
+    name = snapshot.names[row]
+    with _without(snapshot, [other for other in snapshot.pods_on_node(name) if other.priority < info.priority], name):
+        _, ruled_out = cycle.run_filters(info, snapshot, profile)
+        own = [(place, np.array([row])) for place, rows in ruled_out if row in rows]
+        rejections = cycle.explain_rejections(info, snapshot, profile, own)
+    return [reason.text for rejection in rejections for reason, _ in rejection.reasons]
+
+
 def find_candidates(
     info: PodInfo,
     fit_failure: FitFailure,
@@ -204,19 +219,24 @@ def find_candidates(
     rows = np.flatnonzero(helpful)
     most = max(search.min_nodes, len(rows) * search.percent // 100, 1)
     found: list[PreemptionCandidate] = []
+    too_full: list[int] = []
     for row in rows:
         if not any(other.priority < info.priority for other in snapshot.pods_on_node(snapshot.names[int(row)])):
             continue
         own = select_victims_on_node(info, int(row), snapshot, profile, list_pdbs)
-        if own is not None:
+        if own is None:
+            too_full.append(int(row))
+        else:
             found.append(own)
         if len(found) >= most and any(not item.pdb_violations for item in found):
             break
     if found:
         return found, ""
     counts: Counter[str] = Counter()
-    if len(rows):
-        counts[NO_VICTIMS_MESSAGE] = len(rows)
+    for tried in too_full:
+        counts.update(_reasons_without_victims(info, tried, snapshot, profile) or [NO_VICTIMS_MESSAGE])
+    if len(rows) - len(too_full):
+        counts[NO_VICTIMS_MESSAGE] += len(rows) - len(too_full)
     if fit_failure.node_count - len(rows):
         counts[NOT_HELPFUL_MESSAGE] = fit_failure.node_count - len(rows)
     return [], cycle.format_fit_message(fit_failure.node_count, counts)

@@ -211,6 +211,8 @@ class Scheduler:
     def _pod_updated(self, old: JsonObject, new: JsonObject) -> None:
         is_same = meta.spec(old) == meta.spec(new) and _scheduling_part(old) == _scheduling_part(new)
         if is_same and meta.spec(new).get("nodeName"):
+            if preemption.victim_state(old) != preemption.victim_state(new):
+                self._confirm(PodInfo.from_pod(new))
             return
         info, before = PodInfo.from_pod(new), PodInfo.from_pod(old)
         if info.node_name:
@@ -397,7 +399,8 @@ class Scheduler:
             self._handle_unschedulable(queued, outcome)
             ended("unschedulable")
         else:
-            self._writer.report_unschedulable(info, _error_text(outcome), reason=REASON_SCHEDULER_ERROR)
+            cleared = self._drop_nomination(info)
+            self._writer.report_unschedulable(info, _error_text(outcome), REASON_SCHEDULER_ERROR, cleared)
             self.queue.retry_after_backoff(queued)
             ended("error")
 
@@ -468,11 +471,10 @@ class Scheduler:
         if outcome.preemption_candidates:
             self._preempt(queued, message, outcome)
             return
-        is_waiting = reason in ("", preemption.POLICY_NEVER_MESSAGE, preemption.VICTIM_TERMINATING_MESSAGE)
-        stale = not is_waiting and bool(self._nominated.nominated_node(info))
-        if stale:
-            self._nominated.drop(info.uid)
-        self._writer.report_unschedulable(info, message, nominated="" if stale else None)
+        ineligible = (preemption.POLICY_NEVER_MESSAGE, preemption.VICTIM_TERMINATING_MESSAGE)
+        keeps_nomination = reason in ("", NO_CANDIDATE_MESSAGE, *ineligible)
+        cleared = None if keeps_nomination else self._drop_nomination(info)
+        self._writer.report_unschedulable(info, message, nominated=cleared)
         self.queue.add_unschedulable(
             queued,
             (
@@ -480,6 +482,13 @@ class Scheduler:
                 *([EXTENDER_PLUGIN_NAME] if reason == NO_CANDIDATE_MESSAGE else ()),
             ),
         )
+
+    def _drop_nomination(self, info: PodInfo) -> str | None:
+        """Drop a pod's nomination. Return the value to write to its status: "", or None if it had none."""
+        if not self._nominated.nominated_node(info):
+            return None
+        self._nominated.drop(info.uid)
+        return ""
 
     def _preempt(self, queued: QueuedPod, message: str, outcome: UnschedulableResult) -> None:
         """Preempt the best candidate's victims. The pod is not retried until then, or it would pick more victims."""
@@ -517,9 +526,8 @@ class Scheduler:
             return
         queued.info = now
         if error.code != 503:
-            self._writer.report_unschedulable(
-                now, f"binding rejected: {error.message}", reason=REASON_SCHEDULER_ERROR
-            )
+            # The cache may not show the nomination that the binding wrote yet, so always clear it.
+            self._writer.report_unschedulable(now, f"binding rejected: {error.message}", REASON_SCHEDULER_ERROR, "")
         self.queue.retry_after_backoff(queued)
 
 

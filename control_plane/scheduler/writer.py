@@ -30,7 +30,9 @@ POD_SCHEDULED_CONDITION = "PodScheduled"
 REASON_UNSCHEDULABLE = "Unschedulable"
 REASON_SCHEDULER_ERROR = "SchedulerError"
 MAX_PENDING_CONDITIONS = 4096
-"""The most pods with a pending condition write. Further ones are dropped, and written on their next attempt."""
+"""The most pods with a pending condition write. Further ones are dropped, and written on their next attempt.
+A change of nomination is never dropped, because no later attempt would repeat it.
+"""
 
 
 def build_binding(info: PodInfo, node_name: str) -> JsonObject:
@@ -80,6 +82,8 @@ class SchedulerWriter:
         """The pending status writes by pod key: the pod, its condition if any, and its nominated node ("" to clear
         it, None to leave it unchanged).
         """
+        self._writing: dict[str, asyncio.Event] = {}
+        """The status write in progress, by pod key. Its event is set when it ends."""
         self._preemptions: deque[Preemption] = deque()
         """The pending preemptions. A pod has at most one, because it is not retried until that is done."""
         self._wake = asyncio.Event()
@@ -98,6 +102,8 @@ class SchedulerWriter:
             self._slots.release()
             has_slot = False
         uid = work.info.uid
+        # Written after the binding, this would mark a bound pod as unschedulable.
+        self._conditions.pop(work.info.key, None)
         task = background.spawn(self._bind(work, has_slot), f"bind {work.info.key}")
         self._tasks[uid] = task
 
@@ -120,7 +126,11 @@ class SchedulerWriter:
     async def _bind(self, work: PendingBinding, has_slot: bool) -> None:
         info, node_name = work.info, work.node_name
         try:
+            if info.key in self._writing:
+                await self._writing[info.key].wait()
             if work.pre_bind is not None:
+                # This can take minutes, so tell node autoscalers where the pod is going.
+                await self._write_condition(info, None, node_name)
                 await work.pre_bind()
             if work.extender_bind is not None:
                 await work.extender_bind(info, node_name)
@@ -153,9 +163,10 @@ class SchedulerWriter:
         wanted = conditions.new_condition(
             POD_SCHEDULED_CONDITION, "False", rfc3339(self._host.clock.now()), reason, message
         )
-        if nominated is None and conditions.is_same_condition(
-            conditions.get(info.pod, POD_SCHEDULED_CONDITION), wanted
-        ):
+        if nominated is None and info.key in self._conditions:
+            nominated = self._conditions[info.key][2]
+        is_written = conditions.is_same_condition(conditions.get(info.pod, POD_SCHEDULED_CONDITION), wanted)
+        if nominated is None and is_written and info.key not in self._writing:
             self._conditions.pop(info.key, None)
             return
         self._write_later(info, wanted, nominated)
@@ -165,7 +176,7 @@ class SchedulerWriter:
         self._write_later(info, waiting[1] if waiting else None, "")
 
     def _write_later(self, info: PodInfo, condition: JsonObject | None, nominated: str | None) -> None:
-        if len(self._conditions) < MAX_PENDING_CONDITIONS or info.key in self._conditions:
+        if len(self._conditions) < MAX_PENDING_CONDITIONS or info.key in self._conditions or nominated is not None:
             self._conditions[info.key] = (info, condition, nominated)
             self._wake.set()
 
@@ -187,11 +198,22 @@ class SchedulerWriter:
             while self._conditions or self._preemptions:
                 if self._preemptions:
                     work = self._preemptions[0]
-                    gone = [await self._evict(victim, work.preemptor, work.node_name) for victim in work.victims]
+                    await self._write_pending(work.preemptor.key)
+                    victims = [victim for victim in work.victims if not victim.is_deleting]
+                    gone = [await self._evict(victim, work.preemptor, work.node_name) for victim in victims]
                     self._preemptions.popleft().on_done(all(gone))
                 else:
-                    key = next(iter(self._conditions))
-                    await self._write_condition(*self._conditions.pop(key))
+                    await self._write_pending(next(iter(self._conditions)))
+
+    async def _write_pending(self, key: str) -> None:
+        """Write a pod's pending status, if it has one."""
+        if key not in self._conditions:
+            return
+        self._writing[key] = asyncio.Event()
+        try:
+            await self._write_condition(*self._conditions.pop(key))
+        finally:
+            self._writing.pop(key).set()
 
     async def cancel_all(self) -> None:
         """Cancel the bindings and preemptions in progress."""

@@ -61,7 +61,7 @@ def test_fewest_and_lowest_priority_victims_are_chosen() -> None:
     assert names(find_candidate(pod_with_priority("p", "2", 10), one, placed)[0]) == ("n", ["low", "lower"])
     assert find_candidate(pod_with_priority("p", "3", 10), one, placed) == (
         None,
-        "0/1 nodes are available: 1 No preemption victims found for incoming pod.",
+        "0/1 nodes are available: 1 Insufficient cpu.",
     )
 
 
