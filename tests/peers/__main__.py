@@ -20,7 +20,7 @@ import sys
 from pathlib import Path
 from typing import Any
 
-from tests.peers import custom_life, manifests
+from tests.peers import custom_life, manifests, wire
 from tests.peers.comparison import PATCHES, TABLE, Comparison, Server, StatusMismatch
 from tests.peers.objects import SEEDS, ObjectMutator, Schemas, instantiate_seed
 
@@ -112,6 +112,9 @@ async def run(given: argparse.Namespace) -> int:
     ours, peer = Server.connect(given.ours), Server.connect(given.peer)
     comparison = Comparison(ours, peer)
     try:
+        if given.wire:
+            await wire.compare_wire(comparison)
+            given.requests = 0
         schemas, paths = await discover_api(ours, peer)
         for server in (ours, peer):
             await server.ask("POST", "/api/v1/namespaces", {"metadata": {"name": NAMESPACE}})
@@ -149,6 +152,9 @@ def main() -> int:
     )
     parser.add_argument(
         "--kinds", nargs="+", default=[], metavar="KIND", help="test only these kinds, such as Pod Service"
+    )
+    parser.add_argument(
+        "--wire", action="store_true", help="compare errors, lists, watches, content negotiation and webhook calls"
     )
     return asyncio.run(run(parser.parse_args()))
 

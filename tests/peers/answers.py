@@ -186,10 +186,6 @@ def _drop_extra_fields(body: dict[str, Any]) -> None:
     """Remove, in place, the harmless extra fields that only Argosy returns."""
     if body.get("kind") == "Scale" and body["spec"] == {"replicas": 0}:
         body["spec"] = {}  # upstream leaves the number out, which clients take for none as well
-    for item in body.get("items") or ():
-        if isinstance(item, dict):  # says of what kind it is, where upstream leaves that to the list
-            item.pop("kind", None)
-            item.pop("apiVersion", None)
     for row in body.get("rows") or ():
         annotations = row["object"]["metadata"].get("annotations", {})
         if annotations.pop(TEMPLATE_GENERATION, "") and not annotations:

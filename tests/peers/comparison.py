@@ -12,6 +12,7 @@ from typing import Any
 
 import aiohttp
 import yaml
+from multidict import CIMultiDictProxy
 
 from argosy.objects import conditions
 from tests.peers.answers import Response, compare
@@ -44,7 +45,10 @@ class Server:
         session = aiohttp.ClientSession(connector=aiohttp.TCPConnector(ssl=context), headers=headers)
         return cls(session, cluster["server"])
 
-    async def ask(self, method: str, path: str, body: Any = None, content: str = "", accept: str = "") -> Response:
+    async def send(
+        self, method: str, path: str, body: Any, content: str, accept: str
+    ) -> tuple[int, CIMultiDictProxy[str], bytes]:
+        """Send a request, and return the response's status, headers and undecoded body."""
         headers = {"Accept": accept or "application/json", "Content-Type": content or "application/json"}
         text = (
             body
@@ -52,16 +56,19 @@ class Server:
             else json.dumps(body, ensure_ascii=False, separators=(",", ":"))
         )
         data = None if text is None else text.encode()
+        async with self._session.request(method, self._url + path, data=data, headers=headers) as answer:
+            return answer.status, answer.headers, await answer.read()
+
+    async def ask(self, method: str, path: str, body: Any = None, content: str = "", accept: str = "") -> Response:
         try:
-            async with self._session.request(method, self._url + path, data=data, headers=headers) as answer:
-                said = await answer.read()
-                warnings = tuple(answer.headers.getall("Warning", ()))
+            status, headers, said = await self.send(method, path, body, content, accept)
         except aiohttp.ServerDisconnectedError:
             return Response(0, (), "the server hung up")  # as kube-apiserver does where it panics
+        warnings = tuple(headers.getall("Warning", ()))
         try:
-            return Response(answer.status, warnings, json.loads(said))
+            return Response(status, warnings, json.loads(said))
         except ValueError:
-            return Response(answer.status, warnings, said.decode(errors="replace"))
+            return Response(status, warnings, said.decode(errors="replace"))
 
     async def close(self) -> None:
         await self._session.close()
