@@ -1,6 +1,6 @@
 """The protocol between the controller that allocates load balancer addresses and the proxies that serve them.
 
-The controller assigns a node in an annotation on the Service. That node's proxy holds the address for as long as it
+The controller assigns a node in a condition of the Service. That node's proxy holds the address for as long as it
 renews its Lease, which lists the addresses it holds. If the proxy stops renewing, the kernel drops the address before
 the Lease counts as expired, so two nodes never serve the same address. This module does no I/O.
 """
@@ -12,18 +12,20 @@ from collections.abc import Iterator
 from typing import Final
 
 from argosy.base.ip_families import ip_family
-from argosy.objects import meta
+from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
 CLEANUP_FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
-"""Every cloud's controller uses this finalizer, so only `ASSIGNED_NODE_ANNOTATION` shows that Argosy manages a
-Service.
-"""
+"""Every cloud's controller uses this finalizer, so only `ANNOUNCED_CONDITION` shows that Argosy manages a Service."""
 EXCLUDE_NODE_LABEL: Final = "node.kubernetes.io/exclude-from-external-load-balancers"
 SOURCE_RANGES_ANNOTATION: Final = "service.beta.kubernetes.io/load-balancer-source-ranges"
+ANNOUNCED_CONDITION: Final = "argosy.dev/Announced"
+"""The Service condition whose message is the name of the node that serves its address, or empty if there is none."""
+RELEASING_REASON: Final = "Releasing"
+"""The reason of that condition while its node must release the address."""
 ASSIGNED_NODE_ANNOTATION: Final = "argosy.dev/load-balancer-node"
-"""The Service annotation that names the node serving its address. It is `-NODE` if that node must release the
-address, and empty if no node is assigned.
+"""The annotation that earlier releases wrote in place of that condition: `NODE`, `-NODE` while releasing, or empty.
+The controller converts it, because tools that own a Service report an unknown annotation as drift.
 """
 HELD_ADDRESSES_ANNOTATION: Final = "argosy.dev/load-balancer-addresses"
 """The Lease annotation that lists, separated by commas, the addresses that its node holds."""
@@ -55,7 +57,8 @@ def needs_address(service: JsonObject) -> bool:
 
 def is_managed_by_argosy(service: JsonObject) -> bool:
     """Return whether Argosy's load balancer controller manages the Service."""
-    return ASSIGNED_NODE_ANNOTATION in meta.annotations(service)
+    has_condition = conditions.get(service, ANNOUNCED_CONDITION) is not None
+    return has_condition or ASSIGNED_NODE_ANNOTATION in meta.annotations(service)
 
 
 def annotated_source_ranges(service: JsonObject) -> list[str]:
@@ -72,6 +75,8 @@ def ingress_ips(service: JsonObject) -> tuple[str, ...]:
 
 def assigned_node(service: JsonObject) -> tuple[str, bool]:
     """Return the node that holds or may still hold the address, and whether it must release it."""
+    if condition := conditions.get(service, ANNOUNCED_CONDITION):
+        return str(condition.get("message") or ""), condition.get("reason") == RELEASING_REASON
     text = meta.annotations(service).get(ASSIGNED_NODE_ANNOTATION, "")
     return text.removeprefix("-"), text.startswith("-")
 

@@ -50,7 +50,7 @@ class DataSourceController(Controller):
             self.enqueue(claim)
 
     def _claim_changed(self, claim: JsonObject) -> None:
-        if snapshots.data_source_keys(claim, self.source_kind):
+        if snapshots.data_source_keys(claim, self.source_kind) or _is_copied(claim):
             self.enqueue(claim)
 
     def _class_changed(self, _class: JsonObject) -> None:
@@ -65,10 +65,14 @@ class DataSourceController(Controller):
         claim = self._claims.get(key)
         if claim is None or not self.is_local_path_pvc(claim):
             return None
+        annotations = {
+            name: value for name, value in meta.annotations(claim).items() if name != snapshots.COPY_OF_ANNOTATION
+        }
+        if _is_copied(claim):
+            # Tools that own the PVC would report the annotation as drift.
+            await self._set_annotations(claim, annotations)
+            return None
         for source in snapshots.data_source_keys(claim, self.source_kind):
-            annotations = {
-                name: value for name, value in meta.annotations(claim).items() if name != snapshots.COPY_OF_ANNOTATION
-            }
             try:
                 annotations[storage.SELECTED_NODE_ANNOTATION], annotations[snapshots.COPY_OF_ANNOTATION] = (
                     self.locate_source(source, claim)
@@ -77,9 +81,12 @@ class DataSourceController(Controller):
             except SourceUnavailableError as error:
                 self.report_failure(claim, source, str(error))
             if annotations != meta.annotations(claim):
-                changed = {**claim, "metadata": {**meta.metadata(claim), "annotations": annotations}}
-                await self.writer(PERSISTENT_VOLUME_CLAIMS).update(changed)
+                await self._set_annotations(claim, annotations)
         return None
+
+    async def _set_annotations(self, claim: JsonObject, annotations: dict[str, str]) -> None:
+        changed = {**claim, "metadata": {**meta.metadata(claim), "annotations": annotations}}
+        await self.writer(PERSISTENT_VOLUME_CLAIMS).update(changed)
 
     def report_failure(self, claim: JsonObject, source: str, reason: str) -> None:
         message = (
@@ -88,6 +95,11 @@ class DataSourceController(Controller):
             f"DataSource Type {self.source_kind[1]} by Name {meta.split_key(source)[1]}: {reason}"
         )
         self.events.event(claim, "Warning", "ProvisioningFailed", message)
+
+
+def _is_copied(claim: JsonObject) -> bool:
+    """Return whether a PVC has its volume, but still has the annotation that told the kubelet what to copy."""
+    return bool(meta.spec(claim).get("volumeName")) and snapshots.COPY_OF_ANNOTATION in meta.annotations(claim)
 
 
 class LocalPathCloneController(DataSourceController):

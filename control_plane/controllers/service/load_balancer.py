@@ -20,15 +20,17 @@ from argosy.base.ip_families import canonical_host, first_in_family, ip_family
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.service import pods
 from argosy.lookup.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
-from argosy.objects import booleans, load_balancer, meta
+from argosy.objects import booleans, conditions, load_balancer, meta
 from argosy.objects.endpoint_slice import index_by_service
 from argosy.objects.errors import ApiError
 from argosy.objects.load_balancer import (
+    ANNOUNCED_CONDITION,
     ASSIGNED_NODE_ANNOTATION,
     CLEANUP_FINALIZER,
     EXCLUDE_NODE_LABEL,
     LEASE_NAMESPACE,
 )
+from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 ADDRESS_INDEX: Final = "balancer-address"
@@ -135,8 +137,11 @@ class ServiceLbController(Controller):
         if CLEANUP_FINALIZER not in meta.finalizers(service) or not load_balancer.is_managed_by_argosy(service):
             self.events.event(service, "Normal", "EnsuringLoadBalancer", "Ensuring load balancer")
             finalizers = list(dict.fromkeys([*meta.finalizers(service), CLEANUP_FINALIZER]))
-            annotations = {ASSIGNED_NODE_ANNOTATION: meta.annotations(service).get(ASSIGNED_NODE_ANNOTATION, "")}
-            await self._patch(service, {"metadata": {"finalizers": finalizers, "annotations": annotations}})
+            assignment = self._assignment(service, *load_balancer.assigned_node(service))
+            await self._patch(service, {"metadata": {"finalizers": finalizers}, "status": assignment})
+            return None
+        if ASSIGNED_NODE_ANNOTATION in meta.annotations(service):
+            await self._patch(service, {"status": self._assignment(service, *load_balancer.assigned_node(service))})
             return None
         addresses = self._addresses_for(service)
         if not addresses:
@@ -146,9 +151,7 @@ class ServiceLbController(Controller):
             if not await self._stop_announcing(service):
                 return RETRY_DELAY_S
             self._recently_allocated.update(dict.fromkeys(addresses, key))
-            await self._patch(
-                service, {"metadata": {"annotations": {ASSIGNED_NODE_ANNOTATION: ""}}, "status": status}
-            )
+            await self._patch(service, {"status": status | self._assignment(service, "")})
             self.events.event(service, "Normal", "EnsuredLoadBalancer", "Ensured load balancer")
             return None
         if meta.status(service)["loadBalancer"] != status["loadBalancer"]:
@@ -210,7 +213,7 @@ class ServiceLbController(Controller):
         self.events.event(service, "Warning", "SyncLoadBalancerFailed", message)
 
     async def _release(self, service: JsonObject) -> float | None:
-        # An update may have dropped the annotation and kept the finalizer.
+        # A status update may have dropped the condition and kept the finalizer.
         served = bool(self._pools) and not meta.spec(service).get("loadBalancerClass")
         if CLEANUP_FINALIZER not in meta.finalizers(service) or not (
             served or load_balancer.is_managed_by_argosy(service)
@@ -221,9 +224,10 @@ class ServiceLbController(Controller):
         if not await self._stop_announcing(service):
             return RETRY_DELAY_S
         finalizers = [each for each in meta.finalizers(service) if each != CLEANUP_FINALIZER]
+        others = conditions.without_condition(meta.status(service).get("conditions") or (), ANNOUNCED_CONDITION)
         change: JsonObject = {
-            "metadata": {"finalizers": finalizers, "annotations": {ASSIGNED_NODE_ANNOTATION: None}},
-            "status": {"loadBalancer": {"ingress": None}},
+            "metadata": {"finalizers": finalizers},
+            "status": {"loadBalancer": {"ingress": None}, "conditions": others or None},
         }
         await self._patch(service, change)
         self.events.event(service, "Normal", "DeletedLoadBalancer", "Deleted load balancer")
@@ -240,9 +244,17 @@ class ServiceLbController(Controller):
         if not await self._stop_announcing(service) or any(map(self._announcing_nodes, addresses)) or not eligible:
             return RETRY_DELAY_S
         chosen = max(eligible, key=lambda node: hashlib.sha256(f"{addresses[0]} {node}".encode()).digest())
-        await self._patch(service, {"metadata": {"annotations": {ASSIGNED_NODE_ANNOTATION: chosen}}})
+        await self._patch(service, {"status": self._assignment(service, chosen)})
         self.events.event(service, "Normal", "NodeAssigned", f"Node {chosen} announces {' and '.join(addresses)}")
         return None
+
+    def _assignment(self, service: JsonObject, node: str, is_releasing: bool = False) -> JsonObject:
+        """Return the status patch that assigns the Service's addresses to a node, or to none if `node` is empty."""
+        reason = load_balancer.RELEASING_REASON if is_releasing else "NodeAssigned" if node else "NoNode"
+        now = rfc3339(self.host.clock.now())
+        condition = conditions.new_condition(ANNOUNCED_CONDITION, bool(node) and not is_releasing, now, reason)
+        present = meta.status(service).get("conditions") or ()
+        return {"conditions": conditions.with_condition(present, {**condition, "message": node})}
 
     async def _stop_announcing(self, service: JsonObject) -> bool:
         """Return whether no node announces the Service any more. If one still may, signal it to stop.
@@ -254,7 +266,7 @@ class ServiceLbController(Controller):
         if not node:
             return True
         if not leaving:
-            await self._patch(service, {"metadata": {"annotations": {ASSIGNED_NODE_ANNOTATION: f"-{node}"}}})
+            await self._patch(service, {"status": self._assignment(service, node, is_releasing=True)})
             return False
         lease = self._leases.get(f"{LEASE_NAMESPACE}/{load_balancer.lease_name(node)}")
         if lease is None or self._lease_remaining_s(node) <= 0:
@@ -307,9 +319,11 @@ class ServiceLbController(Controller):
     async def _patch(self, service: JsonObject, change: JsonObject) -> None:
         """Patch the Service through its status subresource, the only write that the controller's role allows.
 
-        As upstream, this also carries the finalizer and annotation changes.
+        As upstream, this also carries the finalizer. It removes the annotation of earlier releases.
         """
         metadata = {**change.get("metadata", {}), "resourceVersion": meta.resource_version(service)}
+        if ASSIGNED_NODE_ANNOTATION in meta.annotations(service):
+            metadata["annotations"] = {ASSIGNED_NODE_ANNOTATION: None}
         try:
             written = await self.writer(SERVICES).patch(
                 meta.name(service),

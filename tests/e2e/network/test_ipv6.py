@@ -16,6 +16,7 @@ import yaml
 
 from argosy.base.ip_families import first_in_family, format_url_host, ip_family, join_host_port
 from argosy.deploy.linux import netns
+from argosy.objects.load_balancer import assigned_node
 from argosy.testing import Cluster, run
 from tests.e2e import web
 from tests.e2e.cluster.test_docs import IPV6_PAGE
@@ -24,7 +25,6 @@ from tests.ports import free_ports
 from tests.root import ROOT
 
 NODE_PORT, HOST_PORT = 30080, 8081
-BALANCER_NODE_ANNOTATION = "argosy.dev/load-balancer-node"
 SHAPES = {
     "ipv6-first": {"serviceSubnet": "fd00:10:96::/112,10.96.0.0/16"},
     "dual": {"ipFamily": "dual", "proxyMode": "nftables", "podSubnet": "fd00:10:244::/56, 10.244.0.0/16"},
@@ -253,7 +253,8 @@ def test_source_ranges_of_one_family_block_the_other(site: Ipv6Site) -> None:
 @pytest.mark.soak
 def test_load_balancer_fails_over_with_all_its_addresses(site: Ipv6Site) -> None:
     def holder() -> str:
-        return site.cluster.get("service", "web")["metadata"]["annotations"][BALANCER_NODE_ANNOTATION]
+        node, is_releasing = assigned_node(site.cluster.get("service", "web"))
+        return f"-{node}" if is_releasing else node
 
     site.wait_for_host_responses(with_port(80, site.balancer_ips()), "b")
     before = holder()

@@ -6,11 +6,9 @@ import json
 
 import pytest
 
-from argosy.objects.load_balancer import CLEANUP_FINALIZER, SOURCE_RANGES_ANNOTATION
+from argosy.objects.load_balancer import CLEANUP_FINALIZER, SOURCE_RANGES_ANNOTATION, assigned_node
 from argosy.testing import Cluster, run
 from tests.e2e import lan, web
-
-NODE = "argosy.dev/load-balancer-node"
 
 
 def fetch_body(address: str) -> str:
@@ -24,7 +22,8 @@ def test_a_load_balancer_answers_outside_and_moves_when_its_node_hangs(cluster: 
         cluster.wait("deployment/web", "condition=Available", "-n", space, timeout_s=60)
 
         def holder() -> str:
-            return cluster.get("service", "web", "-n", space)["metadata"]["annotations"][NODE]
+            node, is_releasing = assigned_node(cluster.get("service", "web", "-n", space))
+            return f"-{node}" if is_releasing else node
 
         def address() -> str:
             (found,) = cluster.get("service", "web", "-n", space)["status"]["loadBalancer"]["ingress"]

@@ -164,6 +164,7 @@ async def test_a_service_gets_an_address_and_one_node(world: World, lan: Lan) ->
     assert meta.finalizers(obj) == [load_balancer.CLEANUP_FINALIZER]
     (holder,) = lan.holders("10.77.200.1")
     assert load_balancer.assigned_node(obj) == (holder, False)
+    assert meta.annotations(obj) == {}, "tools that own the Service would report an annotation as drift"
     assert lan.kernels[holder].announced == ["10.77.200.1"]
     assert world.events("EnsuringLoadBalancer") == ["Ensuring load balancer"]
     assert world.events("EnsuredLoadBalancer") == ["Ensured load balancer"]
@@ -403,3 +404,22 @@ async def test_ip_family_without_a_pool_fails_unless_only_preferred(world: World
         "the load balancer pool has no IPv6 addresses",
         "address 10.77.200.2 does not match the Service's IP family, IPv6",
     }
+
+
+@pytest.mark.parametrize("node", ["node-1", "node-2"])
+@scene(run_on_lan)
+async def test_annotation_of_an_earlier_release_is_converted_without_moving_the_address(
+    world: World, lan: Lan, *, node: str
+) -> None:
+    stored = service()
+    stored["metadata"] |= {
+        "annotations": {load_balancer.ASSIGNED_NODE_ANNOTATION: node, "mine": "kept"},
+        "finalizers": [load_balancer.CLEANUP_FINALIZER],
+    }
+    stored["status"] = {"loadBalancer": {"ingress": [{"ip": "10.77.200.2", "ipMode": "VIP"}]}}
+    world.api.put("services", service() | {"metadata": {"name": "other", "namespace": "default"}})
+    await world.settle(4.0)  # the nodes hold their Leases, as they did before the upgrade
+    world.api.put("services", stored)
+    await world.settle(20.0)
+    assert meta.annotations(get_service(world)) == {"mine": "kept"}
+    assert (load_balancer.assigned_node(get_service(world)), lan.holders("10.77.200.2")) == ((node, False), [node])

@@ -185,6 +185,7 @@ async def test_clone_is_provisioned_on_its_sources_node(cluster: Cluster, *, tmp
     for name in ("first", "second"):
         assert (await volume_directory(cluster, name) / "file").read_text() == "monday"
     assert [storage.local_path_node(each) for each in await cluster.list(PVS)] == ["node-1"] * 3
+    assert not any("argosy.io/copy-of" in meta.annotations(each) for each in await cluster.list(PVCS))
     assert all(meta.finalizers(each) == [storage.PVC_PROTECTION_FINALIZER] for each in await cluster.list(PVCS))
 
 
