@@ -1,8 +1,8 @@
 """Creates the `default` ServiceAccount in each namespace and populates service account token Secrets.
 
 Upstream: `pkg/controller/serviceaccount/`. Tokens come from the API server's TokenRequest API and are bound to their
-Secret, so there is only one signer and deleting the Secret invalidates the token. Upstream's legacy tokens never
-expire; these do expire, and are renewed.
+Secret, so there is only one signer and deleting the Secret invalidates the token.
+As upstream, they never expire.
 """
 
 from __future__ import annotations
@@ -15,18 +15,15 @@ from argosy.control_plane.controllers.common.guarded_delete import delete_with_u
 from argosy.lookup.resource_names import NAMESPACES, SERVICE_ACCOUNTS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
-from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 TOKEN_TYPE: Final = "kubernetes.io/service-account-token"  # noqa: S105  # a type's name
 NAME_ANNOTATION: Final = "kubernetes.io/service-account.name"
 UID_ANNOTATION: Final = "kubernetes.io/service-account.uid"
 RENEW_ANNOTATION: Final = "argosy.dev/renew-token-at"
-TOKEN_LIFETIME_S: Final = 365 * 86400
-"""The requested token lifetime. The API server may grant less."""
-MIN_LIFETIME_S: Final = 600.0
-RENEWAL_FRACTION: Final = 0.8
-"""The fraction of a token's lifetime after which it is renewed."""
+"""Earlier releases wrote this on Secrets whose token expires. Such a token is replaced."""
+TOKEN_LIFETIME_S: Final = 1 << 32
+"""The longest lifetime that a TokenRequest may have. For a token Secret, it yields a token without an expiry."""
 TOKEN_SECRETS: Final = ResourceName("", "v1", "secrets", f"type={TOKEN_TYPE}")
 ACCOUNT_INDEX: Final = "service-account"
 
@@ -69,7 +66,7 @@ def index_by_service_account(secret: JsonObject) -> list[str]:
 
 
 class TokenController(Controller):
-    """Populates and renews token Secrets, and deletes those whose ServiceAccount is gone. Queue keys are Secrets."""
+    """Populates token Secrets, and deletes those whose ServiceAccount is gone. Queue keys are Secrets."""
 
     name = "serviceaccount-token-controller"
     watches = (TOKEN_SECRETS, SERVICE_ACCOUNTS)
@@ -107,11 +104,11 @@ class TokenController(Controller):
         if account is None or (wanted_uid and wanted_uid != meta.uid(account)):
             await delete_with_uid_check(self.writer(TOKEN_SECRETS), secret)
             return None
-        change, requeue_s = await self._build_patch(secret, account)
+        change = await self._build_patch(secret, account)
         if change:
             change["metadata"] |= {"uid": meta.uid(secret), "resourceVersion": meta.resource_version(secret)}
             await self.writer(TOKEN_SECRETS).patch(meta.name(secret), change, namespace=meta.namespace(secret))
-        return requeue_s
+        return None
 
     async def _live_account(self, key: str) -> JsonObject | None:
         """Return the ServiceAccount, or None. Confirm a cache miss with the API server, since it deletes a Secret."""
@@ -126,30 +123,25 @@ class TokenController(Controller):
                 return None
             raise
 
-    async def _build_patch(self, secret: JsonObject, account: JsonObject) -> tuple[JsonObject, float | None]:
-        """Return the Secret's merge patch and the seconds until token renewal (None if we did not issue it)."""
-        now = self.host.clock.now()
+    async def _build_patch(self, secret: JsonObject, account: JsonObject) -> JsonObject:
+        """Return the merge patch that completes the Secret, which is empty if it lacks nothing."""
         data = secret.get("data") or {}
         annotations: JsonObject = {}
         new: JsonObject = {}
-        renew = meta.annotations(secret).get(RENEW_ANNOTATION, "")
-        if "token" not in data or (renew and now >= parse_rfc3339(renew)):
-            new["token"], expires_s = await self._request_token(secret, account)
-            renew = rfc3339(now + RENEWAL_FRACTION * max(MIN_LIFETIME_S, expires_s - now))
-            annotations[RENEW_ANNOTATION] = renew
+        if RENEW_ANNOTATION in meta.annotations(secret):
+            annotations[RENEW_ANNOTATION] = None
+        if not data.get("token") or annotations:
+            new["token"] = await self._request_token(secret, account)
         if self._root_ca and data.get("ca.crt") != _base64(self._root_ca):
             new["ca.crt"] = _base64(self._root_ca)
         if data.get("namespace") != _base64(meta.namespace(secret).encode()):
             new["namespace"] = _base64(meta.namespace(secret).encode())
         if meta.annotations(secret).get(UID_ANNOTATION) != meta.uid(account):
             annotations[UID_ANNOTATION] = meta.uid(account)
-        requeue_s = max(1.0, parse_rfc3339(renew) - now) if renew else None
-        if not new and not annotations:
-            return {}, requeue_s
-        return {"data": new, "metadata": {"annotations": annotations}}, requeue_s
+        return {"data": new, "metadata": {"annotations": annotations}} if new or annotations else {}
 
-    async def _request_token(self, secret: JsonObject, account: JsonObject) -> tuple[str, float]:
-        """Request a token bound to the Secret. Return it in base64, with its expiry time in Unix seconds."""
+    async def _request_token(self, secret: JsonObject, account: JsonObject) -> str:
+        """Request a token bound to the Secret, and return it in base64."""
         bound = {"apiVersion": "v1", "kind": "Secret", "name": meta.name(secret), "uid": meta.uid(secret)}
         request = {
             "apiVersion": "authentication.k8s.io/v1",
@@ -160,10 +152,7 @@ class TokenController(Controller):
         response = await self.writer(SERVICE_ACCOUNTS).create(
             request, namespace=meta.namespace(account), name=meta.name(account), subresource="token"
         )
-        status = meta.status(response)
-        expires = status.get("expirationTimestamp")
-        expires_s = parse_rfc3339(expires) if expires else self.host.clock.now() + TOKEN_LIFETIME_S
-        return _base64(str(status["token"]).encode()), expires_s
+        return _base64(str(meta.status(response)["token"]).encode())
 
 
 def read_optional_file(path: str) -> bytes:

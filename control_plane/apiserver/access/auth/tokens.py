@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import base64
 import hashlib
+import math
 from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -26,6 +27,8 @@ from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 PRIVATE_CLAIM: Final = "kubernetes.io"
+LEGACY_ISSUER: Final = "kubernetes/serviceaccount"
+LEGACY_CLAIM_PREFIX: Final = "kubernetes.io/serviceaccount/"
 SERVICE_ACCOUNT_USER_PREFIX: Final = "system:serviceaccount:"
 MAX_CACHED_TOKENS: Final = 2048
 MAX_TOKEN_CHARS: Final = 16 << 10
@@ -119,6 +122,19 @@ class ServiceAccountTokens:
         token = jwt.encode(claims, self._key, self._algorithm, headers={"kid": self.key_id})
         return token, float(now + expiration_s)
 
+    def sign_legacy(self, namespace: str, name: str, uid: str, secret: BoundObject) -> str:
+        """Return a token for a token Secret, which has no expiry and no audience (pkg/serviceaccount/legacy.go).
+
+        It also names the Secret's UID, where upstream compares the token with the Secret's content.
+        """
+        import jwt
+
+        named = {"namespace": namespace, "service-account.name": name, "service-account.uid": uid}
+        named |= {"secret.name": secret.name, "secret.uid": secret.uid}
+        claims = {LEGACY_CLAIM_PREFIX + key: value for key, value in named.items()}
+        claims |= {"iss": LEGACY_ISSUER, "sub": f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}"}
+        return jwt.encode(claims, self._key, self._algorithm, headers={"kid": self.key_id})
+
     def verify(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
         """Return the token's user and the audiences that it matches. Raises TokenError if it is invalid."""
         found = self._verified.get(token) or self._decode(token)
@@ -140,11 +156,13 @@ class ServiceAccountTokens:
             raise TokenError("too long")
         options: Any = {"verify_exp": False, "verify_nbf": False, "verify_iat": False, "verify_aud": False}
         try:
-            claims: JsonObject = jwt.decode(
-                token, self._public, algorithms=[self._algorithm], issuer=self.issuer, options=options
-            )
+            claims: JsonObject = jwt.decode(token, self._public, algorithms=[self._algorithm], options=options)
         except jwt.PyJWTError as error:
             raise TokenError(str(error)) from None
+        if claims.get("iss") == LEGACY_ISSUER and PRIVATE_CLAIM not in claims:
+            claims = _from_legacy_claims(claims, self.audiences)
+        elif claims.get("iss") != self.issuer:
+            raise TokenError("Invalid issuer")
         found = self._verified[token] = self._interpret(claims)
         if len(self._verified) > MAX_CACHED_TOKENS:
             self._verified.popitem(last=False)
@@ -210,6 +228,22 @@ class ServiceAccountTokens:
                 "y": _base64url_int(numbers.y, 32),
             }
         return {"keys": [key]}
+
+
+def _from_legacy_claims(claims: JsonObject, audiences: Sequence[str]) -> JsonObject:
+    """Return the claims of a bound token that mean the same as those of a token Secret's token."""
+
+    def reference(prefix: str) -> JsonObject:
+        return {part: claims.get(f"{LEGACY_CLAIM_PREFIX}{prefix}.{part}") for part in ("name", "uid")}
+
+    private = {"serviceaccount": reference("service-account"), "secret": reference("secret")}
+    namespace = claims.get(f"{LEGACY_CLAIM_PREFIX}namespace")
+    return {
+        "sub": claims.get("sub"),
+        "aud": audiences,
+        "exp": math.inf,
+        PRIVATE_CLAIM: {"namespace": namespace, **private},
+    }
 
 
 def _base64url_int(value: int, size: int = 0) -> str:

@@ -63,6 +63,13 @@ class TokenRequestHandler:
         bound = self._bind(context, request, spec.get("boundObjectRef"), account)
         audiences = spec.get("audiences") or list(self._tokens.audiences)
         token, ends = self._tokens.sign(request.namespace, request.name, uid, audiences, expiration_s, bound)
+        if (
+            expiration_s == MAX_EXPIRATION_S
+            and not spec.get("audiences")
+            and _is_token_secret(context, request, bound)
+        ):
+            # This is how the token controller, which has no signing key, asks for a Secret's token.
+            token = self._tokens.sign_legacy(request.namespace, request.name, uid, bound)
         spec |= {"audiences": audiences, "expirationSeconds": expiration_s}
         spec.setdefault("boundObjectRef", None)
         response: JsonObject = {
@@ -107,6 +114,12 @@ class TokenRequestHandler:
         node = str(meta.spec(entry.obj).get("nodeName", "")) if kind == "Pod" else ""
         node_entry = context.resources.require("", "nodes").cache.get(node) if node else None
         return BoundObject(kind, name, uid, node, meta.uid(node_entry.obj) if node_entry else "")
+
+
+def _is_token_secret(context: HandlerContext, request: ApiRequest, bound: BoundObject) -> bool:
+    secrets = context.resources.require("", "secrets").cache
+    entry = secrets.get(f"{request.namespace}/{bound.name}") if bound.kind == "Secret" else None
+    return entry is not None and entry.obj.get("type") == "kubernetes.io/service-account-token"
 
 
 def _restrict_nodes(context: HandlerContext, request: ApiRequest, sent: JsonObject) -> None:

@@ -65,7 +65,13 @@ async def test_token_secrets_are_populated_and_deleted_with_their_account(world:
     assert meta.annotations(secret)["kubernetes.io/service-account.uid"] == uid
     calls = [call for call in world.api.calls if call[3] == "token"]
     await world.settle(3000)
-    assert len([call for call in world.api.calls if call[3] == "token"]) == len(calls) + 1
+    assert len([call for call in world.api.calls if call[3] == "token"]) == len(calls), "the token is never replaced"
+    assert meta.annotations(secret).keys() == {*annotations, "kubernetes.io/service-account.uid"}
+    expiring = {"annotations": {"argosy.dev/renew-token-at": "2099-01-01T00:00:00Z"}}
+    world.api.change("secrets", "default/robot-token", {"metadata": expiring, "data": {"token": "b2xk"}})
+    await world.settle()
+    (converted,) = world.api.all("secrets")
+    assert (converted["data"], meta.annotations(converted)) == (secret["data"], meta.annotations(secret))
     world.api.remove("serviceaccounts", "default/robot")
     await world.settle()
     assert world.api.all("secrets") == []

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import jwt
 import pytest
 
 from tests.scene import real_time, scene
@@ -12,10 +13,10 @@ REVIEW = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectReview",
 HELD = {"metadata": {"finalizers": ["example.com/held"]}}
 
 
-async def request_token(api, kind="", name="", uid=""):
+async def request_token(api, kind="", name="", uid="", **more):
     """Request a token for the `default` service account, optionally bound to an object."""
     spec = {"boundObjectRef": {"apiVersion": "v1", "kind": kind, "name": name, "uid": uid}} if kind else {}
-    request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
+    request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec | more}
     accounts = api.client().resource("", "v1", "serviceaccounts")
     answer = await accounts.create(request, namespace="default", name="default", subresource="token")
     return answer["status"]["token"]
@@ -113,3 +114,21 @@ async def test_service_account_token_is_valid_until_its_bound_object_is_deleted(
         accounts.create(former, namespace="default", name="default", subresource="token"), 409
     )
     assert "the UID in the token request (former) does not match the UID of the service account" in failure.message
+
+
+@scene("with_api")
+async def test_token_of_a_token_secret_has_legacy_claims_and_lasts_as_long_as_the_secret(api) -> None:
+    await api.account()
+    secrets = api.client().resource("", "v1", "secrets")
+    metadata = {"name": "s", "namespace": "default", "annotations": {"kubernetes.io/service-account.name": "default"}}
+    secret = {"apiVersion": "v1", "kind": "Secret", "metadata": metadata}
+    secret["type"] = "kubernetes.io/service-account-token"
+    await secrets.create(secret)
+    token = await request_token(api, "Secret", "s", expirationSeconds=1 << 32)
+    claims = jwt.decode(token, options={"verify_signature": False})
+    assert (claims["iss"], claims["kubernetes.io/serviceaccount/secret.name"]) == ("kubernetes/serviceaccount", "s")
+    assert not {"exp", "aud"} & claims.keys()
+    assert await is_token_valid(api, token)
+    await secrets.delete("s", namespace="default")
+    await secrets.create(secret)
+    assert not await is_token_valid(api, token)
