@@ -1,7 +1,7 @@
 """Defines the ConfigMap kube-public/cluster-info and the RBAC rules for joining machines.
 
-It follows kubeadm (`cmd/kubeadm/app/phases/bootstraptoken`), except that reading cluster-info requires a token and it
-also holds Argosy's node settings. `argosy server` writes it, and `argosy.deploy.join.bootstrap` reads it.
+It follows kubeadm (`cmd/kubeadm/app/phases/bootstraptoken`), except that it also holds Argosy's node settings, and
+that reading it from `argosy server` requires a token. `argosy.deploy.join.bootstrap` reads it.
 """
 
 from __future__ import annotations
@@ -21,6 +21,12 @@ from argosy.objects.types import JsonObject
 NAMESPACE: Final = "kube-public"
 CONFIG_MAP_NAME: Final = "cluster-info"
 RBAC_GROUP: Final = "rbac.authorization.k8s.io"
+_READ_RULE: Final = {
+    "apiGroups": [""],
+    "resources": ["configmaps"],
+    "resourceNames": [CONFIG_MAP_NAME],
+    "verbs": ["get"],
+}
 
 ResourceObject = tuple[str, str, str, JsonObject]
 """An API object with its resource, as (group, version, plural, object)."""
@@ -116,11 +122,10 @@ def build_rbac_objects() -> list[ResourceObject]:
     A token holder may read cluster-info, get nodes and request an auto-approved node certificate. Nodes may renew
     their certificates and act as their own proxies.
     """
-    info = {"apiGroups": [""], "resources": ["configmaps"], "resourceNames": [CONFIG_MAP_NAME], "verbs": ["get"]}
     nodes = {"apiGroups": [""], "resources": ["nodes"], "verbs": ["get"]}
     requests = "system:certificates.k8s.io:certificatesigningrequests"
     return [
-        _object("Role", "argosy:bootstrap-cluster-info", NAMESPACE, rules=[info]),
+        _object("Role", "argosy:bootstrap-cluster-info", NAMESPACE, rules=[_READ_RULE]),
         _binding("argosy:bootstrap-cluster-info", "argosy:bootstrap-cluster-info", BOOTSTRAP_GROUP, NAMESPACE),
         _object("ClusterRole", "argosy:get-nodes", rules=[nodes]),
         _binding("argosy:get-nodes", "argosy:get-nodes", BOOTSTRAP_GROUP),
@@ -129,6 +134,15 @@ def build_rbac_objects() -> list[ResourceObject]:
         _binding("argosy:node-autoapprove-certificate-rotation", f"{requests}:selfnodeclient", "system:nodes"),
         _binding("argosy:node-proxier", "system:node-proxier", "system:nodes"),
         _binding("argosy:node-network-policy", "argosy:network-policy", "system:nodes"),
+    ]
+
+
+def build_public_access() -> list[ResourceObject]:
+    """Return the RBAC objects that let anonymous clients read cluster-info, as kubeadm's do."""
+    name = "kubeadm:bootstrap-signer-clusterinfo"
+    return [
+        _object("Role", name, NAMESPACE, rules=[_READ_RULE]),
+        _binding(name, name, "system:unauthenticated", NAMESPACE),
     ]
 
 

@@ -18,7 +18,7 @@ import orjson
 
 from argosy import client as sdk
 from argosy.base.errors import UserError
-from argosy.base.ip_families import ip_family
+from argosy.base.ip_families import ip_family, join_host_port
 from argosy.base.well_known import OLD_KUBELETS_ROLE, REAL_NODES_SELECTOR
 from argosy.client import Client, EventType
 from argosy.control_plane.dns.corefile import config_maps
@@ -240,8 +240,7 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
             )
     if not config.has_builtin_cni:
         wanted.append(cluster_info.build_kubeadm_config(config))
-    if not config.is_on_lan:
-        wanted += cluster_info.build_rbac_objects()
+    wanted += cluster_info.build_public_access() if config.is_on_lan else cluster_info.build_rbac_objects()
     making = []
     for group, version, plural, obj in wanted:
         # With several control planes, `argosy.deploy.failover` maintains the endpoints.
@@ -264,20 +263,19 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
     announce = partial(registry_hosting.sync_config_map, api, registry_hosting.local_registry_host(layout, config))
     making.append(retry_until_done(announce, "cannot publish the local registry's ConfigMap", timeout_s))
     await asyncio.gather(*making)
-    if not config.is_on_lan:
-        info = ClusterInfo(
-            ca_pem,
-            f"https://{config.api_address}",
-            topology.api_servers,
-            config.cluster_cidr,
-            config.cluster_dns,
-            config.cluster_domain,
-            config.service_cidr,
-            cni=config.cni,
-        )
-        await retry_until_done(
-            partial(_publish, api, info), "cannot publish the ConfigMap that joining machines read", timeout_s
-        )
+    first = topology.control_planes[0]
+    address = join_host_port(first.ip, first.port) if config.is_on_lan else config.api_address
+    info = ClusterInfo(
+        ca_pem,
+        f"https://{address}",
+        topology.api_servers,
+        config.cluster_cidr,
+        config.cluster_dns,
+        config.cluster_domain,
+        config.service_cidr,
+        cni=config.cni,
+    )
+    await retry_until_done(partial(_publish, api, info), "cannot publish the ConfigMap cluster-info", timeout_s)
 
 
 async def _delete_legacy_binding(api: Client, binding: str) -> bool:
