@@ -274,7 +274,8 @@ class EtcdStorage:
         try:
             request = self._request(key, revision, allocations)
             put = request.success.add().request_put
-            put.key, put.value = key.encode(), self._transformer.encrypt(key, value)
+            stored = self._transformer.encrypt(key, value)
+            put.key, put.value = key.encode(), stored
         except EncryptionError as error:
             raise errors.internal(str(error)) from None
         for prefix, pool in self._expiring.items():
@@ -282,6 +283,7 @@ class EtcdStorage:
                 put.lease = await pool.get_lease()
         outcome = await (self._client.txn(request) if revision else self._client.create_txn(request))
         if outcome.response.succeeded:
+            self._transformer.record_stored(key, stored)
             if self.on_write is not None:
                 self.on_write(outcome.response.header.revision)
             return outcome.response.header.revision

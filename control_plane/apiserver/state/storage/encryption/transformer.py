@@ -85,11 +85,15 @@ class EncryptionTransformer:
 
         Raises EncryptionError if the provider cannot encrypt now.
         """
-        first = self._providers_for(key)[0]
-        ciphertext = first.encrypt(key, value)
-        if self._rules:
-            self._current[key] = first.current_key_id
-        return ciphertext
+        return self._providers_for(key)[0].encrypt(key, value)
+
+    def record_stored(self, key: str, stored: bytes) -> None:
+        """Record whether the value that etcd holds for a key uses the current encryption key."""
+        providers = self._providers_for(key)
+        if providers is not NO_ENCRYPTION and providers[0].uses_current_key(stored):
+            self._current[key] = providers[0].current_key_id
+        else:
+            self._current.pop(key, None)
 
     def is_stale(self, key: str) -> bool:
         """Return whether a rule covers the key and its value is not known to use the current encryption key."""
@@ -104,10 +108,7 @@ class EncryptionTransformer:
         providers = self._providers_for(key)
         if providers is NO_ENCRYPTION:
             return NO_ENCRYPTION[0].decrypt(key, value)
-        if providers[0].uses_current_key(value):
-            self._current[key] = providers[0].current_key_id
-        else:
-            self._current.pop(key, None)
+        self.record_stored(key, value)
         why = "no matching prefix found"
         for provider in providers:
             if provider.prefix and value.startswith(provider.prefix):

@@ -456,3 +456,12 @@ async def test_secrets_are_encrypted_through_a_kms_plugin_on_a_unix_socket(*, tm
             assert not encryption.is_healthy()
         finally:
             await server.stop(0)
+
+
+def test_value_counts_as_current_only_once_it_is_stored(tmp_path: Path) -> None:
+    made = transformer(tmp_path / "a", config((["secrets"], [{"aesgcm": keys("one")}, {"identity": {}}])))
+    made.decrypt(SECRET_KEY, VALUE)
+    sealed = made.encrypt(SECRET_KEY, VALUE)
+    assert made.is_stale(SECRET_KEY), "the write may still fail, and its retry must not be skipped as a no-op"
+    made.record_stored(SECRET_KEY, sealed)
+    assert not made.is_stale(SECRET_KEY)
