@@ -27,7 +27,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
         if are_enough(errors):
             return errors
         errors += [invalid_value(f"binaryData[{key}]", key, text) for text in names.check_config_key(key)]
-        total += len(str(value)) * 3 // 4
+        total += len(str(value or "").replace("\n", "").replace("\r", "").rstrip("=")) * 3 // 4
     if total > MAX_DATA_BYTES:
         errors.append(too_long("[]", MAX_DATA_BYTES))
     return errors

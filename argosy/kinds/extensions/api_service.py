@@ -75,7 +75,7 @@ def _validate_service(spec: JsonObject) -> list[FieldError]:
     failures: list[FieldError] = []
     if service is None:
         if bundle:
-            shown = f"{len(bundle) * 3 // 4} bytes"
+            shown = f"{len(bundle.rstrip('=')) * 3 // 4} bytes"
             failures.append(invalid_value("spec.caBundle", shown, "local APIServices may not have a caBundle"))
         if insecure:
             detail = "local APIServices may not have insecureSkipTLSVerify"

@@ -135,7 +135,7 @@ class WebhookClient:
         headers = {
             "Host": parts.netloc,
             "User-Agent": "kube-apiserver-admission",
-            "Accept": "application/json",
+            "Accept": "application/json, */*",
             "Content-Type": "application/json",
         }
         ends = self._clock.monotonic() + timeout_s

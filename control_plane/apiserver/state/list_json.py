@@ -2,17 +2,34 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Iterator
+from typing import Final
+
 import orjson
 
 from argosy.control_plane.apiserver.state.request import ListResult
 from argosy.objects.types import JsonObject
 
+_TYPE_FIELDS: Final = re.compile(rb'\{"apiVersion":"[^"]*","kind":"[^"]*",')
 
-def list_json(result: ListResult) -> bytes:
-    """Return a list's JSON by joining its items' cached bytes, without encoding them again."""
+
+def iter_rest_items(result: ListResult) -> Iterator[bytes]:
+    """Iterate over the JSON of a REST list's items, where only custom resources have an apiVersion and a kind."""
+    return result.iter_json() if result.resource.kind.custom else map(_without_type_fields, result.iter_json())
+
+
+def _without_type_fields(raw: bytes) -> bytes:
+    if match := _TYPE_FIELDS.match(raw):
+        return b"{" + raw[match.end() :]
+    return orjson.dumps({key: value for key, value in orjson.loads(raw).items() if key not in ("apiVersion", "kind")})
+
+
+def list_json(result: ListResult, items: Iterator[bytes] | None = None) -> bytes:
+    """Return a list's JSON by joining `items`, by default the whole objects' cached bytes."""
     served, metadata = result.resource, list_metadata(result)
     head = orjson.dumps({"kind": served.kind.list_kind, "apiVersion": served.api_version, "metadata": metadata})
-    texts = list(result.iter_json()) or [b""]
+    texts = list(items or result.iter_json()) or [b""]
     texts[0] = b'%b,"items":[%b' % (head[:-1], texts[0])
     texts[-1] += b"]}"
     return b",".join(texts)

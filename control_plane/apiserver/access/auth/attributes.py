@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from typing import NamedTuple, Protocol
 
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.objects import field_selectors
+from argosy.objects import field_selectors, selectors
 
 
 class AuthzAttributes(NamedTuple):
@@ -25,7 +25,7 @@ class AuthzAttributes(NamedTuple):
     field_selector: str = ""
     """The request's field selector. It is set only for list, watch and deletecollection requests."""
     label_selector: str = ""
-    """The request's label selector. It is set only for list and watch requests."""
+    """The request's label selector. It is set only for list, watch and deletecollection requests."""
 
     @property
     def full_resource(self) -> str:
@@ -60,7 +60,7 @@ def attributes_for_request(request: ApiRequest, verb: str = "") -> AuthzAttribut
         fields, labels = request.options.field_selector, request.options.label_selector
         name = name or exact_selector_value(fields, "metadata.name")
     elif verb == "deletecollection":
-        fields = request.options.field_selector
+        fields, labels = request.options.field_selector, request.options.label_selector
     return AuthzAttributes(
         request.user, verb, served.group, served.plural, request.subresource, namespace, name, "", fields, labels
     )
@@ -76,3 +76,13 @@ def exact_selector_value(field_selector: str, field: str) -> str:
         return field_selectors.parse(field_selector).required_value(field) or ""
     except field_selectors.FieldSelectorError:
         return ""
+
+
+def exact_label_value(label_selector: str, key: str) -> str:
+    """Return the single value that a label selector requires for `key`, or "" if there is none."""
+    try:
+        requirements = selectors.parse(label_selector).requirements
+    except selectors.SelectorError:
+        return ""
+    exact = (each for each in requirements if each.operator.value in ("=", "in") and len(each.values) == 1)
+    return next((value for each in exact if each.key == key for value in each.values), "")

@@ -14,6 +14,7 @@ from argosy.control_plane.apiserver.access.auth.attributes import (
     NO_OPINION,
     AuthzAttributes,
     AuthzDecision,
+    exact_label_value,
     exact_selector_value,
 )
 from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
@@ -196,7 +197,8 @@ class NodeAuthorizer:
 
     def _snapshot_content(self, node: str, action: AuthzAttributes) -> AuthzDecision:
         """Allow a node to list, watch and patch the status of the VolumeSnapshotContents on its local disk."""
-        if action.verb in ("list", "watch") and action.label_selector == f"{snapshots.MANAGED_BY_LABEL}={node}":
+        selected = exact_label_value(action.label_selector, snapshots.MANAGED_BY_LABEL)
+        if action.verb in ("list", "watch") and selected == node:
             return AuthzDecision(True)
         served = self._resources.storage_resource(snapshots.GROUP, snapshots.CONTENTS_PLURAL)
         found = served.cache.get(action.name) if served is not None and action.name else None

@@ -37,6 +37,8 @@ class AggregatedApi:
     """The group priority and the version priority."""
     certificate_host: str = ""
     """The host name in the server's certificate, if it differs from the Service's DNS name."""
+    is_hidden_while_empty: bool = False
+    """Whether discovery omits the API while it has no resources. Requests are routed to it regardless."""
 
     @property
     def path(self) -> str:

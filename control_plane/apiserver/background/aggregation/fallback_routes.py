@@ -46,6 +46,8 @@ def build_fallback_routes(config: Config) -> dict[str, AggregatedApi]:
             available=False,
             priority=(100, priority),
             certificate_host=METRICS_TLS_SERVER_NAME,
+            # A cluster without an adapter has no custom or external metrics, and tools test for that in discovery.
+            is_hidden_while_empty=group != "metrics.k8s.io",
         )
         for group, version, priority in _APIS
     }

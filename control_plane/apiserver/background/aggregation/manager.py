@@ -246,7 +246,8 @@ class AggregationManager:
         """Fetch the server's documents unless a recent copy is still fresh."""
         now = self._clock.monotonic()
         young = now - self._discovered.get(remote.name, float("-inf")) < DISCOVERY_INTERVAL_S
-        if young and self._parts.documents.documents_for(remote).fresh:
+        known = self._parts.documents.documents_for(remote)
+        if young and known.fresh and (known.resources or not remote.is_hidden_while_empty):
             return
         try:
             await self._parts.documents.refresh(remote)

@@ -89,7 +89,7 @@ class MergedDiscovery:
             group: dict.fromkeys(versions) for group, versions in local
         }
         for (group, version), remote in self._services.aggregated_apis.items():
-            if group:
+            if group and (not remote.is_hidden_while_empty or self._documents.documents_for(remote).resources):
                 table.setdefault(group, {})[version] = remote
         ranked: list[tuple[Any, str, list[tuple[str, AggregatedApi | None]]]] = []
         for group, found in table.items():

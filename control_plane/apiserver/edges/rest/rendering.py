@@ -23,7 +23,7 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import (
 )
 from argosy.control_plane.apiserver.edges.rest.tables import validate_include_object
 from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_ID_KEY
-from argosy.control_plane.apiserver.state.list_json import list_json, list_metadata
+from argosy.control_plane.apiserver.state.list_json import iter_rest_items, list_json, list_metadata
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
@@ -171,7 +171,7 @@ def _json(
     plain: bool,
 ) -> bytes:
     if plain:
-        return result.raw if isinstance(result, ObjectResult) else list_json(result)
+        return result.raw if isinstance(result, ObjectResult) else list_json(result, iter_rest_items(result))
     if response_format.form is ResponseForm.TABLE:
         return orjson.dumps(_table(http, request, result, response_format, clock))
     if isinstance(result, ListResult):
@@ -206,7 +206,7 @@ async def _parts(
     if not is_long and not pretty:
         return _lazy_parts(lambda: (whole(),))
     if plain:
-        items = result.iter_json()
+        items = iter_rest_items(result)
     else:
         rows = response_format.form is ResponseForm.TABLE
         objects = (

@@ -79,7 +79,7 @@ def build_table(
         "kind": "Table",
         "apiVersion": f"meta.k8s.io/{version}",
         "metadata": metadata,
-        "columnDefinitions": column_definitions(served.kind) if columns else [],
+        "columnDefinitions": column_definitions(served.kind) if columns else None,
         "rows": list(rows),
     }
 

@@ -75,6 +75,7 @@ def _action(check: Json, verb: str) -> AuthzAttributes:
         check.get("namespace", ""),
         check.get("name", ""),
         field_selector=check.get("fieldSelector", ""),
+        label_selector=check.get("labelSelector", ""),
     )
 
 

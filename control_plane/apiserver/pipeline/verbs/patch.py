@@ -72,9 +72,16 @@ def apply_patch(request: ApiRequest, parsed: Patch, compiled: CompiledSchema, pr
     if mode != body.FIELD_VALIDATION_IGNORE:
         for problem in problems:
             request.warn(problem)
+    # Upstream decodes the result of a strategic merge patch into the target's type, whatever it says that it is.
+    is_checked = request.patch_type is not PatchType.STRATEGIC
     for key, value in (("apiVersion", compiled.api_version), ("kind", compiled.kind)):
-        if patched.get(key) not in (None, "", value):
-            raise errors.bad_request(f"a patch must not change {key}")
+        if is_checked and patched.get(key) not in (None, "", value):
+            message = f"a patch must not change {key}"
+            raise (
+                errors.bad_request(message)
+                if request.resource.kind.custom
+                else _undecodable(parsed, present, message)
+            )
         patched[key] = value
     return patched
 

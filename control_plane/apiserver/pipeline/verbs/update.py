@@ -6,7 +6,8 @@ revision that was read, so no locks are needed and no write is lost.
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Iterator
+from contextlib import contextmanager
 from functools import partial
 from typing import Final
 
@@ -141,15 +142,25 @@ async def admit_and_validate_update(
         request.size_bytes, lambda: _prepare(context, request, new, old.obj, record_managed_fields)
     )
     attributes = AdmissionAttributes(AdmissionOperation.UPDATE, request, new, old.obj)
-    await field_managers.run_mutating_admission(context, attributes)
+    with _showing_resource_version(new, old):
+        await field_managers.run_mutating_admission(context, attributes)
     if request.subresource == "status":
         if attributes.needs_reinvocation:  # A webhook or policy may have changed more than the status.
             _reset_all_but_status(new, old.obj, kind)
         kind.prepare_status_update(new, old.obj, rfc3339(context.host.clock.now()))
     if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, new, old.obj)):
         raise await context.admission.build_invalid_error(attributes, failures)
-    await context.admission.validate(attributes)
+    with _showing_resource_version(new, old):
+        await context.admission.validate(attributes)
     return new
+
+
+@contextmanager
+def _showing_resource_version(new: JsonObject, old: CacheEntry) -> Iterator[None]:
+    """Give the new object the resourceVersion that it replaces, which webhooks and policies expect to see."""
+    new["metadata"]["resourceVersion"] = str(old.revision)
+    yield
+    new["metadata"].pop("resourceVersion", None)
 
 
 def _prepare(

@@ -76,7 +76,7 @@ def _parse_review(request: ApiRequest, review: JsonObject, user: User) -> tuple[
     if path is not None:
         return review, AuthzAttributes(user, path.get("verb", ""), path=path.get("path", "") or "/"), ""
     assert resource is not None
-    fields, fault = review_selectors.parse_review_selectors(resource)
+    fields, labels, fault = review_selectors.parse_review_selectors(resource)
     action = AuthzAttributes(
         user,
         resource.get("verb", ""),
@@ -86,5 +86,6 @@ def _parse_review(request: ApiRequest, review: JsonObject, user: User) -> tuple[
         resource.get("namespace", ""),
         resource.get("name", ""),
         field_selector=fields if resource.get("verb") in ("list", "watch") else "",
+        label_selector=labels,
     )
     return review, action, fault

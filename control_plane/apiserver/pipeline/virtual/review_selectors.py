@@ -5,6 +5,7 @@ Upstream: `pkg/apis/authorization/validation` and `pkg/registry/authorization/ut
 
 from __future__ import annotations
 
+import contextlib
 from typing import Final
 
 from argosy.objects import field_selectors, selectors
@@ -47,17 +48,18 @@ def _check(requirement: JsonObject, path: str) -> list[FieldError]:
     return found
 
 
-def parse_review_selectors(attributes: JsonObject) -> tuple[str, str]:
-    """Return the field selector to pass to the authorizers, and a message about any parts that were ignored.
+def parse_review_selectors(attributes: JsonObject) -> tuple[str, str, str]:
+    """Return the field and label selectors for the authorizers, and a message about any parts that were ignored.
 
     Ignoring a part is safe, because it only broadens the access being checked.
     """
     fields, field_fault = _fields(attributes.get("fieldSelector") or {})
-    faults = {"fieldSelector": field_fault, "labelSelector": _label_fault(attributes.get("labelSelector") or {})}
+    labels, label_fault = _labels(attributes.get("labelSelector") or {})
+    faults = {"fieldSelector": field_fault, "labelSelector": label_fault}
     problems = [
         f"{RESOURCE_ATTRIBUTES_PATH}.{name} {fault} due to parse error" for name, fault in faults.items() if fault
     ]
-    return fields, ", ".join(problems)
+    return fields, labels, ", ".join(problems)
 
 
 def _fields(selector: JsonObject) -> tuple[str, str]:
@@ -75,17 +77,18 @@ def _fields(selector: JsonObject) -> tuple[str, str]:
     return ",".join(map(str, terms)), _describe_ignored(len(requirements), len(terms))
 
 
-def _label_fault(selector: JsonObject) -> str:
-    """Describe how much of a label selector is invalid. This is reported, though authorizers never see it."""
+def _labels(selector: JsonObject) -> tuple[str, str]:
     if raw := selector.get("rawSelector"):
         try:
-            selectors.parse(raw)
+            return str(selectors.parse(raw)), ""
         except selectors.SelectorError:
-            return "ignored"
-        return ""
+            return "", "ignored"
     requirements = selector.get("requirements") or ()
-    valid = [each for each in requirements if each.get("operator") in (*_WITH_VALUES, *_WITHOUT_VALUES)]
-    return _describe_ignored(len(requirements), len(valid))
+    terms = []
+    for each in requirements:
+        with contextlib.suppress(selectors.SelectorError):
+            terms.append(str(selectors.from_label_selector({"matchExpressions": [each]})))
+    return ",".join(terms), _describe_ignored(len(requirements), len(terms))
 
 
 def _describe_ignored(given: int, read: int) -> str:

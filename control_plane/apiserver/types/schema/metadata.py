@@ -169,7 +169,7 @@ def validate_annotations(annotations: dict[str, str] | None, path: str) -> list[
     for key, value in (annotations or {}).items():
         if not errors.are_enough(found):
             found += [errors.invalid_value(path, key, text) for text in names.check_qualified_name(key.lower())]
-        size += len(key) + len(value or "")
+        size += len(key.encode()) + len((value or "").encode())
     if size > MAX_ANNOTATIONS_BYTES:
         found.append(errors.too_long(path, MAX_ANNOTATIONS_BYTES))
     return found

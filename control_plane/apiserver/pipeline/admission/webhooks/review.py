@@ -109,8 +109,6 @@ def _options(attributes: AdmissionAttributes) -> JsonObject | None:
     if kind is None:
         return None
     request = attributes.request
-    if request.verb == "patch" and kind == "UpdateOptions":
-        kind = "PatchOptions"
     options: JsonObject = {"kind": kind, "apiVersion": "meta.k8s.io/v1"}
     if kind == "DeleteOptions":
         options |= {key: value for key, value in (request.delete_options or {}).items() if key != "kind"}

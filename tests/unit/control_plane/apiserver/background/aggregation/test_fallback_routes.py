@@ -56,7 +56,7 @@ async def test_built_in_metrics_server_serves_until_an_apiservice_replaces_it(ap
         await create_service_for_port(api, own_port, name="argosy-metrics", namespace="kube-system")
         await asked("ours")
         _, groups = await http.call("GET", "/apis")
-        assert "metrics.k8s.io" in [item["name"] for item in groups["groups"]]
+        assert [item["name"] for item in groups["groups"] if "metrics" in item["name"]] == ["metrics.k8s.io"]
         with pytest.raises(ApiError, match="not found"):
             await api_services(api).get("v1beta1.metrics.k8s.io")
 

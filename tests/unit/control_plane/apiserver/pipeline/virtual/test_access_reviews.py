@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.objects import snapshots
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected, bind_role, make_object
 
@@ -130,3 +131,15 @@ async def test_access_reviews_answer_as_the_authoriser_would(api) -> None:
     review = {"apiVersion": "authorization.k8s.io/v1", "kind": "SelfSubjectRulesReview", "metadata": {}}
     rules = (await own.create({**review, "spec": {"namespace": "default"}}))["status"]["resourceRules"]
     assert any("pods/exec" in rule["resources"] and "create" in rule["verbs"] for rule in rules)
+
+
+@scene("with_api")
+async def test_access_review_takes_label_selectors_into_account(api) -> None:
+    async def is_allowed(selector):
+        resource = {"group": snapshots.GROUP, "resource": snapshots.CONTENTS_PLURAL}
+        return (await _status(api, **resource, labelSelector=selector))["allowed"]
+
+    assert await is_allowed({"rawSelector": f"a=b, {snapshots.MANAGED_BY_LABEL} == n1"})
+    assert await is_allowed({"requirements": [_requirement(snapshots.MANAGED_BY_LABEL)]})
+    assert not await is_allowed({"requirements": [_requirement(snapshots.MANAGED_BY_LABEL, values=("n1", "n2"))]})
+    assert not await is_allowed({"rawSelector": f"{snapshots.MANAGED_BY_LABEL}!=n1"})

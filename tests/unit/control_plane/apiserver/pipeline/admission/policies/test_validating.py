@@ -5,6 +5,7 @@ from __future__ import annotations
 import pytest
 
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_validation import NO_AUDIT_LOG_WARNING
+from argosy.objects import snapshots
 from tests.scene import scene
 from tests.unit.control_plane.apiserver import crd_cases
 from tests.unit.control_plane.apiserver.api_cases import config_map
@@ -356,3 +357,32 @@ async def test_an_expression_asks_the_authorizer_twice_at_most(api) -> None:
     await api.configmaps.create(config_map("two"))
     error = await assert_rejected(api.configmaps.create(config_map("three")))
     assert error.message.endswith("resulted in error: operation cancelled: actual cost limit exceeded")
+
+
+@scene("with_api")
+async def test_updated_object_has_the_resource_version_that_it_replaces(api) -> None:
+    await api.configmaps.create(config_map())
+    differs = "object.metadata.resourceVersion != oldObject.metadata.resourceVersion"
+    await install_policies(api, policy(differs), binding())
+    error = await assert_rejected(api.configmaps.patch("cm", {"data": {"a": "b"}}, namespace="default"))
+    assert f"failed expression: {differs}" in error.message
+
+
+@scene("with_api")
+async def test_authorizer_checks_take_label_selectors_into_account(api) -> None:
+    check = f"authorizer.group('{snapshots.GROUP}').resource('{snapshots.CONTENTS_PLURAL}')"
+    asks = f"{check}.labelSelector('{snapshots.MANAGED_BY_LABEL}=' + object.data.a).check('list').allowed()"
+    await install_policies(api, policy(asks), binding())
+    node = api.client("system:node:n1", "system:nodes", "writers")
+    writers = [{"apiGroup": "rbac.authorization.k8s.io", "kind": "Group", "name": "writers"}]
+    edit = {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"}
+    granted = {
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "RoleBinding",
+        "roleRef": edit,
+        "subjects": writers,
+    }
+    await api.client().rolebindings.create({**granted, "metadata": {"name": "w", "namespace": "default"}})
+    await api.server.components.feeder.wait_until_consistent()
+    await node.configmaps.create(config_map("own", a="n1"))
+    assert "failed expression" in (await assert_rejected(node.configmaps.create(config_map("other", a="n2")))).message

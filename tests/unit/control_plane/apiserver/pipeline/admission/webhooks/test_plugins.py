@@ -45,7 +45,7 @@ async def test_webhook_is_called_for_every_operation(api, server) -> None:
     assert (update["object"]["data"], update["oldObject"]["data"]) == ({"a": "2"}, {"a": "1"})
     assert (patch["dryRun"], patch["options"]["kind"], patch["options"]["dryRun"]) == (
         True,
-        "PatchOptions",
+        "UpdateOptions",
         ["All"],
     )
     assert (delete["object"], delete["oldObject"]["data"]) == (None, {"a": "2"})
