@@ -88,7 +88,14 @@ def objects(cluster: Cluster) -> dict[str, list[dict]]:
     context = ssl.create_default_context(cafile=str(pki / "ca.crt"))
     context.load_cert_chain(str(pki / "admin.crt"), str(pki / "admin.key"))
     with contextlib.closing(HTTPSConnection("127.0.0.1", PORT, timeout=60, context=context)) as api:
-        return {path: read(api, path)["items"] for path in list_paths(api)}
+        lists = {path: read(api, path) for path in list_paths(api)}
+    return {
+        path: [
+            {"apiVersion": listed["apiVersion"], "kind": listed["kind"].removesuffix("List"), **item}
+            for item in listed["items"]
+        ]
+        for path, listed in lists.items()
+    }
 
 
 def fill(cluster: Cluster) -> None:
