@@ -134,7 +134,7 @@ async def _explain(flags: WhyOptions) -> _Report:
     if flags.everywhere and (flags.namespace or any(name for _, name in targets)):
         raise ValueError("-A covers every namespace, so it cannot be combined with -n or an object name")
     client, access = _connect(flags)
-    namespace = None if flags.everywhere else flags.namespace.strip().lower() or client.namespace
+    namespace = None if flags.everywhere else flags.namespace.strip().lower() or client.namespace or "default"
     async with client:
         served = await _discover_resources(client, access, timeout_s)
         wanted = [(_find_resource(served, type_), name) for type_, name in targets if (type_, name) != ("all", "")]
