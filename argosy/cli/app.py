@@ -18,10 +18,10 @@ from typing import Annotated, Any, Final
 import typer
 
 from argosy.base import well_known
-from argosy.base.errors import UserError, describe_error
+from argosy.base.errors import UserError
 from argosy.cli import ctrl_c
 from argosy.cli.help_layout import ALIASES, GroupedCommands
-from argosy.cli.options import program_name, version_line
+from argosy.cli.options import format_error, program_name, version_line
 
 COMMANDS: Final = {
     "up": "clusters",
@@ -50,6 +50,7 @@ COMMANDS: Final = {
     "doctor": "machines",
     "examples": "machines",
     "envtest-assets": "machines",
+    "kind-shim": "machines",
     "chaos": "faults",
     "explore": "faults",
     "operator": "operators",
@@ -178,13 +179,6 @@ def _is_user_error(error: Exception) -> bool:
     if isinstance(error, UserError | ValueError | PermissionError | FileNotFoundError):
         return True
     return isinstance(error, OSError) and error.errno in _FIXABLE_FILE_ERRNOS
-
-
-def format_error(error: Exception) -> str:
-    """Return an error's message. For an OSError, show the file name instead of the error number."""
-    if isinstance(error, OSError) and error.strerror:
-        return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
-    return describe_error(error)
 
 
 def _sudo_line() -> str:

@@ -11,6 +11,7 @@ from typing import Annotated, Any, TypeVar
 
 import typer
 
+from argosy.base.errors import describe_error
 from argosy.base.well_known import CLUSTER_NAME_ENV_VAR as CLUSTER_NAME_ENV_VAR
 from argosy.base.well_known import KUBECONFIG_ENV_VAR
 
@@ -24,7 +25,14 @@ def complete_cluster_names() -> list[str]:
     return cluster.list_clusters()
 
 
-def _use_kubeconfig(file: str) -> str:
+def format_error(error: Exception) -> str:
+    """Return an error's message. For an OSError, show the file name instead of the error number."""
+    if isinstance(error, OSError) and error.strerror:
+        return f"{error.filename}: {error.strerror}" if error.filename else error.strerror
+    return describe_error(error)
+
+
+def use_kubeconfig(file: str) -> str:
     """Export `--kubeconfig` as ARGOSY_KUBECONFIG, where the code that writes contexts reads it.
 
     Raises ValueError if it lists several files.
@@ -41,7 +49,7 @@ KubeconfigOption = Annotated[
     typer.Option(
         "--kubeconfig",
         envvar=KUBECONFIG_ENV_VAR,
-        callback=_use_kubeconfig,
+        callback=use_kubeconfig,
         help="Kubeconfig file to update instead of your default one.",
     ),
 ]

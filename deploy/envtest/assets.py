@@ -22,9 +22,9 @@ def write_assets(folder: Path, kubectl: str | None) -> None:
     """Create the directory or refresh its contents. Raises OSError."""
     folder.mkdir(parents=True, exist_ok=True)
     if kubectl is not None:
-        _replace(folder / "kubectl", Path(kubectl).read_bytes())
+        replace_executable(folder / "kubectl", Path(kubectl).read_bytes())
     for program, flags in ((etcd_flags.PROGRAM, etcd_flags.FLAGS), (api_flags.PROGRAM, api_flags.FLAGS)):
-        _replace(folder / program, _script(program, flags).encode())
+        replace_executable(folder / program, _script(program, flags).encode())
 
 
 def _script(program: str, flags: Iterable[FlagSpec]) -> str:
@@ -40,7 +40,7 @@ exec {python} "$@"
 """
 
 
-def _replace(path: Path, content: bytes) -> None:
+def replace_executable(path: Path, content: bytes) -> None:
     """Replace an executable atomically, so that a running test suite is unaffected."""
     new = path.with_name(f".{path.name}.{os.getpid()}")
     try:

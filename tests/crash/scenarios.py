@@ -52,6 +52,7 @@ NOT_SWEPT = {
             *("partition", "delay", "loss", "bandwidth", "dns-error"),
         )
     },
+    "kind-shim": "It writes a program into a directory, and no cluster is involved.",
     "envtest-assets": "It writes programs into a directory, and no cluster is involved.",
     "examples": "It copies files into a directory, and no cluster is involved.",
     "operator init": "It writes files into a directory, and no cluster is involved.",

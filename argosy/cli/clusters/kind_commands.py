@@ -1,6 +1,6 @@
 """Suggests the equivalent Argosy command, with the same arguments, when a user types a kind command.
 
-The commands and flags come from kind's pkg/cmd/kind. They are never run, so that Argosy has only one syntax for them.
+The commands and flags come from kind's pkg/cmd/kind. Only the executable from `argosy kind-shim` runs them.
 """
 
 from __future__ import annotations
@@ -12,20 +12,23 @@ from typing import Final, NoReturn
 
 from argosy.cli.options import program_name
 
-_FLAGS: Final = {
-    "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain"),
+FLAGS: Final = {
+    "create cluster": ("--config", "--image", "--wait", "--kubeconfig", "--retain", "--skip-unsupported"),
     "delete cluster": ("--kubeconfig",),
     "delete clusters": ("--kubeconfig", "--all"),
     "get clusters": (),
     "get nodes": ("--all-clusters",),
     "get kubeconfig": ("--internal",),
+    "export kubeconfig": ("--kubeconfig", "--internal"),
+    "export logs": (),
     "load docker-image": ("--nodes",),
     "load image-archive": ("--nodes",),
 }
-"""The flags of each kind command, in addition to --name, --quiet and --verbosity."""
-_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters")
-_WITH_ARGUMENTS: Final = ("delete clusters", "load docker-image", "load image-archive")
-KIND_VERBS: Final = frozenset(command.split()[0] for command in _FLAGS)
+"""The flags of each kind command, in addition to --name, --quiet and --verbosity. --skip-unsupported is ours."""
+_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters", "--quiet", "--skip-unsupported")
+_WITH_ARGUMENTS: Final = ("delete clusters", "export logs", "load docker-image", "load image-archive")
+KIND_VERBS: Final = frozenset(command.split()[0] for command in FLAGS) - {"export"}
+"""The verbs that only kind has."""
 
 
 class _Parser(argparse.ArgumentParser):
@@ -36,10 +39,10 @@ class _Parser(argparse.ArgumentParser):
 def suggest_equivalent(arguments: Sequence[str], environment: Mapping[str, str]) -> str:
     """Return a message with the Argosy equivalent of a kind command line, which starts with one of `KIND_VERBS`."""
     verb, command = arguments[0], " ".join(arguments[:2])
-    if command not in _FLAGS:
+    if command not in FLAGS:
         return _overview(arguments)
     try:
-        given = _parse_arguments(command, arguments[2:])
+        given = parse_arguments(command, arguments[2:])
     except ValueError as error:
         return (
             f"there is no command {verb!r}, and this is not a valid kind command either ({error}). "
@@ -65,21 +68,19 @@ def _overview(arguments: Sequence[str]) -> str:
 
 
 def _list_equivalents(verb: str) -> str:
-    commands = [command for command in _FLAGS if command.split()[0] == verb]
-    lines = [
-        f"\n    kind {command:20}{_translate(command, _parse_arguments(command, ()))[0]}" for command in commands
-    ]
+    commands = [command for command in FLAGS if command.split()[0] == verb]
+    lines = [f"\n    kind {command:20}{_translate(command, parse_arguments(command, ()))[0]}" for command in commands]
     return f"Equivalents of kind commands:{''.join(lines)}"
 
 
-def _parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespace:
+def parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespace:
     """Parse the arguments of a kind command. Raises ValueError if they are invalid."""
     parser = _Parser(add_help=False, allow_abbrev=False)
     parser.add_argument("-n", "--name", default="")
     parser.add_argument("-v", "--verbosity")
     parser.add_argument("-q", "--quiet", action="store_true")
     parser.add_argument("-h", "--help", action="store_true")
-    for flag in _FLAGS[command]:
+    for flag in FLAGS[command]:
         if flag in _SWITCHES:
             parser.add_argument(flag, *(["-A"] if flag.startswith("--all") else []), action="store_true")
         else:
@@ -87,6 +88,12 @@ def _parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespa
     if command in _WITH_ARGUMENTS:
         parser.add_argument("arguments", nargs="*")
     return parser.parse_intermixed_args(_normalize_switches(arguments))
+
+
+def takes_value(argument: str) -> bool:
+    """Return whether an argument is a kind flag whose value is the next argument."""
+    flags = {"-n", "--name", "-v", "--verbosity"}.union(*FLAGS.values())
+    return argument in flags and argument not in _SWITCHES
 
 
 def _normalize_switches(arguments: Sequence[str]) -> list[str]:

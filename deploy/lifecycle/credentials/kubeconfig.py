@@ -34,9 +34,14 @@ class KubeconfigError(UserError):
     """A kubeconfig that cannot be read or written; the message names it."""
 
 
-def build_admin_kubeconfig(cluster: str, server: str, layout: Layout) -> KubeconfigData:
+def kind_context_name(cluster: str) -> str:
+    """Return the name of the entries that the executable from `argosy kind-shim` adds for a cluster."""
+    return f"kind-{cluster}"
+
+
+def build_admin_kubeconfig(cluster: str, server: str, layout: Layout, name: str = "") -> KubeconfigData:
     """Return a kubeconfig for one cluster with the administrator's credentials. Raises OSError."""
-    name = context_name(cluster)
+    name = name or context_name(cluster)
 
     def data(file_name: str) -> str:
         with open(f"{layout.pki_dir}/{file_name}", "rb") as file:
@@ -85,14 +90,14 @@ def remove_cluster_entries(file: str, cluster: str) -> bool:
     """Remove a cluster's entries and return whether there were any. An emptied file is deleted unless symlinked."""
     if not os.path.exists(file):
         return False
-    name = context_name(cluster)
     with _lock(file):
         existing = _read(file)
-        if not any(item.get("name") == name for key in NAMED_SECTIONS for item in _items(existing, key)):
+        names = _entry_names(existing, cluster)
+        if not any(item.get("name") in names for key in NAMED_SECTIONS for item in _items(existing, key)):
             return False
         for key in NAMED_SECTIONS:
-            existing[key] = [item for item in _items(existing, key) if item.get("name") != name]
-        if existing.get("current-context") == name:
+            existing[key] = [item for item in _items(existing, key) if item.get("name") not in names]
+        if existing.get("current-context") in names:
             existing["current-context"] = ""
         if os.path.islink(file) or any(existing[key] for key in NAMED_SECTIONS):
             _write(file, existing)
@@ -106,6 +111,17 @@ def remove_cluster_entries(file: str, cluster: str) -> bool:
         with contextlib.suppress(OSError):
             os.rmdir(folder)
     return True
+
+
+def _entry_names(config: KubeconfigData, cluster: str) -> list[str]:
+    """Return the names of a cluster's entries. A real kind cluster's are left out, as it has another CA."""
+    own, alias = context_name(cluster), kind_context_name(cluster)
+    authorities = {
+        str(item.get("name")): item["cluster"].get("certificate-authority-data")
+        for item in _items(config, "clusters")
+        if isinstance(item.get("cluster"), dict)
+    }
+    return [own, alias] if authorities.get(own) and authorities[own] == authorities.get(alias) else [own]
 
 
 def _items(config: KubeconfigData, key: str) -> list[dict[str, Any]]:

@@ -73,13 +73,16 @@ def clear_discovery_cache(environment: Mapping[str, str], server: str) -> None:
 
 def update_admin_certificate(layout: Layout) -> None:
     """Update the administrator's certificate in every remembered kubeconfig. Raises OSError."""
-    renewed = kubeconfig.build_admin_kubeconfig(layout.name, "", layout)
+    names = (kubeconfig.context_name(layout.name), kubeconfig.kind_context_name(layout.name))
+    renewed = [kubeconfig.build_admin_kubeconfig(layout.name, "", layout, name) for name in names]
+
+    def update(one: Mapping[str, str]) -> None:
+        for config in renewed:
+            kubeconfig.update_client_certificate(well_known.kubeconfig_write_path(one), config)
+
     for environment in _known(layout):
         try:
-            _for_each(
-                environment,
-                lambda one: kubeconfig.update_client_certificate(well_known.kubeconfig_write_path(one), renewed),
-            )
+            _for_each(environment, update)
         except KubeconfigError as error:
             log.warning("cannot renew the certificate in a kubeconfig", error=error)
 

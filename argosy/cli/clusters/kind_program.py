@@ -1,0 +1,249 @@
+"""The `kind` executable that `argosy kind-shim` writes: it runs kind's commands with Argosy.
+
+Flags, messages and exit codes follow kind's pkg/cmd/kind, because scripts depend on them: results go to standard
+output, everything else to standard error, and every failure exits with 1.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import platform
+import re
+import signal
+import subprocess
+import sys
+import tempfile
+from argparse import Namespace
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from argosy import yaml_io
+from argosy.base import well_known
+from argosy.base.errors import UserError
+from argosy.cli.clusters import kind_commands
+from argosy.cli.options import format_error, use_kubeconfig
+from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
+from argosy.deploy.spec import cluster
+from argosy.deploy.spec.layout import Layout
+
+KIND_VERSION: Final = "0.33.0"
+"""The version of kind whose command line this follows."""
+DEFAULT_NAME: Final = "kind"
+
+
+def _log(given: Namespace, message: str) -> None:
+    if not given.quiet:
+        print(message, file=sys.stderr)
+
+
+def _run_argosy(given: Namespace, *arguments: str, capture: bool = False) -> bytes:
+    """Run an Argosy command, and return its output if `capture` is set. Raises UserError if it fails."""
+    line = [sys.executable, "-P", "-m", "argosy.cli", *arguments]
+    done = subprocess.run(line, stdout=subprocess.PIPE if capture or given.quiet else sys.stderr, check=False)
+    if done.returncode:
+        raise UserError(f'`argosy {arguments[0]}` failed for cluster "{given.name}"')
+    return done.stdout or b""
+
+
+def _marker(name: str) -> Path:
+    """Return the file that marks a cluster as created here, so that `delete clusters --all` spares all others."""
+    return Path(Layout(name).state_dir, "created-by-kind-shim")
+
+
+def _list_own_clusters() -> list[str]:
+    return [name for name in cluster.list_clusters() if _marker(name).exists()]
+
+
+def _list_nodes(name: str) -> list[str]:
+    config = cluster.load_config(Layout(name))
+    return [node.name for node in config.nodes] if config else []
+
+
+def _create_cluster(given: Namespace) -> None:
+    from argosy.config_file.documents import STANDARD_INPUT, read_text
+    from argosy.deploy.config import file
+
+    with tempfile.TemporaryDirectory() as scratch:
+        flags = ["--like-kind"]
+        if path := (given.config or [""])[-1]:
+            if path == STANDARD_INPUT or not os.path.isfile(path):  # A pipe can be read only once.
+                text, path = read_text(path), f"{scratch}/config.yaml"
+                Path(path).write_text(text, encoding="utf-8")
+            settings = file.load_settings(path, given.name, skip=given.skip_unsupported)
+            given.name = given.name or settings.name
+            flags = [f"--config={path}", *(["--skip-unsupported"] if given.skip_unsupported else [])]
+        given.name = name = given.name or DEFAULT_NAME
+        if name in cluster.list_clusters():
+            raise UserError(f'failed to create cluster: node(s) already exist for a cluster with the name "{name}"')
+        flags += [f"--image={image}" for image in given.image[-1:] if image]
+        flags += [f"--wait={wait}" for wait in given.wait[-1:] if not re.fullmatch(r"0[smh]?", wait)]
+        marker = _marker(name)
+        _log(given, f'Creating cluster "{name}" ...')
+        try:
+            _run_argosy(given, "up", f"--name={name}", *flags)
+        except UserError:
+            # A marker that exists already belongs to a concurrent command, which created the cluster first.
+            if not given.retain and not marker.exists():
+                _run_argosy(given, "down", f"--name={name}", capture=True)
+            raise
+        finally:
+            with contextlib.suppress(FileNotFoundError):
+                marker.touch()
+    _export_kubeconfig(given)
+    flag = "".join(f" --kubeconfig {path}" for path in given.kubeconfig[-1:] if path)
+    _log(given, f"You can now use your cluster with:\n\nkubectl cluster-info --context kind-{name}{flag}\n")
+
+
+def _delete_cluster(given: Namespace) -> None:
+    _log(given, f'Deleting cluster "{given.name}" ...')
+    nodes: list[str] = []
+    with contextlib.suppress(cluster.ConfigError):  # A damaged cluster can be deleted too.
+        nodes = _list_nodes(given.name)
+    _run_argosy(given, "down", f"--name={given.name}", capture=True)
+    if nodes:
+        _log(given, f"Deleted nodes: {_format_list(nodes)}")
+
+
+def _delete_clusters(given: Namespace) -> None:
+    if not given.all and not given.arguments:
+        raise UserError("no cluster names provided")
+    names = _list_own_clusters() if given.all else given.arguments
+    for given.name in names:
+        _delete_cluster(given)
+    _log(given, f"Deleted clusters: {_format_list(names)}")
+
+
+def _format_list(names: Sequence[str]) -> str:
+    return "[" + " ".join(f'"{name}"' for name in names) + "]"
+
+
+def _print_names(given: Namespace, names: Sequence[str], if_empty: str) -> None:
+    if names:
+        print(*names, sep="\n")
+    else:
+        _log(given, if_empty)
+
+
+def _get_clusters(given: Namespace) -> None:
+    _print_names(given, _list_own_clusters(), "No kind clusters found.")
+
+
+def _get_nodes(given: Namespace) -> None:
+    if given.all_clusters:
+        nodes = [node for name in _list_own_clusters() for node in _list_nodes(name)]
+        _print_names(given, nodes, "No kind nodes for any cluster.")
+    else:
+        _print_names(given, _list_nodes(given.name), f'No kind nodes found for cluster "{given.name}".')
+
+
+def _build_kubeconfig(given: Namespace) -> dict[str, Any]:
+    """Return the cluster's admin kubeconfig with kind's names."""
+    flags = ["--internal"] if getattr(given, "internal", False) else []
+    printed = _run_argosy(given, "export", "kubeconfig", f"--name={given.name}", *flags, capture=True)
+    server = yaml_io.load_kubeconfig(printed)["clusters"][0]["cluster"]["server"]
+    name = kubeconfig.kind_context_name(given.name)
+    return kubeconfig.build_admin_kubeconfig(given.name, server, Layout(given.name), name)
+
+
+def _get_kubeconfig(given: Namespace) -> None:
+    print(yaml_io.dump(_build_kubeconfig(given), sort_keys=False).decode())
+
+
+def _export_kubeconfig(given: Namespace) -> None:
+    config = _build_kubeconfig(given)
+    # Argosy's own context is how `argosy down` tells this cluster's kind context from that of a real kind cluster.
+    user_kubeconfigs.add_cluster_context(os.environ, Layout(given.name), config["clusters"][0]["cluster"]["server"])
+    user_kubeconfigs.merge(os.environ, config)
+    _log(given, f'Set kubectl context to "{config["current-context"]}"')
+
+
+def _export_logs(given: Namespace) -> None:
+    if len(given.arguments) > 1:
+        raise UserError(f"accepts at most 1 arg(s), received {len(given.arguments)}")
+    if given.name not in cluster.list_clusters():
+        raise UserError(f'unknown cluster "{given.name}"')
+    directory = given.arguments[0] if given.arguments else tempfile.mkdtemp()
+    if os.path.isdir(directory) and os.listdir(directory):  # Argosy exports only into an empty directory.
+        directory = tempfile.mkdtemp(prefix=f"{given.name}-", dir=directory)
+    _log(given, f'Exporting logs for cluster "{given.name}" to:')
+    print(directory, flush=True)
+    _run_argosy(given, "export", "logs", f"--name={given.name}", "--", directory)
+
+
+def _load_images(given: Namespace) -> None:
+    if not given.arguments:
+        raise UserError("a list of image names or archives is required")
+    if not _list_nodes(given.name):
+        raise UserError(f'no nodes found for cluster "{given.name}"')
+    nodes = [f"--node={node}" for item in given.nodes for node in item.split(",") if node]
+    _run_argosy(given, "image", "load", f"--name={given.name}", *nodes, "--", *given.arguments)
+
+
+_HANDLERS: Final[dict[str, Callable[[Namespace], None]]] = {
+    "create cluster": _create_cluster,
+    "delete cluster": _delete_cluster,
+    "delete clusters": _delete_clusters,
+    "get clusters": _get_clusters,
+    "get nodes": _get_nodes,
+    "get kubeconfig": _get_kubeconfig,
+    "export kubeconfig": _export_kubeconfig,
+    "export logs": _export_logs,
+    "load docker-image": _load_images,
+    "load image-archive": _load_images,
+}
+
+
+def _split_command(arguments: Sequence[str]) -> tuple[str, list[str]]:
+    """Return the command's two words and the other arguments. As in kind, flags may precede the words."""
+    words: list[str] = []
+    rest: list[str] = []
+    is_value = False
+    for argument in arguments:
+        is_word = len(words) < 2 and not is_value and not argument.startswith("-")
+        (words if is_word else rest).append(argument)
+        is_value = not is_value and kind_commands.takes_value(argument)
+    return " ".join(words), rest
+
+
+def _dispatch(arguments: Sequence[str]) -> None:
+    command, rest = _split_command(arguments)
+    if not command and "--version" in rest:
+        print(f"kind version {KIND_VERSION}")
+    elif command == "version":
+        machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+        print(KIND_VERSION if {"-q", "--quiet"} & {*rest} else f"kind v{KIND_VERSION} argosy linux/{machine}")
+    elif command.partition(" ")[0] in ("", "help") or {"-h", "--help"} & {*rest}:
+        print("This kind runs Argosy. Every command takes --name and --quiet.\n\nUsage:")
+        for name in _HANDLERS:
+            print(" ".join(["  kind", name, *(f"[{flag}]" for flag in kind_commands.FLAGS[name])]))
+    elif command not in _HANDLERS:
+        raise UserError(
+            f'unknown command "{command}" for "kind"; Argosy\'s kind has: {", ".join(_HANDLERS)}, version'
+        )
+    else:
+        given = kind_commands.parse_arguments(command, rest)
+        given.name = given.name or os.environ.get("KIND_CLUSTER_NAME", "")
+        if command != "create cluster":  # Its configuration file may name the cluster.
+            given.name = given.name or DEFAULT_NAME
+        for path in getattr(given, "kubeconfig", [])[-1:]:
+            use_kubeconfig(path)
+        _HANDLERS[command](given)
+
+
+def main(arguments: Sequence[str]) -> int:
+    """Run a kind command line and return its exit code."""
+    try:
+        _dispatch(arguments)
+    except (UserError, ValueError, OSError) as error:
+        print(f"ERROR: {format_error(error)}", file=sys.stderr)
+        return 1
+    except KeyboardInterrupt:
+        return 128 + signal.SIGINT
+    return 0
+
+
+if __name__ == "__main__":
+    os.environ.update(well_known.SAFE_PATH_ENV)
+    sys.exit(main(sys.argv[1:]))

@@ -1,0 +1,55 @@
+"""`argosy kind-shim`: writes a `kind` executable for the tools and Makefiles that run kind themselves."""
+
+from __future__ import annotations
+
+import os
+import shlex
+import shutil
+import sys
+from pathlib import Path
+from typing import Annotated, Final
+
+import typer
+
+HEADER: Final = b"#!/bin/sh\n# Written by `argosy kind-shim`. It runs Argosy in place of kind.\n"
+SUDO_PREFIX: Final = (
+    'sudo env PATH="$PATH" KIND_CLUSTER_NAME="$KIND_CLUSTER_NAME" '
+    'ARGOSY_KUBECONFIG="${ARGOSY_KUBECONFIG:-${KUBECONFIG%%:*}}" '
+)
+
+
+def register(app: typer.Typer) -> None:
+    app.command("kind-shim")(kind_shim)
+
+
+def kind_shim(
+    directory: Annotated[Path, typer.Argument(file_okay=False, help="Directory to write `kind` into.")],
+    sudo: Annotated[bool, typer.Option("--sudo", help="Make the executable run Argosy through sudo.")] = False,
+    force: Annotated[bool, typer.Option("--force", help="Replace another `kind` in the directory.")] = False,
+) -> None:
+    """Write a `kind` executable that runs Argosy.
+
+    It takes kind's create, delete, get, load and export commands, and names contexts kind-NAME.
+    """
+    from argosy.base import optional_dependencies
+    from argosy.deploy.envtest import assets
+
+    optional_dependencies.require_cluster_extra()
+    path = directory.absolute() / "kind"
+    if os.path.lexists(path) and not force and not _is_shim(path):
+        raise ValueError(f"{path} exists and is not Argosy's; pass --force to replace it, or write elsewhere")
+    other = shutil.which("kind")
+    python = shlex.join([sys.executable, "-P", "-m", "argosy.cli.clusters.kind_program"])
+    directory.mkdir(parents=True, exist_ok=True)
+    assets.replace_executable(path, HEADER + os.fsencode(f'exec {SUDO_PREFIX if sudo else ""}{python} "$@"\n'))
+    if other and not _is_shim(Path(other)):
+        typer.echo(f"Note: {other} is unchanged. Whichever comes first on the PATH is used.", err=True)
+    typer.echo(f'export PATH={shlex.quote(str(path.parent))}:"$PATH"')
+
+
+def _is_shim(path: Path) -> bool:
+    try:
+        with open(path, "rb") as file:
+            return file.read(len(HEADER)) == HEADER
+    except OSError:
+        return False

@@ -1,0 +1,66 @@
+"""The executable from `argosy kind-shim` has kind's output and exit codes, and leaves a real kind alone."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from argosy import yaml_io
+from argosy.cli.clusters import kind_program
+from argosy.cli.machines.kind_shim import kind_shim
+from argosy.deploy.lifecycle.credentials import kubeconfig
+
+
+def test_a_real_kind_is_replaced_only_on_request(tmp_path: Path) -> None:
+    program = tmp_path / "kind"
+    program.write_bytes(b"\x7fELF")
+    with pytest.raises(ValueError, match="pass --force"):
+        kind_shim(tmp_path)
+    assert program.read_bytes() == b"\x7fELF"
+    kind_shim(tmp_path, force=True)
+    kind_shim(tmp_path)
+    assert subprocess.check_output([program, "version"], text=True).startswith("kind v0.")
+
+
+def test_sudo_gets_the_callers_kubeconfig_and_arguments(tmp_path: Path) -> None:
+    kind_shim(tmp_path, sudo=True)
+    (tmp_path / "sudo").write_text('#!/bin/sh\nprintf "%s\\n" "$@"\n')
+    (tmp_path / "sudo").chmod(0o755)
+    variables = {"PATH": f"{tmp_path}:{os.defpath}", "KUBECONFIG": "/a b:/c"}
+    words = subprocess.check_output([tmp_path / "kind", "x y"], env=variables, text=True).splitlines()
+    assert ("ARGOSY_KUBECONFIG=/a b" in words, words[-1]) == (True, "x y")
+
+
+@pytest.mark.parametrize(
+    ("line", "code", "message"),
+    [
+        ("get nodes", 0, 'No kind nodes found for cluster "absent".'),
+        ("-v 3 get --name=absent2 nodes", 0, 'No kind nodes found for cluster "absent2".'),
+        ("-q get nodes", 0, ""),
+        ("delete clusters", 1, "ERROR: no cluster names provided"),
+        ("export logs", 1, 'ERROR: unknown cluster "absent"'),
+        ("load docker-image app:1 -n absent3", 1, 'ERROR: no nodes found for cluster "absent3"'),
+        ("create cluster --config /absent.yaml", 1, "ERROR: /absent.yaml: No such file or directory"),
+        ("get clusters --bad", 1, "ERROR: unrecognized arguments: --bad"),
+    ],
+)
+def test_messages_go_to_standard_error(
+    line: str, code: int, message: str, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("KIND_CLUSTER_NAME", "absent")
+    assert kind_program.main(line.split()) == code
+    printed = capsys.readouterr()
+    assert (printed.out, printed.err.strip()) == ("", message)
+
+
+@pytest.mark.parametrize(("authority", "left"), [("ours", ["other"]), ("theirs", ["kind-a", "other"])])
+def test_a_kind_context_is_removed_only_with_its_own_cluster(tmp_path: Path, authority: str, left: list[str]) -> None:
+    entries = {"argosy-a": "ours", "kind-a": authority, "other": "ours"}
+    clusters = [{"name": name, "cluster": {"certificate-authority-data": data}} for name, data in entries.items()]
+    file = tmp_path / "config"
+    file.write_bytes(yaml_io.dump({"clusters": clusters}))
+    kubeconfig.remove_cluster_entries(str(file), "a")
+    assert [item["name"] for item in yaml_io.load_kubeconfig(file.read_bytes())["clusters"]] == left
