@@ -20,6 +20,9 @@ inputs:
   node_image:
     description: kind's node image. The log says when its Kubernetes is not Argosy's.
     required: false
+  kubectl_version:
+    description: The kubectl release to install, such as v1.36.0. Empty keeps the runner's if it is 1.32 or newer.
+    required: false
   wait:
     description: How long nodes may take to be Ready, if more than 2m.
     required: false

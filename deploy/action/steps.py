@@ -6,18 +6,20 @@ Inputs arrive as environment variables and are passed on as arguments, never thr
 
 from __future__ import annotations
 
+import hashlib
 import os
+import platform
 import re
 import secrets
 import shlex
 import subprocess
 import sys
+import urllib.request
 from pathlib import Path
 
 SOURCE_DIR = Path(__file__).resolve().parents[2]
 PYTHON_CANDIDATES = ("/usr/bin/python3", "python3", "python3.14", "python3.13", "python3.12", "python3.11")
 UNSUPPORTED_INPUTS = {
-    "kubectl_version": "the runner's kubectl is kept if it is 1.32 or newer; azure/setup-kubectl installs another",
     "verbosity": "`flags` of Argosy's configuration file set the log level of each process",
     "cloud_provider": "every cluster has load balancers",
     "registry_image": "the registry is the package docker-registry, not a container",
@@ -25,6 +27,9 @@ UNSUPPORTED_INPUTS = {
     "registry_enable_delete": "images can always be deleted from the registry",
 }
 """The inputs of helm/kind-action that do not apply here. The runner itself warns about unknown inputs."""
+KUBECTL_RELEASES_URL = "https://dl.k8s.io/release"
+MAX_KUBECTL_BYTES = 256 << 20
+DOWNLOAD_TIMEOUT_S = 60
 MAX_LOG_LINES = 60
 MAX_LOG_FILES = 200
 MAX_LOG_BYTES = 1 << 16
@@ -139,11 +144,40 @@ def install() -> Path:
     return wrapper
 
 
+def kubectl_version() -> str:
+    """Return the requested kubectl release with its v, or an empty string. Raises StepError if it is malformed."""
+    version = get_input("kubectl_version")
+    if version and not re.fullmatch(r"v?\d+\.\d+\.\d+(-[a-z]+\.\d+)?", version, re.ASCII):
+        raise StepError(f"kubectl_version: expected a release such as v1.36.0, got {version!r}")
+    return version and f"v{version.lstrip('v')}"
+
+
+def install_kubectl(version: str, directory: Path) -> None:
+    """Download a kubectl release into a directory and verify its checksum. Raises StepError on error."""
+    machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
+    url = f"{KUBECTL_RELEASES_URL}/{version}/bin/linux/{machine}/kubectl"
+
+    def download(address: str) -> bytes:
+        try:
+            with urllib.request.urlopen(address, timeout=DOWNLOAD_TIMEOUT_S) as response:  # noqa: S310
+                return bytes(response.read(MAX_KUBECTL_BYTES))
+        except OSError as error:
+            raise StepError(f"kubectl_version: cannot download {address}: {error}") from None
+
+    program = download(url)
+    if download(f"{url}.sha256").split()[:1] != [hashlib.sha256(program).hexdigest().encode()]:
+        raise StepError(f"kubectl_version: {url} does not match its published checksum; run the job again")
+    (directory / "kubectl").write_bytes(program)
+    (directory / "kubectl").chmod(0o755)
+
+
 def main() -> None:
     """Install Argosy and start the cluster. Raises StepError on error."""
-    flags, name = up_flags(), get_input("cluster_name")
+    flags, name, kubectl = up_flags(), get_input("cluster_name"), kubectl_version()
     get_boolean_input("ignore_failed_clean")
     is_install_only, argosy = get_boolean_input("install_only"), install()
+    if kubectl:
+        install_kubectl(kubectl, argosy.parent)
     if is_install_only:
         return
     there = subprocess.run([argosy, "clusters", "-o", "name"], capture_output=True, text=True, check=False)

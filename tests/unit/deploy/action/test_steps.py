@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import hashlib
 import json
 import os
 import sys
@@ -67,7 +68,8 @@ def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("inputs", "code", "said"),
     [
-        ({"kubectl_version": "v1.30.0", "verbosity": "2"}, 1, "does not support:%0Akubectl_version: the runner's"),
+        ({"verbosity": "2"}, 1, "does not support:%0Averbosity: `flags`"),
+        ({"kubectl_version": "../x"}, 1, "::error::kubectl_version: expected a release such as"),
         ({"ignore_failed_clean": "yes"}, 1, "::error::ignore_failed_clean: expected true or false, got 'yes'"),
         ({"version": "--pre x"}, 1, "::error::version: expected a tag, branch or commit of Argosy"),
         ({"version": "v1"}, 1, "::error::version: cannot be set when the action is used by its path"),
@@ -113,3 +115,19 @@ def test_pod_logs_cannot_inject_workflow_commands(tmp_path: Path, capsys: pytest
     group, stop, *lines, resume, end = capsys.readouterr().out.splitlines()
     assert (group, end, resume) == ("::group::0.log", "::endgroup::", f"::{stop.removeprefix('::stop-commands::')}::")
     assert (len(lines), lines[-1]) == (steps.MAX_LOG_LINES, "::error::mine")
+
+
+def test_kubectl_is_installed_only_with_its_checksum(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    release = tmp_path / "v1.36.0/bin/linux/arm64"
+    release.mkdir(parents=True)
+    (release / "kubectl").write_bytes(b"program")
+    (release / "kubectl.sha256").write_text("0" * 64)
+    monkeypatch.setattr(steps, "KUBECTL_RELEASES_URL", tmp_path.as_uri())
+    monkeypatch.setattr("platform.machine", lambda: "aarch64")
+    for version, problem in (("v1.36.0", "does not match its published checksum"), ("v1.99.0", "cannot download")):
+        with pytest.raises(steps.StepError, match=problem):
+            steps.install_kubectl(version, tmp_path)
+    assert not (tmp_path / "kubectl").exists()
+    (release / "kubectl.sha256").write_text(hashlib.sha256(b"program").hexdigest())
+    steps.install_kubectl("v1.36.0", tmp_path)
+    assert ((tmp_path / "kubectl").read_bytes(), os.access(tmp_path / "kubectl", os.X_OK)) == (b"program", True)
