@@ -76,7 +76,11 @@ def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgr
 def build_real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
     """Build a real node's machine. Raises ValueError for invalid flags, or OSError if setup fails."""
     http, metrics = StreamHttpClient(), KubeletMetrics()
-    cgroups = NodeCgroups(config.cgroup_root, timed=lambda work: metrics.cgroups.time_block(host.clock, work))
+    cgroups = NodeCgroups(
+        config.cgroup_root,
+        timed=lambda work: metrics.cgroups.time_block(host.clock, work),
+        pod_max_pids=config.pod_max_pids,
+    )
     channel = network.dial(config.runtime_endpoint)
     runtime = _runtime(config, channel, instrument_channel(channel, host.clock, metrics), cgroups)
     plugins = PluginRegistry(config.root_dir, network)

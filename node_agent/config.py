@@ -180,6 +180,7 @@ class Config:
     pressure_transition_s: float = option(
         300.0, "seconds without pressure before a node pressure condition is cleared"
     )
+    pod_max_pids: int = option(-1, "maximum number of processes and threads in a pod; 0 or less: no limit")
     container_log_max_bytes: int = option(10 << 20, "a container's log is rotated at this size")
     container_log_max_files: int = option(5, "how many log files a container keeps")
     shutdown_grace_period: str = option(

@@ -46,6 +46,9 @@ class Config:
     service_account_issuer: str = option(
         "https://kubernetes.default.svc.cluster.local", "issuer of service account tokens"
     )
+    service_account_jwks_uri: str = option(
+        "", "jwks_uri in the OpenID discovery document (default: below the issuer)"
+    )
     api_audiences: tuple[str, ...] = option((), "accepted token audiences (default: the issuer)")
     token_auth_file: str = option("", 'file of static bearer tokens: token,user,uid,"group1,group2"')
     authorization_mode: tuple[str, ...] = option(("Node", "RBAC"), "Node, RBAC, AlwaysAllow, AlwaysDeny")

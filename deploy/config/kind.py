@@ -23,7 +23,7 @@ from argosy.config_file.schema import (
     ValidationReport,
     validate_value,
 )
-from argosy.deploy.config import checks, containerd_patches, features, kind_scalars
+from argosy.deploy.config import checks, containerd_patches, features, json_patches, kind_scalars
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import KubeadmPatchReader
 from argosy.deploy.config.kubelet import NodePatch
@@ -39,7 +39,7 @@ STORAGE_CLASS: Final = "standard"
 
 _PORT: Final = NumberType(-1, 65535)
 """A port number. kind accepts 0 and -1 to mean a random port."""
-_JSON_PATCH: Final = "JSON patches are not supported; use kubeadmConfigPatches or containerdConfigPatches"
+_JSON_PATCH: Final = "JSON patches are not supported; use containerdConfigPatches"
 
 
 def _allow_only(reason: str, *fine: Any) -> Any:
@@ -56,18 +56,15 @@ MOUNT_SCHEMA: Final = RecordType(
         Field(
             "propagation",
             StringType(("None", "HostToContainer", "Bidirectional")),
-            "Mount propagation.",
+            "Needs a shared host mount.",
             "None",
-            unsupported_reason=_allow_only(
-                "only None is supported: later mounts below it propagate neither to the node nor to the host", "None"
-            ),
         ),
     )
 )
 PORT_MAPPING_SCHEMA: Final = RecordType(
     (
         Field("containerPort", _PORT, "Port on the node.", required=True),
-        Field("hostPort", _PORT, "Port on the host.", required=True),
+        Field("hostPort", _PORT, "Port on the host.", "a free port"),
         Field("listenAddress", StringType(), "Host address.", "127.0.0.1"),
         Field(
             "protocol",
@@ -90,12 +87,7 @@ NODE_SCHEMA: Final = RecordType(
         Field("extraMounts", ListType(MOUNT_SCHEMA), "Host paths to mount."),
         Field("extraPortMappings", ListType(PORT_MAPPING_SCHEMA), "Host ports to forward."),
         Field("kubeadmConfigPatches", ListType(StringType()), "Patches for this node."),
-        Field(
-            "kubeadmConfigPatchesJSON6902",
-            ListType(MapType(StringType())),
-            "",
-            unsupported_reason=lambda value: _JSON_PATCH if value else "",
-        ),
+        Field("kubeadmConfigPatchesJSON6902", json_patches.SCHEMA, "JSON patches."),
     )
 )
 NETWORKING_SCHEMA: Final = RecordType(
@@ -126,12 +118,7 @@ CLUSTER_SCHEMA: Final = RecordType(
         Field("featureGates", MapType(BooleanType()), "Must match Argosy's fixed features."),
         Field("runtimeConfig", MapType(StringType()), "Must match the served APIs."),
         Field("kubeadmConfigPatches", ListType(StringType()), "Patches for all nodes."),
-        Field(
-            "kubeadmConfigPatchesJSON6902",
-            ListType(MapType(StringType())),
-            "",
-            unsupported_reason=lambda value: _JSON_PATCH if value else "",
-        ),
+        Field("kubeadmConfigPatchesJSON6902", json_patches.SCHEMA, "JSON patches."),
         Field("containerdConfigPatches", ListType(StringType()), "containerd configuration patches (version 2)."),
         Field(
             "containerdConfigPatchesJSON6902",
@@ -191,16 +178,8 @@ class _Reader:
             return FileSettings()
         first = self._roles.index(CONTROL_PLANE_ROLE)
         patches = KubeadmPatchReader(report, self._mounts(self._nodes[first]))
-        everywhere = [
-            (("kubeadmConfigPatches", at), text) for at, text in enumerate(data.get("kubeadmConfigPatches", []))
-        ]
-        own = [
-            [
-                (("nodes", number, "kubeadmConfigPatches", at), text)
-                for at, text in enumerate(node.get("kubeadmConfigPatches", []))
-            ]
-            for number, node in enumerate(self._nodes)
-        ]
+        everywhere = self._patch_texts((), data)
+        own = [self._patch_texts(("nodes", number), node) for number, node in enumerate(self._nodes)]
         for path, text in [*everywhere, *(item for each in own for item in each)]:
             patches.apply(path, text, None, is_first=False)
         nodes = [
@@ -235,6 +214,7 @@ class _Reader:
         cluster = {
             "cluster_cidr": networking.get("podSubnet"),
             "service_cidr": networking.get("serviceSubnet"),
+            "cluster_domain": networking.get("dnsDomain"),
             "listen_address": networking.get("apiServerAddress"),
             "dns_search": tuple(networking.get("dnsSearch", ())) or None,
             "api_names": tuple(patches.cluster.api_names) or None,
@@ -249,6 +229,14 @@ class _Reader:
             registries or None,
             storage_class=STORAGE_CLASS,
         )
+
+    def _patch_texts(self, path: FieldPath, owner: dict[str, Any]) -> list[tuple[FieldPath, str]]:
+        """Return the kubeadm patches of the cluster or of a node, in the order in which kind applies them."""
+        merge, json = "kubeadmConfigPatches", "kubeadmConfigPatchesJSON6902"
+        return [
+            *(((*path, merge, at), text) for at, text in enumerate(owner.get(merge, []))),
+            *json_patches.to_merge_patches(self._found, (*path, json), owner.get(json, [])),
+        ]
 
     def _node(
         self, number: int, patches: KubeadmPatchReader, texts: list[tuple[FieldPath, str]], *, is_first: bool
@@ -286,7 +274,12 @@ class _Reader:
     def _mounts(self, node: dict[str, Any]) -> tuple[Mount, ...]:
         beside = self._found.document.resolve_path
         return tuple(
-            Mount(beside(item["hostPath"]), item["containerPath"], bool(item.get("readOnly")))
+            Mount(
+                beside(item["hostPath"]),
+                item["containerPath"],
+                bool(item.get("readOnly")),
+                item.get("propagation", "None"),
+            )
             for item in node.get("extraMounts", ())
         )
 
@@ -303,11 +296,9 @@ class _Reader:
                 except ValueError as error:
                     self._found.add_unsupported((*path, "listenAddress"), str(error))
                     continue
-                port, host_port = item["containerPort"], item["hostPort"]
-                if port < 1 or host_port < 1:
-                    self._found.add_unsupported(
-                        path, "random ports are not supported: set hostPort and containerPort"
-                    )
+                port, host_port = item["containerPort"], max(item.get("hostPort", 0), 0) or ""
+                if port < 1:
+                    self._found.add_error((*path, "containerPort"), f"{port}: must be 1 to 65535")
                     continue
                 result.append(
                     f"{format_url_host(address)}:{host_port}:{port}/{item.get('protocol', 'TCP')}@{names[number]}"

@@ -7,6 +7,7 @@ that only tunes upstream's programs produces a warning that it has no effect.
 from __future__ import annotations
 
 import dataclasses
+import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
@@ -17,6 +18,7 @@ from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config import checks, features, kubelet
 from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
 from argosy.deploy.spec.cluster import Mount
+from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
 
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _TUNING: Final = {
@@ -25,6 +27,20 @@ _TUNING: Final = {
     "scheduler": "bind-address profiling vmodule kube-api-qps kube-api-burst",
 }
 """The flags that only tune upstream's programs and have no effect here."""
+_OWN_VALUES: Final = {
+    "apiServer": {
+        "allow-privileged": "true",
+        "enable-bootstrap-token-auth": "true",
+        "service-account-key-file": "/etc/kubernetes/pki/sa.pub",
+        "service-account-signing-key-file": "/etc/kubernetes/pki/sa.key",
+    },
+    "controllerManager": {
+        "allocate-node-cidrs": "true",
+        "cluster-signing-cert-file": "/etc/kubernetes/pki/ca.crt",
+        "cluster-signing-key-file": "/etc/kubernetes/pki/ca.key",
+    },
+}
+"""The flag values that describe what Argosy does anyway. The paths are kubeadm's names for the cluster's own keys."""
 _FILES: Final = {
     "apiServer": ("audit-policy-file", "encryption-provider-config", "token-auth-file"),
     "scheduler": ("config",),
@@ -97,7 +113,9 @@ class KubeadmPatchReader:
                 for name, item in value.items():
                     if name in ("podSubnet", "serviceSubnet"):
                         self.cluster.networking[name] = str(item)
-                    elif name != "dnsDomain" or item != "cluster.local":
+                    elif name == "dnsDomain":
+                        self._dns_domain((*here, name), str(item or CLUSTER_DOMAIN))
+                    else:
                         self._report_unsupported((*here, name), item)
             elif key == "etcd" and isinstance(value, dict):
                 if "external" in value:
@@ -112,6 +130,23 @@ class KubeadmPatchReader:
                     self._found.add_note(here, NO_EFFECT_NOTE)
             else:
                 self._report_unsupported(here, value)
+
+    def _dns_domain(self, path: FieldPath, domain: str) -> None:
+        if not HOST_NAME_PATTERN.fullmatch(domain):
+            self._found.add_error(path, f"{domain!r}: expected a lower-case DNS name, such as {CLUSTER_DOMAIN}")
+        elif domain != CLUSTER_DOMAIN:
+            self.cluster.networking["dnsDomain"] = domain
+            # kubeadm derives the issuer from the domain. It goes first, so that an explicit issuer wins.
+            issuer = f"--service-account-issuer=https://kubernetes.default.svc.{domain}"
+            self.cluster.flags.setdefault("apiserver", []).insert(0, issuer)
+
+    def _node_port_range(self, path: FieldPath, value: str) -> None:
+        found = re.fullmatch(r"(\d{1,5})([-+])(\d{1,5})", value.strip())
+        low, high = (int(found[1]), int(found[3]) + (int(found[1]) if found[2] == "+" else 0)) if found else (0, 0)
+        if 0 < low <= high < 1 << 16:
+            self._add("apiserver", f"--node-port-range={low}-{high}")
+        else:
+            self._found.add_error(path, f"{value!r}: expected ports from 1 to 65535 as LOW-HIGH, such as 30000-32767")
 
     def _process(self, path: FieldPath, component: str, body: Mapping[str, Any]) -> None:
         volumes = body.get("extraVolumes")
@@ -156,6 +191,10 @@ class KubeadmPatchReader:
                 f"{value}: Argosy supports only the authorization modes "
                 f"{', '.join(sorted(features.AUTHORIZATION_MODES))}",
             )
+        elif (component, name) == ("apiServer", "service-node-port-range"):
+            self._node_port_range(path, value)
+        elif _OWN_VALUES.get(component, {}).get(name) == value:
+            pass
         elif name in _FILES.get(component, ()):
             self._file(path, name, value)
         elif name in _TUNING[component].split() or name.startswith("audit-log-"):

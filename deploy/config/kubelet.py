@@ -6,6 +6,7 @@ setting is rejected by name. One that only tunes upstream's kubelet produces a w
 
 from __future__ import annotations
 
+import contextlib
 from collections.abc import Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
@@ -23,6 +24,7 @@ from argosy.config_file.schema import (
     validate_value,
 )
 from argosy.deploy.config import checks, features
+from argosy.objects import quantity
 
 KIND: Final = "KubeletConfiguration"
 API_VERSION: Final = "kubelet.config.k8s.io/v1beta1"
@@ -41,6 +43,9 @@ FLAG_BY_FIELD: Final = {
     "shutdownGracePeriodCriticalPods": "shutdown-grace-period-critical-pods",
     "allowedUnsafeSysctls": "allowed-unsafe-sysctls",
     "imagePullCredentialsVerificationPolicy": "image-pull-credentials-verification-policy",
+    "clusterDomain": "cluster-domain",
+    "clusterDNS": "cluster-dns",
+    "podPidsLimit": "pod-max-pids",
     "containerLogMaxFiles": "container-log-max-files",
     "preloadedImagesVerificationAllowlist": "preloaded-images-verification-allowlist",
     "userNamespaces": "user-namespaces-ids-per-pod",
@@ -63,6 +68,33 @@ FLAG_BY_FIELD: Final = {
     "featureGates": "feature-gates",
 }
 """The supported fields and their flags, which have the same names upstream and in Argosy."""
+_OWN_VALUES: Final[dict[str, object]] = {
+    "port": 10250,
+    "healthzBindAddress": "127.0.0.1",
+    "healthzPort": 10248,
+    "enableServer": True,
+    "enableDebuggingHandlers": True,
+    "enableSystemLogHandler": True,
+    "enableSystemLogQuery": False,
+    "enableControllerAttachDetach": True,
+    "registerNode": True,
+    "cgroupsPerQOS": True,
+    "cpuCFSQuota": True,
+    "cpuCFSQuotaPeriod": "100ms",
+    "enforceNodeAllocatable": ["pods"],
+    "localStorageCapacityIsolation": True,
+    "podsPerCore": 0,
+    "podLogsDir": "/var/log/pods",
+    "protectKernelDefaults": False,
+    "seccompDefault": False,
+    "singleProcessOOMKill": False,
+    "nodeLeaseDurationSeconds": 40,
+    "imageMaximumGCAge": "0s",
+    "memorySwap": {},
+}
+"""The fields that cannot be changed, with the value that describes what Argosy's kubelet does."""
+_DURATION_FLAGS: Final = {"evictionPressureTransitionPeriod": "pressure-transition-s"}
+"""The duration fields whose flags take seconds. Zero means the default."""
 FLAGS_WITHOUT_FIELD: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
 """The supported flags that have no KubeletConfiguration field."""
 _RESERVED_MEMORY: Final = ListType(
@@ -73,7 +105,7 @@ _TUNING_FIELDS: Final = """
     serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
     kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency
     rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout runtimeRequestTimeout
-    cpuManagerReconcilePeriod volumeStatsAggPeriod imageMinimumGCAge readOnlyPort
+    cpuManagerReconcilePeriod volumeStatsAggPeriod imageMinimumGCAge readOnlyPort address
 """
 _TUNING_FLAGS: Final = """
     authorization-mode anonymous-auth authentication-token-webhook cgroup-driver cgroup-root
@@ -122,6 +154,13 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
         here = (*path, key)
         if key in _TUNING_FIELDS.split():
             report.add_note(here, NO_EFFECT_NOTE)
+        elif key in _OWN_VALUES:
+            if value is not None and value != _OWN_VALUES[key]:
+                report.add_unsupported(here, f"Argosy supports only the value {format_scalar(_OWN_VALUES[key])}")
+        elif key in _DURATION_FLAGS:
+            apply_flag(report, here, _DURATION_FLAGS[key], format_scalar(value or "0s"), node)
+        elif key == "containerLogMaxSize":
+            apply_flag(report, here, "container-log-max-size", format_scalar(value or "10Mi"), node)
         elif key not in FLAG_BY_FIELD:
             shown = "" if isinstance(value, dict | list) else f" ({value!r})"
             report.add_unsupported(
@@ -167,6 +206,11 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
         elif name == "feature-gates":
             if why := features.flag_list_problem(name, value):
                 report.add_unsupported(path, why)
+        elif name == "container-log-max-size":
+            node.flags.append(f"--container-log-max-bytes={_parse_log_size(value)}")
+        elif name in _DURATION_FLAGS.values():
+            if value not in ("0", "0s"):
+                node.flags.append(f"--{name}={checks.parse_duration(value):g}")
         elif name in (*FLAG_BY_FIELD.values(), *FLAGS_WITHOUT_FIELD):
             node.flags.append(f"--{name}={value}")
         elif name in _TUNING_FLAGS.split():
@@ -175,6 +219,14 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
             report.add_unsupported(path, f"Argosy's kubelet has no flag --{name}")
     except ValueError as error:
         report.add_error(path, str(error))
+
+
+def _parse_log_size(text: str) -> int:
+    """Convert a quantity to bytes. Raises ValueError unless it is positive."""
+    with contextlib.suppress(ValueError):
+        if (size_bytes := quantity.parse_value(text)) > 0:
+            return size_bytes
+    raise ValueError(f"{text!r}: expected a positive size, such as 10Mi")
 
 
 def format_scalar(value: object) -> str:

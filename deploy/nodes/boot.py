@@ -29,6 +29,8 @@ MS_RDONLY, MS_NOSUID, MS_NODEV, MS_NOEXEC, MS_REMOUNT, MS_BIND = 1, 2, 4, 8, 32,
 MS_REC, MS_PRIVATE, MS_SLAVE, MS_SHARED = 16384, 1 << 18, 1 << 19, 1 << 20
 PR_SET_CHILD_SUBREAPER = 36
 MNT_DETACH = 2
+SYS_OPEN_TREE, SYS_MOVE_MOUNT = 428, 429
+AT_FDCWD, AT_RECURSIVE, OPEN_TREE_CLONE, MOVE_MOUNT_F_EMPTY_PATH = -100, 0x8000, 1, 4
 CLONE_NEWNS, CLONE_NEWCGROUP, CLONE_NEWUTS = 0x00020000, 0x02000000, 0x04000000
 CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
 LARGE_TMPFS_OPTIONS = "size=50%,nr_inodes=0,mode=755"
@@ -53,6 +55,7 @@ BootSpec = dict[str, Any]
 - `is_machine`: whether the node is a joined machine.
 - `disks`: the mount points of the host's other disks.
 - `binds`: bind mounts as (host path, node path, writable).
+- `propagation`: HostToContainer or Bidirectional by node path, for the bind mounts that are not private.
 - `covers`: private directories as (node path, host directory with the initial contents, or empty).
 - `files`, `private`: the contents to write at each boot by path, and the paths that only root may read.
 - `hostname`, `init`, `environment`: the host name, command line and environment of PID 1.
@@ -72,15 +75,28 @@ def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = 
     )
 
 
-def bind_mount(source: str, target: str, *, read_only: bool = False) -> None:
-    """Bind-mount a directory or file, creating the mount point."""
+def clone_mount_tree(source: str) -> int:
+    """Return a descriptor of a detached copy of the mounts at `source`, which keeps their propagation."""
+    flags = OPEN_TREE_CLONE | AT_RECURSIVE | os.O_CLOEXEC
+    tree: int = _libc.syscall(SYS_OPEN_TREE, AT_FDCWD, source.encode(), flags)
+    _check(min(tree, 0), f"open_tree {source}")
+    return tree
+
+
+def bind_mount(source: str, target: str, *, read_only: bool = False, tree: int | None = None) -> None:
+    """Bind-mount a directory or file, creating the mount point. `tree` is a copy of it to attach and close."""
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
     else:
         os.makedirs(os.path.dirname(target), exist_ok=True)
         with open(target, "ab"):
             pass
-    mount(source, target, flags=MS_BIND)
+    if tree is None:
+        mount(source, target, flags=MS_BIND)
+    else:
+        moved = _libc.syscall(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, target.encode(), MOVE_MOUNT_F_EMPTY_PATH)
+        _check(moved, f"move_mount {source} to {target}")
+        os.close(tree)
     if read_only:
         mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY)
 
@@ -165,6 +181,11 @@ def remove_stale_files(upper: str, record_path: str, files: Iterable[str], below
 
 def build_root(spec: BootSpec) -> str:
     """Build the node's root under `spec["folder"]` and return its path."""
+    # Copy the mounts that propagate first, while they are still peers of the host's.
+    propagation = spec.get("propagation", {})
+    trees = {
+        (source, target): clone_mount_tree(source) for source, target, _ in spec["binds"] if target in propagation
+    }
     mount("none", "/", flags=MS_REC | MS_PRIVATE)
     folder = str(spec["folder"])
     # Keep the writes under var, which is the node's own disk if it has one.
@@ -194,7 +215,9 @@ def build_root(spec: BootSpec) -> str:
         os.makedirs(root + path, exist_ok=True)
     mount_private_dirs(spec, writes_dir, root)
     for source, target, writable in spec["binds"]:
-        bind_mount(source, root + target, read_only=not writable)
+        bind_mount(source, root + target, read_only=not writable, tree=trees.pop((source, target), None))
+        if propagation.get(target) == "HostToContainer":
+            mount("none", root + target, flags=MS_REC | MS_SLAVE)
     return root
 
 

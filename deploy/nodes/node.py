@@ -277,6 +277,7 @@ def build_boot_spec(
         "is_machine": not config.is_on_lan,
         "disks": disks,
         "binds": binds,
+        "propagation": {mount.target: mount.propagation for mount in node.mounts if mount.propagation != "None"},
         "covers": [] if config.has_builtin_cni else containerd.third_party_cni_dirs(),
         "files": {**build_boot_files(config, topology, node), **private},
         "private": [*private, SERVICES_FILE],  # a proxy's address may hold a password

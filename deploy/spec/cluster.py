@@ -69,6 +69,8 @@ class Mount:
     source: str
     target: str
     read_only: bool = False
+    propagation: str = "None"
+    """None, HostToContainer or Bidirectional, as in a pod's volume mount."""
 
 
 @dataclass(frozen=True)
@@ -358,6 +360,9 @@ def save_config(config: ClusterConfig, layout: Layout) -> None:
     ):
         if written[name] == usual:
             del written[name]  # omitting defaults lets older releases read the file
+    for mount in (mount for node in written["nodes"] for mount in node["mounts"]):
+        if mount["propagation"] == "None":
+            del mount["propagation"]
     if not config.kubelet:
         del written["kubelet"]
     atomic_file.write(layout.config_file, json.dumps(written, indent=1).encode(), 0o644)

@@ -47,6 +47,7 @@ def build_configz(config: Config) -> JsonObject:
             "staticPodPath": config.pod_manifest_path,
             "fileCheckFrequency": format_go_duration(config.file_check_frequency),
             "httpCheckFrequency": format_go_duration(config.http_check_frequency),
+            "podPidsLimit": config.pod_max_pids,
             "maxPods": config.max_pods,
             **_managers(config),
             "cgroupDriver": "cgroupfs",

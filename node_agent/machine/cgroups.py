@@ -72,13 +72,18 @@ class NodeUsage:
 
 class NodeCgroups:
     def __init__(
-        self, root: str, mountinfo: str | None = None, timed: OperationTimer = lambda _: nullcontext()
+        self,
+        root: str,
+        mountinfo: str | None = None,
+        timed: OperationTimer = lambda _: nullcontext(),
+        pod_max_pids: int = -1,
     ) -> None:
         """Find the hierarchies in `mountinfo`, by default /proc/self/mountinfo. Raises OSError if that is unreadable.
 
         `timed` measures the operations on pods' cgroups.
         """
         self._timed = timed
+        self._pod_max_pids = pod_max_pids
         if mountinfo is None:
             with open(MOUNTINFO_PATH, encoding="utf-8") as file:
                 mountinfo = file.read()
@@ -115,6 +120,8 @@ class NodeCgroups:
             else:
                 self._make_v1(path, limits)
             self._limit_huge_pages(path, limits)
+            if self._pod_max_pids > 0:
+                _write(self._mounts["unified" if self.is_v2 else "pids"] + path, "pids.max", self._pod_max_pids)
         self._made[pod_uid] = limits
 
     def set_pods_memory_limit(self, memory_bytes: int) -> None:

@@ -27,7 +27,6 @@ def apply_to_existing(
 ) -> ClusterConfig:
     """Return the existing config with the requested changes. Raises ValueError for the first immutable setting."""
     from argosy.deploy.lifecycle.host_access import published_ports
-    from argosy.deploy.spec import port_mapping
 
     _check_counts(existing, options, file_settings)
     _check_immutable_flags(existing, options)
@@ -46,7 +45,9 @@ def apply_to_existing(
             raise ValueError(f"{_config_file_name(file_settings)}: {current}; {recreate_cluster_hint(existing.name)}")
     result = existing
     if options.publish:
-        result = replace(result, port_mappings=tuple(map(port_mapping.parse_port_mapping, options.publish)))
+        result = replace(
+            result, port_mappings=published_ports.resolve_port_mappings(options.publish, existing.port_mappings)
+        )
     result = _with_registry(_with_ingress(result, options), options)
     result = flag_values.enable_addons(result, gateway=options.gateway, snapshots=options.snapshots)
     if result != existing:

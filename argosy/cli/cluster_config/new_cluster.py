@@ -15,7 +15,7 @@ if TYPE_CHECKING:
 
 def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, uplink: bool) -> ClusterConfig:
     """Build a new cluster's configuration. Raises ValueError that names the invalid flag."""
-    from argosy.deploy.spec import port_mapping
+    from argosy.deploy.lifecycle.host_access import published_ports
     from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 
     nodes = resolve_node_settings(options, file_settings)
@@ -51,7 +51,7 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
         uplink=uplink,
         etcd_servers=external,
         etcd_identity=bool(options.etcd_certificate),
-        port_mappings=tuple(map(port_mapping.parse_port_mapping, options.publish or ())),
+        port_mappings=published_ports.resolve_port_mappings(options.publish or ()),
         registries=registries,
         flags=process_flags.parse_process_flags(options.flag or []),
         manifests=flag_values.resolve_manifest_paths(options.manifests or []),

@@ -102,6 +102,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
             plan = resume.record_start(layout, change, "up", plan)
         _apply_plan(layout, config, plan, objects, progress, prestarted)
     resume.rerun_interrupted_commands(layout)
+    _print_chosen_ports(options, config)
     other_cni.print_remaining_steps(config)
     if options.demo:
         from argosy.cli.startup import demo
@@ -144,6 +145,17 @@ def _apply_plan(
         from argosy.deploy.chaos import configured_faults
 
         configured_faults.start_schedule(layout, plan.faults)
+
+
+def _print_chosen_ports(options: UpOptions, config: ClusterConfig) -> None:
+    """Print the mappings whose host port was left for Argosy to choose."""
+    from argosy.deploy.spec.port_mapping import parse_port_mapping
+
+    for text, mapping in zip(options.publish or (), config.port_mappings, strict=False):
+        if not parse_port_mapping(text).host_port:
+            print(
+                f"Note: host port {mapping.host_port} forwards to port {mapping.port} of {mapping.node or 'a node'}."
+            )
 
 
 def _print_image_note(options: UpOptions) -> None:

@@ -6,9 +6,10 @@ before anything runs.
 
 from __future__ import annotations
 
+import contextlib
 import errno
 import os
-from collections.abc import Collection, Iterator
+from collections.abc import Collection, Iterable, Iterator
 from dataclasses import dataclass, replace
 from typing import Final
 
@@ -19,6 +20,7 @@ from argosy.deploy.network import lan_cidrs
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, ConfigError
 from argosy.deploy.spec.layout import Layout
+from argosy.deploy.spec.port_mapping import PortMapping, parse_port_mapping
 from argosy.deploy.spec.processes import is_ingress_mapping
 from argosy.deploy.spec.topology import LOOPBACK
 
@@ -63,6 +65,29 @@ def with_ingress_port(config: ClusterConfig) -> ClusterConfig:
     if config.ingress and not config.ingress_port:
         return replace(config, ingress_port=_free_port(config))
     return config if config.ingress else replace(config, ingress_port=0)
+
+
+def resolve_port_mappings(texts: Iterable[str], before: Iterable[PortMapping] = ()) -> tuple[PortMapping, ...]:
+    """Parse port mappings. One without a host port keeps its port from `before`, or else gets a free one.
+
+    Raises ValueError if a mapping is invalid or no port can be opened.
+    """
+    mappings = list(map(parse_port_mapping, texts))
+    unused = [item for item in before if item not in mappings]
+    with contextlib.ExitStack() as listeners:  # They stay open, so that no port is chosen twice.
+        for at, item in enumerate(mappings):
+            if item.host_port:
+                continue
+            if kept := next((old for old in unused if replace(old, host_port=0) == item), None):
+                unused.remove(kept)
+                mappings[at] = kept
+                continue
+            try:
+                listener = listeners.enter_context(netns.open_listener("", item.address, 0, item.protocol))
+            except OSError as error:
+                raise ValueError(f"-p {item}: cannot listen on {item.address}: {error.strerror}") from None
+            mappings[at] = replace(item, host_port=listener.getsockname()[1])
+    return tuple(mappings)
 
 
 def check_ports_before_start(layout: Layout, config: ClusterConfig) -> None:

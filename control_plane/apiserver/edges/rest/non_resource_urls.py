@@ -179,7 +179,7 @@ class NonResourceHandler:
         algorithm = self._tokens.jwks()["keys"][0]["alg"]
         return {
             "issuer": self._tokens.issuer,
-            "jwks_uri": f"{self._tokens.issuer}/openid/v1/jwks",
+            "jwks_uri": self._config.service_account_jwks_uri or f"{self._tokens.issuer}/openid/v1/jwks",
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
             "id_token_signing_alg_values_supported": [algorithm],
