@@ -138,7 +138,8 @@ class _Exploration:
 
         def build_job() -> Job | None:
             is_late = 0 < self._settings.budget_s < RealClock.monotonic() - self._began_s
-            return None if is_late and (self._report.results or self._pool.running > 1) else self._build_job(point)
+            # The first point always runs, so that "no findings" never means that nothing was tested.
+            return None if is_late and point != self._report.points[0] else self._build_job(point)
 
         def replay_early(failure: Failure) -> None:
             is_known = any(have_same_cause(failure, other) for other in self._suspected)

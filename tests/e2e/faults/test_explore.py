@@ -79,6 +79,13 @@ def test_a_crash_between_two_writes_is_found_confirmed_and_recorded(project: Pat
 
 
 @pytest.mark.soak
+def test_a_budget_that_the_clean_runs_use_up_still_tests_a_point() -> None:
+    done = explore(f"{OPERATOR} fixed", "--budget=1ms", "--json")
+    assert done.returncode == 0, done.stdout + done.stderr
+    assert list(json.loads(done.stdout)["points"].values()).count("passed") == 1
+
+
+@pytest.mark.soak
 def test_a_correct_operator_on_a_fixed_port_has_no_findings() -> None:
     done = explore(f"{OPERATOR} port={free_ports(1)[0]}", "--json")
     assert done.returncode == 0, done.stdout + done.stderr
