@@ -32,16 +32,21 @@ Problem = tuple[str, ...]
 
 
 class AccessWarnings:
-    """The problems that were reported for one client. Get the shared instance with `warnings_of`."""
+    """Remembers which API access problems, such as a missing permission, were logged for one client, to avoid
+    repeats.
+
+    Get a client's shared instance with `warnings_of`.
+    """
 
     def __init__(self, client: Client) -> None:
         self._client = weakref.proxy(client)
         self._seen_s: dict[Problem, float] = {}
 
     def report(self, error: ApiError, resource: str, *, verb: str = "") -> Problem | None:
-        """Warn about an error unless its problem is already known. Return None for other kinds of errors.
+        """Log a warning with a remedy if `error` shows an API access problem that was not seen recently.
 
-        Pass `verb` for a request on a whole collection, for which 404 means that the resource is not served.
+        Return the problem, or None if the error is not about access. Pass `verb` for a request on a whole collection,
+        for which 404 means that the resource is not served.
         """
         found = self._diagnose(error, resource, verb)
         if found is None:
@@ -54,7 +59,7 @@ class AccessWarnings:
         return problem
 
     def resolve(self, problem: Problem, resource: str) -> None:
-        """Record that a request which had this problem has now succeeded."""
+        """Log that an API access problem has ended, because a request that it had blocked has now succeeded."""
         if self._seen_s.pop(problem, None) is not None:
             log.info("the problem is resolved", problem=problem[0], resource=resource)
 
@@ -101,7 +106,7 @@ def warnings_of(client: object) -> AccessWarnings | None:
 
 
 class AccessTracker:
-    """Follows the requests of one retry loop, and reports when a problem begins and when it ends."""
+    """Tracks the API requests of one retry loop, and logs when an access problem such as a 403 begins and ends."""
 
     def __init__(self, client: object, resource: str) -> None:
         self._warnings = warnings_of(client)
@@ -110,14 +115,18 @@ class AccessTracker:
         """The current problems, each with the verb of the request that failed."""
 
     def failed(self, error: ApiError, verb: str) -> bool:
-        """Record a failed request, and return whether a warning covers it."""
+        """Record a failed API request. Return True if it is an access problem about which the user has been
+        warned.
+        """
         problem = self._warnings.report(error, self._resource, verb=verb) if self._warnings else None
         if problem is not None:
             self._problems[problem] = verb
         return problem is not None
 
     def succeeded(self, verb: str) -> None:
-        """Record a successful request. It says nothing about the permission for another verb."""
+        """Mark API access problems as resolved after a successful request. A 403 for another verb stays
+        unresolved.
+        """
         if self._problems and self._warnings is not None:
             for problem, failed in list(self._problems.items()):
                 if failed == verb or "403" not in problem[0]:

@@ -381,7 +381,10 @@ class Client(BuiltinResources[Resource]):
             self.traffic.record_write_end()
 
     def try_blocking_call(self, method: str, request: bytes) -> bytes | None:
-        """Make a unary call in this thread, or return None if that needs the event loop. Raises RpcError."""
+        """Make a unary API call by blocking this thread, and return the encoded response.
+
+        Return None if the call cannot be made without the event loop. Raises RpcError if it fails.
+        """
         if self._cluster is None or self._cluster not in self._channels:
             return None
         return self._cluster.try_blocking_call(SERVICE + method, request, CALL_TIMEOUT_S)

@@ -59,6 +59,7 @@ ORPHAN_INDEX = "orphan"
 
 
 def by_node(pod: JsonObject) -> Iterable[str]:
+    """Return a pod's node name as its informer index value, or nothing if the pod is unscheduled."""
     node = meta.spec(pod).get("nodeName")
     return (node,) if node else ()
 
@@ -70,6 +71,7 @@ def by_labels(obj: JsonObject) -> Iterable[str]:
 
 
 def by_controller(obj: JsonObject) -> Iterable[str]:
+    """Return the UID of an object's controller owner as its informer index value, or nothing if it has none."""
     owner = meta.controller_of(obj)
     return (owner["uid"],) if owner else ()
 
@@ -182,7 +184,10 @@ class Controller(Generic[C]):
             await asyncio.gather(*tasks, return_exceptions=True)
 
     def _report_access(self, error: ApiError) -> bool:
-        """Warn once about a problem that would otherwise be logged for every key and every retry."""
+        """Warn once if `error` is an API access problem, such as a missing permission, and return whether it is one.
+
+        Such a problem would otherwise be logged for every key and every retry.
+        """
         warnings = warnings_of(self._client)
         return warnings is not None and warnings.report(error, self.name) is not None
 

@@ -89,7 +89,10 @@ async def discover(client: Documents) -> Discovery:
 
 
 async def _aggregate(client: Documents, path: str, document: JsonObject) -> list[JsonObject]:
-    """Build the aggregated form from the documents of a server that lacks it, as Kubernetes before 1.27 does."""
+    """Return aggregated discovery's list of API groups, built by fetching each group version in `document`.
+
+    This is for servers without aggregated discovery, such as Kubernetes before 1.27.
+    """
     core = {"name": "", "versions": [{"version": name} for name in document.get("versions") or ()]}
     items = []
     for group in document.get("groups") or [core]:

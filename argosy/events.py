@@ -98,9 +98,11 @@ class EventCorrelator:
         return event, key
 
     def remember(self, key: str, written: JsonObject) -> None:
+        """Remember a written Event's name, count and first timestamp, so that a repeat updates the same Event."""
         _lru_put(self._written, key, (meta.name(written), written["count"], written["firstTimestamp"]))
 
     def forget(self, key: str) -> None:
+        """Forget the Event written under `key`, so that its next repeat creates a new Event."""
         self._written.pop(key, None)
 
     def _take_token(self, source: str, now_s: float) -> bool:

@@ -98,6 +98,8 @@ _ENCODINGS = {
 
 @dataclass(slots=True)
 class ProtoField:
+    """The name, type and encoding of one field of a Kubernetes protobuf message."""
+
     name: str
     """The JSON name, or `~` for a message whose fields are inlined into the enclosing message."""
     encoding: FieldEncoding
@@ -112,6 +114,8 @@ class ProtoField:
 
 @dataclass(slots=True)
 class Message:
+    """The definition of a Kubernetes protobuf message: its name, and its fields by field number."""
+
     name: str
     fields: dict[int, ProtoField] = field(default_factory=dict)
     is_union: bool = False

@@ -32,7 +32,7 @@ are installed.
 
 
 def _user_state_dir(kind: str) -> str:
-    """Return a state directory for a non-root user, whose clusters are API-only."""
+    """Return `$XDG_STATE_HOME/argosy/KIND`, where a non-root user's clusters keep their files."""
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return os.path.join(state, "argosy", kind)
 

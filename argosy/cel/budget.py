@@ -28,6 +28,8 @@ class BudgetExhausted(Exception):
 
 
 class CostBudget:
+    """The remaining cost that a group of CEL evaluations may spend."""
+
     def __init__(self, amount: int = DEFAULT_COST_BUDGET) -> None:
         self._remaining = amount
 

@@ -57,7 +57,10 @@ def match_device(text: str, driver: str, device_spec: JsonObject) -> bool | str:
 
 @lru_cache(maxsize=256)
 def _names_read(text: str) -> frozenset[str] | None:
-    """Return the attribute and capacity names the expression reads, or None if it uses `device` otherwise."""
+    """Return the device attribute and capacity names that a CEL selector reads.
+
+    Return None if the selector also uses `device` in another way, so that the names do not determine its result.
+    """
     return None if "device" in _PLAIN_READ.sub("", text) else frozenset(_PLAIN_READ.findall(text))
 
 

@@ -42,9 +42,10 @@ def _point_at_root_name(match: re.Match[str]) -> str:
 
 
 def translate_eval_error(text: str, expression: str = "", nulls: Collection[str] = ()) -> str:
-    """Translate an evaluation error message.
+    """Translate a cel-cpp evaluation error message into cel-go's wording.
 
-    `nulls` names the variables that are null. Selecting a field of one is reported as a missing key.
+    `nulls` names the variables that are null. If `expression` selects a field of one, that is reported as a missing
+    key.
     """
     text = _CODE.sub("", text)
     if text.startswith("Applying SELECT to non-message type"):

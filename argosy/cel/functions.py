@@ -108,6 +108,7 @@ def _unwrap_url(value: Json) -> uris.Uri:
 
 
 def make_cel_quantity(text: str) -> Json:
+    """Parse a Kubernetes quantity into the map that represents it in CEL."""
     return _from_amount(Fraction(quantities.parse(text).nano, NANOS_PER_UNIT))
 
 
@@ -177,6 +178,9 @@ def _canonical(text: str) -> bool:
 
 
 def make_cel_semver(text: str, normalized: bool = False) -> Json:
+    """Parse a semantic version into the map that represents it in CEL. `normalized` also accepts forms like
+    `v1.2`.
+    """
     version = semver.normalize(text) if normalized else text
     semver.parse(version)
     return {"semver": version.partition("+")[0]}

@@ -46,10 +46,11 @@ class CostTracker:
 
     @contextlib.contextmanager
     def track_evaluation(self, variables: int = 0) -> Iterator[None]:
-        """Meter one evaluation that uses `variables` variables, and charge it to the budget.
+        """Measure the cost of the CEL evaluation in the `with` block, and deduct it from the shared budget.
 
-        Upstream evaluates each variable once, under a separate limit. Here variables are part of every expression
-        that uses them, so only the most expensive of those expressions is charged.
+        `variables` is the number of policy variables that the expression uses. Upstream evaluates each variable once,
+        under a separate limit. Here variables are part of every expression that uses them, so only the most expensive
+        of those expressions is charged.
 
         Raises CelError if the evaluation fails or exceeds its own limit, and BudgetExhausted if the budget runs out.
         """

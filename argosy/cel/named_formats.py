@@ -54,8 +54,9 @@ FORMAT_VALIDATORS: Final[dict[str, Callable[[str], list[str]]]] = {
 
 @dataclass
 class RewrittenExpression:
-    """A rewritten expression with its original. `insertions` holds the offset in `text` and length of each
-    insertion.
+    """A CEL expression into which `wrap_validate_calls` inserted text, together with the original expression.
+
+    `insertions` holds an (offset in `text`, length) pair for each insertion.
     """
 
     text: str

@@ -161,4 +161,5 @@ _BY_NORMALIZED_NAME: Final = {normalize_format_name(name): check for name, check
 
 
 def get_format_check(name: str) -> Callable[[str], bool] | None:
+    """Return the function that tests whether a string has this OpenAPI format, or None if the format is unknown."""
     return _BY_NORMALIZED_NAME.get(normalize_format_name(name))

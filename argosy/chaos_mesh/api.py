@@ -97,7 +97,10 @@ def pod_selections(spec: JsonObject) -> dict[str, JsonObject]:
 
 
 def selected_namespaces(selection: JsonObject, own_namespace: str) -> list[str]:
-    """Return the namespaces in which a selection looks for pods. `pods` overrides every other selector."""
+    """Return the namespaces in which a Chaos Mesh pod selection looks for pods.
+
+    They come from `selector.pods`, or else from `selector.namespaces`, and default to `own_namespace`.
+    """
     selector = selection.get("selector") or {}
     return list(dict.fromkeys(selector.get("pods") or selector.get("namespaces") or [own_namespace]))
 

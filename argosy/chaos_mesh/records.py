@@ -1,4 +1,7 @@
-"""Computes an experiment's records and conditions from the state of its PodFaults.
+"""Computes a Chaos Mesh experiment's status from the PodFault objects that carry it out.
+
+The status has conditions and records. A record is an entry of `status.experiment.containerRecords`, which tracks
+fault injection into one pod or container.
 
 Upstream: chaos-mesh `controllers/common/{records,condition}` and `controllers/utils/controller/finished.go`.
 """
@@ -21,7 +24,7 @@ MAX_RECORD_EVENTS: Final = 10
 
 
 def new_record(record_id: str, selector_key: str) -> JsonObject:
-    """Return the record of a pod or container that has just been selected."""
+    """Return the initial `containerRecords` status entry for a pod or container that an experiment has selected."""
     counts = {"injectedCount": 0, "recoveredCount": 0}
     return {"id": record_id, "selectorKey": selector_key, "phase": NOT_INJECTED, **counts}
 
@@ -39,7 +42,10 @@ def records_of(experiment: JsonObject) -> list[JsonObject]:
 def after_injecting(
     records: Sequence[JsonObject], faults: Sequence[JsonObject], error: str, now_s: float
 ) -> list[JsonObject]:
-    """Return the records of a running experiment. `error` says why its PodFaults could not be created, if so."""
+    """Return a running experiment's `containerRecords`, updated with the pods to which its PodFaults were applied.
+
+    `error` says why the PodFaults could not be created, and is empty if they were.
+    """
     outcomes: dict[str, list[str | None]] = {}
     for fault in faults:
         entries = {f"{each['namespace']}/{each['name']}": each for each in meta.status(fault).get("pods") or ()}
@@ -75,7 +81,10 @@ def _outcome(fault: JsonObject, entry: JsonObject | None) -> str | None:
 
 
 def after_recovering(records: Sequence[JsonObject], *, is_healed: bool, now_s: float) -> list[JsonObject]:
-    """Return the records of an experiment whose PodFaults are being deleted, or are gone if `is_healed`."""
+    """Return a stopping experiment's `containerRecords`, with the injected ones marked as recovering or recovered.
+
+    `is_healed` means that the experiment's PodFaults are gone, rather than still being deleted.
+    """
     updated = []
     for record in records:
         if record["phase"] not in (INJECTED, RECOVERING):

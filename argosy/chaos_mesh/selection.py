@@ -20,7 +20,7 @@ def label_selector(selector: JsonObject) -> JsonObject:
 
 
 def select_nodes(selector: JsonObject, nodes: Iterable[JsonObject]) -> set[str] | None:
-    """Return the nodes that are named or have the labels, or None if the selector allows any node."""
+    """Return the names of the nodes that a Chaos Mesh selector picks by name or label, or None if it allows any."""
     named, labels = selector.get("nodes") or (), selector.get("nodeSelectors")
     if not named and not labels:
         return None
@@ -29,7 +29,10 @@ def select_nodes(selector: JsonObject, nodes: Iterable[JsonObject]) -> set[str] 
 
 
 def matches_pod(selector: JsonObject, pod: JsonObject, nodes: Collection[str] | None) -> bool:
-    """Return whether a pod with the right namespace and labels meets the selector's other conditions."""
+    """Return whether a pod meets a Chaos Mesh selector's node, annotation, field and phase conditions.
+
+    The caller checks the namespace and labels. `nodes` holds the allowed node names, or None to allow any.
+    """
     phase, phases = meta.status(pod).get("phase"), selector.get("podPhaseSelectors") or ()
     wanted_phases = [each for each in phases if not each.startswith("!")]
     fields = (selector.get("fieldSelectors") or {}).items()

@@ -23,9 +23,10 @@ _MAX_NAME_PART_CHARS: Final = 40
 def build_pod_faults(
     experiment: JsonObject, records: Sequence[JsonObject], cidrs: Sequence[str], left_s: float | None
 ) -> list[JsonObject]:
-    """Return the PodFaults for these records. `cidrs` are the resolved `externalTargets`.
+    """Return the PodFault objects that carry out a Chaos Mesh experiment on the pods listed in `records`.
 
-    Each fault gets the remaining duration, so that it heals even if the controller is not running.
+    `cidrs` are the resolved `externalTargets`. Each PodFault gets the remaining duration `left_s`, so that it ends
+    even if the controller is not running.
     """
     spec, peers = meta.spec(experiment), [each["id"] for each in records if each["selectorKey"] == api.TARGET]
     common: JsonObject = {"duration": f"{math.ceil(left_s)}s"} if left_s else {}
@@ -49,7 +50,10 @@ def split_record_id(record_id: str) -> tuple[str, str]:
 
 
 def _group_by_containers(experiment: JsonObject, records: Sequence[JsonObject]) -> dict[tuple[str, ...], list[str]]:
-    """Return the pods by their selected containers, because one PodFault has the same containers in every pod."""
+    """Group an experiment's `NAMESPACE/POD` names by the containers that are selected in each pod.
+
+    Each group needs its own PodFault, because a PodFault targets the same containers in all its pods.
+    """
     by_pod: dict[str, list[str]] = {}
     for record in records:
         if record["selectorKey"] == api.SOURCE:
@@ -63,7 +67,10 @@ def _group_by_containers(experiment: JsonObject, records: Sequence[JsonObject]) 
 
 
 def _metadata(experiment: JsonObject, part: str) -> JsonObject:
-    """Return a fault's metadata. Its name is derived, so that a retry cannot create it twice."""
+    """Return the metadata for one of an experiment's PodFaults. `part` distinguishes it from the others.
+
+    The name contains a hash of the experiment's UID and `part`, so that a retry cannot create a duplicate.
+    """
     kind, uid = experiment["kind"], meta.uid(experiment)
     suffix = hashlib.sha256(f"{uid} {part}".encode()).hexdigest()[:16]
     return {
@@ -99,7 +106,10 @@ def _bandwidth(given: JsonObject) -> JsonObject:
 
 
 def _netem(spec: JsonObject) -> JsonObject:
-    """Return the combined effect. A probability of 0 is valid in Chaos Mesh and does nothing, so it is left out."""
+    """Return the PodFault effect that combines a NetworkChaos spec's netem settings, such as delay and loss.
+
+    A setting with a probability of 0 is valid in Chaos Mesh and does nothing, so it is left out.
+    """
     effect = _bandwidth(spec["rate"]) if "rate" in spec else {}
     delay = spec.get("delay") or {}
     if delay:

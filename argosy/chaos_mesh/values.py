@@ -73,7 +73,7 @@ def parse_memory_size(text: str) -> str:
 
 
 def parse_dns_pattern(text: str) -> str:
-    """Parse a pattern of host names."""
+    """Validate and return a DNSChaos host name pattern, in which `?` and a final `*` are wildcards."""
     if not text or not _PATTERN.fullmatch(text):
         raise ValueError("must be a host name, in which ? matches one character and a final * matches the rest")
     return text

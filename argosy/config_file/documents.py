@@ -50,7 +50,7 @@ class Document:
         return spelled or (str(value).lower() if isinstance(value, bool) else str(value))
 
     def _positions(self, path: FieldPath) -> list[yaml_io.Position]:
-        """Return the positions from the root along `path`, as far as the file has it."""
+        """Return the file positions of the root and of each value along `path`, stopping at the first missing one."""
         found = [self.position]
         for part in path:
             if (position := (found[-1].items or {}).get(part)) is None:
@@ -59,7 +59,7 @@ class Document:
         return found
 
     def data_as_text(self) -> Any:
-        """Return the data with every key and every scalar but null as the text that the file has."""
+        """Return the document's data with keys and scalars as strings, spelled as in the file. Nulls stay None."""
         if self.source is None:
             return self.data
         text, index = self.source

@@ -82,6 +82,8 @@ class MapType:
 
 @dataclass(frozen=True)
 class Field:
+    """The name, type and documentation of one field in a configuration file's schema."""
+
     name: str
     type: SchemaType
     help: str
@@ -129,6 +131,7 @@ class ValidationReport:
         self._add(self.errors, path, text)
 
     def add_unsupported(self, path: FieldPath, text: str) -> None:
+        """Record that the setting at `path` is valid but Argosy does not support it. `text` says why."""
         self._add(self.unsupported, path, text)
 
     def add_note(self, path: FieldPath, text: str) -> None:
@@ -136,7 +139,10 @@ class ValidationReport:
         self._add(self.notes, path, text)
 
     def _add(self, lines: list[str], path: FieldPath, text: str) -> None:
-        """Append a message with its location. Duplicates are skipped, because a patch is read once per node."""
+        """Append a message and its file location to `lines`, unless it was already reported.
+
+        Duplicates arise because a configuration patch is validated once for each node.
+        """
         line = f"{self.document.format_location(path)}: {text}"
         if line not in self._seen:
             self._seen.add(line)

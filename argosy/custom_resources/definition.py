@@ -56,9 +56,10 @@ OPTIONS: Final = tuple(field.name for field in dataclasses.fields(Definition) if
 def define(
     class_name: str, options: dict[str, Any], base: Definition | None, *, is_same_kind: bool, has_status: bool
 ) -> Definition:
-    """Return the definition for a class's arguments. Raises TypeError if one is missing or invalid.
+    """Build a custom resource's Definition from `options`, the keyword arguments of its class statement.
 
-    A class inherits its base's arguments, except for the resource's names unless it `is_same_kind`.
+    Options are inherited from `base`, except `served`, `storage` and `deprecated`. The kind and resource names are
+    inherited only if `is_same_kind`. Raises TypeError if an option is missing or invalid.
     """
     inherited = {} if base is None else {name: getattr(base, name) for name in OPTIONS}
     names = () if is_same_kind else ("kind", "plural", "singular", "short_names")

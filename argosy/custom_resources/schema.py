@@ -184,7 +184,7 @@ def _list_schema(hint: Any, where: str, parents: Sequence[type]) -> JsonObject:
 
 
 def _as_field(marker: object, where: str) -> Field:
-    """Return the constraints of one `Annotated` argument. Raises TypeError if they would be lost."""
+    """Convert one metadata argument of `Annotated` to a Field. Raises TypeError if its type is unsupported."""
     if isinstance(marker, Field):
         return marker
     if isinstance(marker, Rule):

@@ -22,8 +22,9 @@ CallObserver = Callable[[str, str, "RpcError | None", float], None]
 
 
 class ApiCallMetrics(RestClientMetrics):
-    """Metrics about a process's calls to the API servers. Only calls through the network that `network` returns
-    count.
+    """Metrics about a process's calls to the API servers.
+
+    Only calls made through the Network that `instrument_network` returns are counted.
     """
 
     def __init__(self, clock: Clock) -> None:
@@ -31,6 +32,7 @@ class ApiCallMetrics(RestClientMetrics):
         self._clock = clock
 
     def instrument_network(self, network: Network) -> Network:
+        """Return a wrapper around `network` that records each outgoing call in these metrics."""
         return _ObservedNetwork(network, self._clock, self._record_call)
 
     def _record_call(self, method: str, address: str, error: RpcError | None, seconds: float) -> None:

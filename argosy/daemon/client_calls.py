@@ -17,6 +17,8 @@ OTHER_HOSTS_LABEL: Final = "others"
 
 
 class RestClientMetrics:
+    """Counts a process's outgoing requests and their latency, as client-go's `rest_client_…` metrics do."""
+
     def __init__(self) -> None:
         self._hosts: set[str] = set()
         self._requests: dict[tuple[str, str, str], int] = {}

@@ -27,7 +27,7 @@ HEALTH_PATHS: Final = ("/healthz", "/livez", "/readyz")
 
 
 class ServingFlags(Protocol):
-    """The options that this server needs from a process's Config."""
+    """The command-line flags from which a ComponentServer takes its listen address and TLS files."""
 
     @property
     def listen(self) -> str: ...
@@ -40,6 +40,8 @@ class ServingFlags(Protocol):
 
 
 class ComponentServer:
+    """The HTTPS server for the health and metrics endpoints of a component such as the scheduler."""
+
     def __init__(
         self,
         flags: ServingFlags,

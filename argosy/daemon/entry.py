@@ -41,11 +41,13 @@ def build_client(flags: ApiFlags, field_manager: str, calls: ApiCallMetrics | No
 
 
 class Runnable(Protocol):
+    """Any object with an async `run` method, which `run_together` can run."""
+
     async def run(self) -> None: ...
 
 
 async def run_together(*parts: Runnable) -> None:
-    """Run all the parts concurrently until one fails."""
+    """Call each argument's `run` method concurrently. If one raises, cancel the others."""
     async with asyncio.TaskGroup() as group:
         for part in parts:
             group.create_task(part.run())

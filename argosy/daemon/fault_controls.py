@@ -70,7 +70,10 @@ def enable_fault_injection(path: str) -> None:
 
 
 def build_faulty_host(real: Host, path: str) -> Host:
-    """Return `real` with a clock and disk that obey the file. Raises OSError or ValueError if it is unusable."""
+    """Return a copy of `real` whose clock and disk apply the faults set in the fault controls file at `path`.
+
+    Raises OSError or ValueError if that file is unusable.
+    """
     mapped = MappedControlsFile(path)
     return Host(SkewedClock(real.clock, mapped), real.rng, FaultyDisk(real.disk, mapped))
 
@@ -91,6 +94,8 @@ class MappedControlsFile:
 
 
 class SkewedClock:
+    """A clock that adds the skew from a fault controls file to wall-clock time. Monotonic time is unchanged."""
+
     def __init__(self, real: Clock, mapped: MappedControlsFile) -> None:
         self._real = real
         self._mapped = mapped

@@ -39,10 +39,10 @@ def option(
     repeated: bool = False,
     read: Callable[[str], object] | None = None,
 ) -> Any:
-    """Declare one flag. Put its unit in the field's name (`lease_ms`) or in the help.
+    """Return a dataclass field that becomes a command-line flag. Without a default, the flag is required.
 
-    `needs` lists the fields that must be set with it. `read` parses the value, and raises a ValueError that says what
-    is expected.
+    Put the value's unit in the field's name (`lease_ms`) or in `help`. `needs` lists the fields that must be set
+    together with this one. `read` parses the value, and raises a ValueError that says what is expected.
     """
     metadata = {"help": help, "needs": tuple(needs), "repeated": repeated, "read": read}
     if default is dataclasses.MISSING:
@@ -89,7 +89,7 @@ def _with_argparse_errors(read: Callable[[str], object]) -> Callable[[str], obje
 
 
 class _Repeated(argparse.Action):
-    """An action like `append` that builds a tuple."""
+    """An argparse action that collects a repeated flag's values in a tuple."""
 
     def __call__(self, _parser: object, namespace: argparse.Namespace, value: object, _flag: object = None) -> None:
         setattr(namespace, self.dest, (*(getattr(namespace, self.dest) or ()), value))

@@ -11,6 +11,8 @@ SLI_METRICS_PATH: Final = "/metrics/slis"
 
 
 class HealthMetrics:
+    """Records health check results and renders them as the Prometheus metrics of `/metrics/slis`."""
+
     def __init__(self) -> None:
         self._last: dict[tuple[str, str], int] = {}
         self._counts: Counter[tuple[str, str, str]] = Counter()

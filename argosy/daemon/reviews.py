@@ -34,6 +34,8 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class User:
+    """The identity of an authenticated client, like Kubernetes' UserInfo."""
+
     name: str
     groups: tuple[str, ...] = ()
     uid: str = ""
@@ -64,6 +66,8 @@ class _TtlCache(Generic[T]):
 
 
 class TokenReviewer:
+    """Authenticates bearer tokens by sending TokenReviews to the API server, and caches the results."""
+
     def __init__(self, client: Client, clock: Clock, ttl_s: float = REVIEW_CACHE_TTL_S) -> None:
         self._reviews = client.tokenreviews
         self._ttl_s = ttl_s
@@ -87,6 +91,8 @@ class TokenReviewer:
 
 
 class AccessReviewer:
+    """Authorizes requests by sending SubjectAccessReviews to the API server, and caches the decisions."""
+
     def __init__(
         self,
         client: Client,

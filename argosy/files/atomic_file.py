@@ -40,7 +40,10 @@ def open_for_replace(path: str, mode: int, *, suffix: str = ".new") -> Iterator[
 
 
 def write(path: str, data: bytes, mode: int) -> None:
-    """Write `data` to `path` atomically with this mode, unless the file already has both. May raise OSError."""
+    """Atomically write `data` to `path` with the permissions `mode`. Raises OSError on failure.
+
+    Do nothing if the file already has this content and these permissions.
+    """
     with contextlib.suppress(OSError):
         if os.lstat(path).st_mode == stat.S_IFREG | mode:
             with open(path, "rb") as current:
