@@ -74,6 +74,10 @@ class MemberDependencies:
 
 @dataclass(frozen=True)
 class MemberComponents:
+    """The parts of an etcd member that `assemble_member` builds from its data directory: storage, Raft, and the
+    helpers around Raft.
+    """
+
     wal: Wal
     snapshots: SnapshotManager
     membership: Membership

@@ -146,6 +146,7 @@ def unsupported_for_learner() -> EtcdError:
 
 
 def member_support_unconfirmed(name: str) -> EtcdError:
+    """Return the error for a request that needs a newer release than member `name` has confirmed that it runs."""
     return EtcdError(
         FAILED_PRECONDITION, f"etcdserver: member {name} must be running a release that supports this request"
     )

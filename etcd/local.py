@@ -117,6 +117,7 @@ class InProcessEtcd:
         return self.state_machine.member_id
 
     def raft_indexes(self) -> tuple[int, int]:
+        """Return the commit index and the applied index, which are always equal without Raft."""
         return self._applied, self._applied
 
     def disk_bytes(self) -> int:

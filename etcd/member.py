@@ -64,9 +64,11 @@ class Member:
         *,
         writer: Callable[[], ThreadWriter | LoopWriter] | None = None,
     ) -> None:
-        """`writer` creates the workers that do disk I/O. By default each is a thread.
+        """Create the member without opening its data directory.
 
-        Raises ValueError if flags are contradictory, and OSError or ssl.SSLError if the TLS files are invalid.
+        `peers` is the transport to the other members, by default TCP. `writer` creates the workers that do disk I/O,
+        by default threads. Raises ValueError if flags are contradictory, and OSError or ssl.SSLError if the TLS files
+        are invalid.
         """
         if problem := missing_flag_error(config):
             raise ValueError(problem)
@@ -483,6 +485,7 @@ class Member:
         return self._membership.member_id(self.raft.leader) if self.raft.leader else 0
 
     def raft_indexes(self) -> tuple[int, int]:
+        """Return the commit index and the applied index."""
         return self.raft.commit_index, self.raft.applied_index
 
     def disk_bytes(self) -> int:

@@ -60,6 +60,8 @@ class DataDirMismatchError(Exception):
 
 
 class AdmissionState(Enum):
+    """Whether this member accepts a peer's Raft messages, judged by the identity of the peer's data directory."""
+
     ADMITTED = "admitted"
     WAITING = "waiting"
     """No known member has met the peer, and a majority without the peer has yet to confirm that."""
@@ -72,7 +74,11 @@ class MemberRemovedError(Exception):
 
 @dataclass(frozen=True)
 class DataDirectory:
-    """A member's data directory, with the identity and the marks by which peers recognise it."""
+    """A member's data directory, with the two files by which peers recognise it.
+
+    `identity` holds the directory's random ID. `marks` holds random tokens that are added over time, so that peers
+    can detect an older copy of the directory.
+    """
 
     path: str
     identity: IdentityFile
@@ -81,6 +87,10 @@ class DataDirectory:
 
 @dataclass(frozen=True)
 class AdmissionCallbacks:
+    """The functions that `PeerAdmission` uses to message peers, wait for a quorum, start tasks and stop the
+    member.
+    """
+
     send_introduction: Callable[[str, messages.Introduction], object]
     """Sends an introduction to a peer."""
     wait_for_quorum: Callable[[], Awaitable[None]]
@@ -96,7 +106,10 @@ class PeerAdmission:
     def __init__(
         self, label: str, data_dir: DataDirectory, membership: Membership, raft: Raft, callbacks: AdmissionCallbacks
     ) -> None:
-        """`label` is the member's human-readable name. Peers may use a different one (`Membership.own_key`)."""
+        """Create the peer filter, and start Raft at once if this member has a Raft term or no peers.
+
+        `label` is the member's human-readable name. Peers may know it by a different one (`Membership.own_key`).
+        """
         self._name = membership.own_key
         self._label = label
         self._data_dir = data_dir.path
@@ -140,7 +153,12 @@ class PeerAdmission:
         ]
 
     def reintroduce(self) -> None:
-        """Send all peers a new introduction, after a membership change or a new mark."""
+        """Send every connected peer a new `Introduction`, the message that lists the data directory identities known
+        here.
+
+        Call this after a membership change or after creating a freshness mark. If the data directory turns out to
+        belong to another member, stop this member instead.
+        """
         if self._membership.has_foreign_data_dir(self._label):
             self._fail(
                 DataDirMismatchError(
@@ -274,7 +292,12 @@ class PeerAdmission:
         return bool(former and cluster) and former != introduction.identity and cluster != own.local_identity
 
     def _learn(self, marked: Mapping[str, FreshnessMark]) -> None:
-        """Record newer marks that a peer has seen, and check the members that they belong to again."""
+        """Record the newer freshness marks that a peer has seen, and decide again whether to admit the members that
+        made them.
+
+        A freshness mark is a numbered token that exposes an older copy of a data directory. `marked` is keyed by data
+        directory identity.
+        """
         known, met = self._identity.known_peers.values(), self._marks.peer_marks
         new = {
             identity: mark
@@ -333,7 +356,11 @@ class PeerAdmission:
             log.error("ignoring a member that came back with a different data directory", peer=peer)
 
     def _has_known_mark(self, introduction: messages.Introduction) -> bool:
-        """Return whether a peer can show its last known mark. If it has a newer one, record that."""
+        """Return False if a peer's data directory is an older copy, because it lacks the freshness mark last recorded
+        for it.
+
+        Otherwise record the peer's newest mark and return True.
+        """
         identity, marks = introduction.identity, introduction.marks
         if marks is None:
             return True

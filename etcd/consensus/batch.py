@@ -102,7 +102,12 @@ class Batcher:
         never_appended: tuple[int, ...],
         clock: Clock,
     ) -> None:
-        """`ready` returns whether a leader is known. Failures with a code in `never_appended` are safe to retry."""
+        """Create a batcher with an empty queue.
+
+        `submit` proposes a command to Raft, and later calls back with its results or a failure code. `ready` returns
+        whether a leader is known. `never_appended` lists the failure codes which mean that the command never reached
+        the log and is safe to retry.
+        """
         self._submit = submit
         self._ready = ready
         self._now = clock.monotonic

@@ -11,8 +11,9 @@ from argosy.pb import etcd_pb2 as pb
 
 
 class ClientUrlPublisher:
-    """Publishes the client URL. The owner calls `publish` while `needs_publishing` is set; a failed attempt sets it
-    again.
+    """Records the URL at which this member serves clients in the replicated state, so that all members can list it.
+
+    Call `publish` whenever `needs_publishing` is True. It is True at first, and again after a failed attempt.
     """
 
     def __init__(

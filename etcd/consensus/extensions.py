@@ -14,8 +14,10 @@ PROBE_REQUEST: Final = "extensions"
 
 
 async def require_extension_support(names: Iterable[str], probe: Callable[[str], Awaitable[int]]) -> None:
-    """Check that all the named members support the newer command kinds. Raises a StoreError that names the first one
-    that does not confirm this.
+    """Check that the named members run a release that can apply the command kinds which older releases skip.
+
+    `probe` asks one member, and raises EtcdError if it does not confirm. Raises an EtcdError that names the first
+    such member.
     """
     others = list(names)
     found = await asyncio.gather(*map(probe, others), return_exceptions=True)

@@ -33,6 +33,9 @@ class ReplicationFanOut:
         """The followers that have forwarded commands since the last commit."""
 
     def record_forwarder(self, follower: RaftNode) -> None:
+        """Note that a follower has forwarded a client's write to this leader, and so has a client waiting for the
+        commit.
+        """
         self._forwarders.add(follower)
 
     def on_entries_appended(self) -> None:

@@ -40,7 +40,11 @@ class Lessor:
         revoke: Callable[[int], Awaitable[object]],
         spawn: Callable[[Coroutine[object, object, None]], asyncio.Task[None]],
     ) -> None:
-        """`revoke` proposes a revocation. It is retried after `REVOKE_RETRY_S` if the lease still exists."""
+        """Create the lessor, and register its handlers for the keep-alive and TTL requests of followers.
+
+        `revoke` proposes the revocation of the lease with the given ID. It is retried after `REVOKE_RETRY_S` if the
+        lease still exists.
+        """
         self._clock = clock
         self._leases = leases
         self._raft = raft

@@ -47,11 +47,12 @@ class Membership:
 
     @property
     def table(self) -> MemberTable:
+        """The current member table: the replicated one, or the founding members if membership has never changed."""
         return self._machine.members if self._machine.members is not None else self._founders
 
     @property
     def peer_keys(self) -> list[str]:
-        """The members that this one should be connected to."""
+        """The keys (the names used between peers) of the other members, to which this one should be connected."""
         return [key for key in self.contacts() if key != self.own_key]
 
     def _count(self) -> None:
@@ -61,7 +62,7 @@ class Membership:
         self.is_learner = self.own_key not in self.voters
 
     def member_id(self, key: str) -> int:
-        """Return the ID of the member with this key, or 0 if there is none."""
+        """Return the ID of the member whose key (the name used between peers) is `key`, or 0 if there is none."""
         return next((row.id for row in self.table.rows if row.key == key), 0)
 
     def has_foreign_data_dir(self, name: str) -> bool:
@@ -74,6 +75,7 @@ class Membership:
         return any(own) and name not in own and any(name in other for other in names.values())
 
     def table_contacts(self) -> dict[str, PeerContact]:
+        """Return the connection details of each member in the member table, by the name used between peers."""
         return {row.key: row.contact for row in self.table.rows}
 
     def contacts(self) -> dict[str, PeerContact]:
@@ -99,7 +101,10 @@ class Membership:
             self._on_change()
 
     def find_added_member(self, request: messages.IdentityRequest) -> messages.IdentityResponse:
-        """Look up the identity of an added member for its `IdentityRequest` request."""
+        """Answer a newly added member that asks for its cluster ID, its member ID and the addresses of its peers.
+
+        The response carries an error message if no member in the table matches the request's peer address and name.
+        """
         for row in self.table.rows:
             if request.address in map(peer_url_to_address, row.peer_urls) and row.certificate in ("", request.name):
                 return messages.IdentityResponse(

@@ -123,11 +123,15 @@ class NextNodeIdx(Message, tag="next_node_idx"):
 
 
 class ApplyCommand(Message, tag="apply_command"):
+    """A command that a follower forwards to the leader, to be appended to the Raft log."""
+
     command: bytes
     request_id: int
 
 
 class ApplyCommandResponse(Message, tag="apply_command_response", omit_defaults=True):
+    """The leader's response to a forwarded command: its index and term in the Raft log, or an error code."""
+
     request_id: int
     log_idx: int | None = None
     log_term: int | None = None
@@ -135,6 +139,8 @@ class ApplyCommandResponse(Message, tag="apply_command_response", omit_defaults=
 
 
 class TimeoutNow(Message, tag="timeout_now"):
+    """A leader's request that a follower start an election at once, to take over leadership."""
+
     term: int
 
 
@@ -162,6 +168,10 @@ class PeerRequest(Message, tag="ask"):
 
 
 class PeerResponse(Message, tag="answer"):
+    """The response to the `PeerRequest` with the same `number`: a `value` if `ok`, and otherwise an `error`
+    message.
+    """
+
     number: int
     ok: bool
     value: int

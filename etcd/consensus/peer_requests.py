@@ -60,7 +60,11 @@ class PeerRequests:
         return bool(peer) and self._send(peer, messages.encode(messages.PeerRequest(number, what, argument)))
 
     async def handle_request(self, peer: str, request: messages.PeerRequest) -> None:
-        """Handle a peer's request and send the response. All but the extensions probe require the leader."""
+        """Handle a peer's request and send it the result or the error.
+
+        Any member answers the request that asks whether it supports the newer command kinds. All other requests fail
+        unless this member is the leader.
+        """
         response = messages.PeerResponse(request.number, True, 0, "")
         try:
             handler = self.handlers.get(request.what)

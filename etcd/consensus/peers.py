@@ -417,6 +417,9 @@ class TcpPeerTransport:
             await asyncio.wait(tasks)
 
     def on_link_ready(self, link: PeerConnection) -> None:
+        """Start using a connection whose handshake is complete, in place of any earlier connection to the same
+        peer.
+        """
         old = self._links.get(link.peer)
         self._links[link.peer] = link
         link.traffic = self.traffic.get(link.peer, link.traffic)

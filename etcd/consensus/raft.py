@@ -47,8 +47,10 @@ class Raft:
         callbacks: RaftCallbacks,
         links: PeerSender,
     ) -> None:
-        """The node is inactive until `start`. If it has peers, call `tick` every `heartbeat_s` and when
-        `needs_tick`.
+        """Create the Raft node, which is inactive until `start` is called.
+
+        If it has peers, the caller must call `tick` every `heartbeat_s` seconds, and also whenever `needs_tick` is
+        True.
         """
         self.name = members.local
         self.is_started = False
@@ -119,8 +121,10 @@ class Raft:
         return self.is_single_member and self.is_leader and self._wal.is_idle and self._engine.is_idle()
 
     def follower_idle_s(self) -> float | None:
-        """Return how long a follower needs no tick, unless it becomes `needs_tick`, loses a link or changes its
-        role.
+        """Return the seconds for which an idle follower can go without `tick`, or None if this member is not an idle
+        follower.
+
+        The result no longer holds once `needs_tick` becomes True, a peer disconnects or the member's role changes.
         """
         return self._engine.follower_idle_s()
 
@@ -218,7 +222,7 @@ class Raft:
         return (self._engine.match_index(self._node(peer)) or 0) / self._wal.last_index
 
     def set_peer_outdated(self, peer: str, is_outdated: bool) -> None:
-        """Record whether a peer's release lacks membership changes. Such a peer is not sent any."""
+        """Record whether a peer runs a release too old to support membership changes, so that none are sent to it."""
         self._guard.set_peer_outdated(peer, is_outdated)
 
     def receive(self, peer: str, message: messages.PeerMessage) -> None:

@@ -42,7 +42,9 @@ class RaftGuard:
     engine: RaftEngine
 
     def __init__(self, wal: Wal, links: PeerSender, clock: Clock, heartbeat_s: float) -> None:
-        """The caller must set `engine` before any message is sent or received."""
+        """Create the guard. The caller must set `engine` to the `RaftEngine` before any message is sent or
+        received.
+        """
         self._wal = wal
         self._send, self._hold = links.send, links.send_deferred
         self._clock = clock
@@ -82,6 +84,7 @@ class RaftGuard:
         return self._send(node.id, messages.encode(messages.from_pysyncobj(message)))
 
     def set_peer_outdated(self, peer: str, is_outdated: bool) -> None:
+        """Record whether a peer runs a release too old to support membership changes, so that none are sent to it."""
         if is_outdated:
             self._older[peer] = None
         else:
@@ -89,6 +92,7 @@ class RaftGuard:
 
     @property
     def is_rejecting_proposals(self) -> bool:
+        """Return whether this leader is refusing new commands because it is transferring leadership."""
         return self._clock.monotonic() < self.reject_proposals_until_s and self.engine.is_leader
 
     def _repeats(self, peer: str, ack: Acknowledgement) -> bool:

@@ -32,7 +32,11 @@ class ReadIndexRounds:
     """
 
     def __init__(self, begin: Callable[[], None]) -> None:
-        """`begin` starts a round. The owner calls `complete` when the round is over."""
+        """Start with no ReadIndex round running.
+
+        `begin` is called to start each round, which finds out the leader's commit index. Whoever runs the round must
+        call `complete` when it is over.
+        """
         self._begin = begin
         self._running: list[Waiter[int]] = []
         """The waiters that arrived before the current round began."""
@@ -52,6 +56,7 @@ class ReadIndexRounds:
             self._begin()
 
     def join(self) -> asyncio.Future[int]:
+        """Return a future for the commit index that the next ReadIndex round finds."""
         future: asyncio.Future[int] = asyncio.get_running_loop().create_future()
         self.add_waiter(future)
         return future
@@ -93,7 +98,7 @@ class LeadershipCheck:
     """
 
     def __init__(self, send: Callable[[str, bytes], bool]) -> None:
-        """`send` returns False if a member is unreachable."""
+        """Create the check. `send(peer, data)` sends a ping, and returns False if that peer is unreachable."""
         self._send = send
         self._need = 0
         """The number of other voters that form a majority with the leader."""

@@ -57,9 +57,10 @@ class LinearizableReads:
         await self.wait_until_applied(index)
 
     def check_up_to_date(self, callback: Callable[[bool], None]) -> None:
-        """Check without a task whether this member has applied everything that was committed before the call.
+        """Call `callback` with whether this member has applied everything that was committed before this call.
 
-        `callback` is called with the result. If it is False, the caller can fall back to `read_barrier`.
+        Unlike `read_barrier`, this needs no asyncio task. If the result is False, the caller can fall back to
+        `read_barrier`.
         """
         self.rounds.add_waiter(_Confirmation(self._raft, callback))
 

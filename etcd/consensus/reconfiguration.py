@@ -37,6 +37,10 @@ LEARNER_READY_FRACTION: Final = 0.9
 
 @dataclass(frozen=True)
 class ReconfigurationCallbacks:
+    """The functions that `Reconfiguration` uses to find outdated peers, transfer leadership and schedule a Raft
+    tick.
+    """
+
     outdated_peers: Callable[[], list[str]]
     """Returns the connected peers whose release does not support membership changes."""
     transfer_leadership: Callable[[], Awaitable[None]]

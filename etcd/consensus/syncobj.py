@@ -61,7 +61,11 @@ N = TypeVar("N")
 
 
 def alias_property(path: str) -> Any:
-    """Return a property that reads another attribute without a Python call. A write does about 100 such reads."""
+    """Return a read-only property for the attribute at the dotted `path`.
+
+    It avoids the cost of a Python function call, which matters because one etcd write reads about 100 such
+    properties.
+    """
     return property(attrgetter(path))
 
 
@@ -362,7 +366,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
             self._SyncObj__setState(_FOLLOWER)
 
     def send_to_all(self) -> None:
-        """Send all followers their missing entries and the commit index, as the leader or in `resigned_term`."""
+        """Send all followers their missing entries and the commit index.
+
+        Call this on the leader, or on a former leader that is still in the term in which it resigned
+        (`resigned_term`).
+        """
         self._SyncObj__newAppendEntriesTime = self._monotonic() + self.conf.appendEntriesPeriod
         self.send_entries(self.followers)
 

@@ -29,7 +29,11 @@ class AccessControl:
         self._store = store
 
     def propose(self, kind: CommandKind, request: bytes, call: Call) -> Awaitable[bytes]:
-        """Propose a client's command as its user. Raises EtcdError on failure, at once or when awaited."""
+        """Propose a command to Raft on behalf of the user who made `call`, and return an awaitable for the encoded
+        response.
+
+        Raises EtcdError on failure, at once or when awaited.
+        """
         store = self._store
         if len(request) > store.limits.request_bytes:
             raise errors.request_too_large()

@@ -47,7 +47,11 @@ class ContenderQueue:
         self._leaving: set[asyncio.Task[None]] = set()
 
     async def enqueue(self, name: bytes, lease: int, value: bytes, call: Call) -> Contender:
-        """Join the queue by creating the lease's key, or return the key if it already exists."""
+        """Queue a client for the lock or election `name` by creating the key `NAME/LEASE`, and return its place in
+        the queue.
+
+        If the key already exists, it keeps its place and value. If `lease` is 0, a new lease is granted.
+        """
         if not lease:
             grant = pb.LeaseGrantRequest(TTL=DEFAULT_LEASE_TTL_S).SerializeToString()
             lease = pb.LeaseGrantResponse.FromString(await self._leases.grant(grant, call)).ID
@@ -66,7 +70,10 @@ class ContenderQueue:
         return Contender(key, found.create_revision, lease, response.header, found.value)
 
     async def wait_for_turn(self, name: bytes, contender: Contender, call: Call) -> None:
-        """Wait until no earlier key is left. On cancellation or failure, delete the contender's own key."""
+        """Wait until the contender's key is the oldest one in the queue of the lock or election `name`.
+
+        On cancellation or failure, delete the contender's key, so that it leaves the queue.
+        """
         try:
             while before := await self.newest_key_until(name, contender.revision - 1, call):
                 async with aclosing(self.watch_events(before.kvs[0].key, b"", before.header.revision + 1)) as events:

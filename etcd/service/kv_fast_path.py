@@ -35,7 +35,10 @@ RANGE_METHOD: Final = "/etcdserverpb.KV/Range"
 
 
 class KvFastPath:
-    """The fast-path handlers for Put, Txn and Range. Each returns whether it took the call."""
+    """Handlers that serve ordinary Put, Txn and Range calls without creating an asyncio task for each.
+
+    Each returns True if it will respond to the call, or False to leave it to the regular handler in `KvService`.
+    """
 
     def __init__(self, store: EtcdBackend) -> None:
         self._store = store

@@ -25,7 +25,10 @@ class NospaceAlarm:
         config: Config,
         when_idle: Callable[[Callable[[], Coroutine[object, object, None]]], None],
     ) -> None:
-        """`when_idle` runs a job in the background, or skips it if other background work is running."""
+        """Set up the monitoring of the member's disk space and quota.
+
+        `when_idle` runs a job in the background, or skips it if other background work is running.
+        """
         self._store = store
         self._disk = disk
         self._config = config
@@ -63,7 +66,11 @@ class NospaceAlarm:
             self._is_logged = False
 
     async def _find(self) -> None:
-        """Adopt an alarm that was active at startup. It may be visible only after a read barrier."""
+        """Check whether the NOSPACE alarm was already active at startup, in which case this member may clear it
+        later.
+
+        The check follows a read barrier, because the alarm may not be visible before one.
+        """
         try:
             await self._store.read_barrier()
         except EtcdError:

@@ -53,7 +53,10 @@ class JsonGateway:
     """Serves the JSON gateway on HTTP/1.1 connections."""
 
     def __init__(self, methods: Methods, fallback: Callable[[str], Awaitable[HttpResponse]]) -> None:
-        """`fallback` handles GET requests outside the API. It is called with the path and the query string."""
+        """Create a gateway to the gRPC handlers in `methods`.
+
+        `fallback` handles GET requests outside the etcd API. It is called with the path and the query string.
+        """
         self._methods = methods
         self._other = fallback
         self._server = web.Server(self._handle, access_log=None, handler_cancellation=True)

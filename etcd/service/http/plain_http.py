@@ -16,7 +16,10 @@ from argosy.wire.rpc import Methods, Server, Tls
 
 
 class EtcdNetwork(Http2Network):
-    """A network that serves HTTP next to gRPC. Set `store`, whose health it reports, before serving."""
+    """A network whose gRPC servers also serve etcd's HTTP endpoints, such as `/health`, on the same port.
+
+    Before serving, set `store` to the etcd member that those endpoints report on.
+    """
 
     store: EtcdBackend
 

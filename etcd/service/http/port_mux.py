@@ -30,7 +30,7 @@ GetHandler = Callable[[str], Awaitable[HttpResponse]]
 
 
 class MuxServer(Http2Server):
-    """Serves gRPC and HTTP on one port. `answerer` handles GET requests outside the API."""
+    """Serves gRPC and plain HTTP on one port. `get_handler` handles GET requests outside the etcd API."""
 
     alpn_protocols = ("http/1.1", "h2")
     """The ALPN preference. gRPC clients offer only h2, so a client that offers both wants plain HTTP."""
