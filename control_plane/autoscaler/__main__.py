@@ -58,10 +58,10 @@ async def _run(options: Config, host: Host) -> None:
 
 
 async def _lead_and_serve(manager: AutoscalerManager, options: Config, host: Host) -> None:
-    """Run the autoscalers and the externalgrpc provider service.
+    """Run the autoscalers under leader election, and serve the node provider over the externalgrpc protocol.
 
-    Every replica serves, whether or not it is the leader, because the calling autoscaler runs its own leader
-    election.
+    Every replica serves the provider, whether or not it is the leader, because the external Cluster Autoscaler that
+    calls it runs its own leader election.
     """
     from argosy.control_plane.autoscaler.nodes.externalgrpc.service import serve
 

@@ -65,7 +65,11 @@ class ScaleSets:
         tags: Mapping[str, str],
         sizes: Mapping[str, str],
     ) -> None:
-        """Manage the `named` scale sets and those with all `tags`. `sizes` has defaults for the min and max tags."""
+        """Manage the `named` scale sets and those that have all `tags`.
+
+        `values` holds the cloud config's subscriptionId, resourceGroup and endpoint. `sizes` holds the sizes to use
+        for a scale set that lacks a `min` or `max` tag.
+        """
         self._subscription = values["subscriptionId"]
         self._resource_group = values["resourceGroup"]
         self._endpoint = values["endpoint"].rstrip("/")

@@ -42,6 +42,8 @@ _EXAMPLE: Final = "mig:namePrefix=workers,min=0,max=10"
 
 @dataclass(frozen=True)
 class AutoDiscoverySpec:
+    """A `--node-group-auto-discovery` rule: the name prefix of the groups to manage, and their size limits."""
+
     prefix: re.Pattern[str]
     min_size: int
     max_size: int

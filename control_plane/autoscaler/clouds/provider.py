@@ -49,6 +49,7 @@ class CloudGroup:
 
     @staticmethod
     def not_found(name: str, where: str) -> CloudGroup:
+        """Return an empty placeholder group whose error message says that `name` does not exist in `where`."""
         return CloudGroup(name, 0, 0, 0, {}, f"the group does not exist in {where}")
 
 
@@ -61,6 +62,7 @@ class LaunchFailure:
     message: str
 
     def to_instance(self, name: str, provider_id: str) -> Instance:
+        """Return an instance in the CREATING state that carries this failure's error class, code and message."""
         return Instance(name, InstanceState.CREATING, provider_id, self.error_class, self.code, self.message)
 
 
@@ -75,7 +77,10 @@ class CloudApi(Protocol):
     def list_instances(self, group: CloudGroup) -> list[Instance]: ...
 
     def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
-        """Return the failure of a launch that left no instance, if any. `missing` is target size minus instances."""
+        """Return why the cloud failed to launch a machine that it does not list as an instance, or None.
+
+        `missing` is the group's target size minus its number of instances.
+        """
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         """Return the template for the group's new nodes. Raises ValueError if the group is misconfigured."""
@@ -86,9 +91,14 @@ class CloudApi(Protocol):
         """Delete the instances and lower the group's target size accordingly."""
 
     def is_gone(self, provider_id: str) -> bool:
-        """Return whether the machine no longer exists. False if the ID is outside the configured cloud scope."""
+        """Return whether the machine with this provider ID no longer exists.
 
-    def translate_error(self, error: Exception) -> ProviderError: ...
+        Return False for an ID outside the part of the cloud that this provider is configured to manage.
+        """
+
+    def translate_error(self, error: Exception) -> ProviderError:
+        """Convert an exception raised by the cloud's SDK to a ProviderError."""
+        ...
 
 
 @dataclass(frozen=True)
@@ -170,10 +180,10 @@ class CloudProvider:
         self._cache, self._is_changed = seen, False
 
     def _describe(self, found: CloudGroup) -> _CachedGroup:
-        """Fetch a group's instances and template.
+        """Fetch a node group's instances and node template, and return them in the form that is cached.
 
-        An error is recorded as the group's problem so that other groups keep working. Throttling and other transient
-        errors are raised instead.
+        An error is stored in the group's `problem` field, so that other groups keep working. Throttling and other
+        transient errors are raised instead.
         """
         instances: list[Instance] = []
         template, problem = None, found.problem

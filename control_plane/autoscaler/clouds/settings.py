@@ -19,9 +19,11 @@ from argosy.wire.http import parse_url
 
 
 def load_cloud_config(config: Config, extra_name: str, keys: Sequence[str]) -> dict[str, str]:
-    """Read `keys` and `endpoint` from the cloud config ("" if absent), and export its `environment`.
+    """Read the `--cloud-config` file and return the values of `keys` and of `endpoint`, with "" for any that is
+    absent.
 
-    Raises ValueError if the flags or the file are invalid.
+    The variables under the file's `environment` key are set in this process. `extra_name` names the optional Python
+    package extra that provides the cloud's SDK. Raises ValueError if the flags or the file are invalid.
     """
     optional_dependencies.require_cloud_extra(extra_name)
     if not config.nodes and not config.node_group_auto_discovery:

@@ -22,6 +22,8 @@ TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 
 @dataclass(frozen=True)
 class Hardware:
+    """The CPUs, memory, architecture, GPUs and boot disk size of a node group's machines."""
+
     cpus: int
     memory_bytes: int
     is_arm: bool = False

@@ -32,7 +32,10 @@ _CONDITION: Final[JsonObject] = {
 
 
 def _holder(name: str, schema: JsonObject) -> JsonObject:
-    """Return the schema of an object with one field. It defaults to {} so that the field's own default applies."""
+    """Return the schema of an object whose only field is `name`.
+
+    The object defaults to {}, so that the API server applies the field's own default even if the object is omitted.
+    """
     return {"type": "object", "properties": {name: schema}, "default": {}}
 
 

@@ -67,7 +67,10 @@ def merge_conditions(item: JsonObject, is_keda: bool, now: str, *new: ConditionU
 
 
 def build_not_ready_status(item: JsonObject, kind: str, is_keda: bool, why: tuple[str, str], now: str) -> JsonObject:
-    """Return the status of an object that cannot be processed. `why` is the (reason, message) for Ready."""
+    """Return the status, with Ready set to False, of a ScaledObject or ScaledJob that cannot be processed.
+
+    `why` is the (reason, message) of the Ready condition.
+    """
     updates: list[ConditionUpdate] = [("Ready", False, why)]
     if is_keda:
         updates.append(("Active", "Unknown", ("UnknownState", f"{kind} check failed")))

@@ -22,7 +22,10 @@ def is_adopted(hpa: JsonObject) -> bool:
 
 
 def build_adoption_patch(hpa: JsonObject, scaled_object: JsonObject, bounds: tuple[int, int]) -> JsonObject | None:
-    """Return the merge patch that hands the HPA to the ScaledObject, or None if nothing needs to change."""
+    """Return the merge patch that makes the ScaledObject the HPA's owner, or None if nothing needs to change.
+
+    The patch also sets the HPA's (minReplicas, maxReplicas) to `bounds`.
+    """
     spec = dict(zip(("minReplicas", "maxReplicas"), bounds, strict=True))
     if is_adopted(hpa) and meta.is_controlled_by(hpa, scaled_object) and spec.items() <= meta.spec(hpa).items():
         return None

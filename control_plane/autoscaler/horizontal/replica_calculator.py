@@ -222,10 +222,11 @@ def _decide(
     tolerances: Tolerances,
     ratio_of: Callable[[Mapping[str, int]], float],
 ) -> int:
-    """Return the replica count, leaving it unchanged if pods without samples could reverse the direction.
+    """Return the replica count that the pods' `usage` calls for. `ratio_of` computes the ratio of usage to target.
 
-    On scale-down, pods without samples are assumed to use the amounts in `filled`. On scale-up, they and the unready
-    pods are assumed to use nothing.
+    On scale-down, pods without a metric sample are assumed to use the amounts in `filled`. On scale-up, they and the
+    unready pods are assumed to use nothing. If these assumptions reverse the direction of scaling, `current` is
+    returned.
     """
     ratio = ratio_of(usage)
     fill_unready = bool(groups.unready) and ratio > 1.0

@@ -33,6 +33,7 @@ class NodeGroupBackoff:
         return entry
 
     def record_success(self, group: str) -> None:
+        """Clear the node group's backoff after a successful scale-up."""
         self._entries.pop(group, None)
 
     def get_active(self, group: str, now_s: float) -> BackoffEntry | None:

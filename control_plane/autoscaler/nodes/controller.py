@@ -226,9 +226,10 @@ class NodeAutoscaler(Controller[Config]):
                 self._problems.pop(name, None)
 
     async def _repair(self, states: dict[str, GroupState], snapshot: ProviderSnapshot, now_s: float) -> bool:
-        """Clean up instances that failed or never registered, backing off on failures.
+        """Clean up after failed scale-ups, and return whether there was anything to clean up.
 
-        Return whether there were any.
+        Instances that failed or never registered a Node are deleted, and a group with failed instances goes into
+        backoff. A group's target size is lowered by the number of instances that were never created.
         """
         found = False
         for name, state in states.items():

@@ -30,6 +30,8 @@ def provider_id(instance: str) -> str:
 
 
 class MachineRunner(Protocol):
+    """The interface that starts and stops simulated nodes for the hollow node provider."""
+
     async def start(self, name: str, template: JsonObject) -> None:
         """Start a node with this name, and return once it has registered."""
 

@@ -35,9 +35,10 @@ class MachineLookup(Protocol):
 
 
 class OrphanedNodeCleaner:
-    """Deletes the Nodes of machines that are gone.
+    """Deletes the Node objects whose machines no longer exist.
 
-    Without `MachineLookup`, a machine counts as gone once it has left the group in which this process last saw it.
+    If the provider cannot look up single machines (`MachineLookup`), a machine counts as gone once it has left the
+    node group in which this process last saw it.
     """
 
     def __init__(self, provider: NodeProvider, nodes: Resource, recorder: EventRecorder) -> None:

@@ -157,6 +157,7 @@ class ProviderSnapshot:
 
     @property
     def gpu_label(self) -> str:
+        """The key of the node label that holds a node's GPU type, or "" if no node group names one."""
         return next((group.gpu_label for group in self.groups.values() if group.gpu_label), "")
 
 

@@ -164,7 +164,10 @@ class ScaledJobController(Controller[Config]):
         return any(meta.status(pod).get("phase") in ("Running", "Succeeded") for pod in pods)
 
     async def _create(self, item: JsonObject, count: int) -> str:
-        """Create `count` Jobs, stopping at the first failure. Return its message, or "" if all were created."""
+        """Create `count` Jobs for the ScaledJob `item`, stopping at the first failure.
+
+        Return the failure's error message, or "" if all Jobs were created.
+        """
         job, made, create_error = build_job(item), 0, ""
         try:
             while made < count:

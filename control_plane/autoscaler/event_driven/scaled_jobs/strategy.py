@@ -17,6 +17,8 @@ MULTIPLE_SCALERS_CALCULATIONS: Final = ("max", "min", "avg", "sum")
 
 
 class PendingWork(NamedTuple):
+    """The number of queued work items that triggers report, and the number of Jobs needed to process them."""
+
     items: float
     jobs: float
     """The number of Jobs that `items` calls for."""

@@ -120,6 +120,9 @@ class ScaledObjectController(Controller[Config]):
         return parse_argosy_scaled_object(item)
 
     def make_credential_resolver(self) -> CredentialResolver:
+        """Create the resolver that reads trigger parameters from Secrets and other sources. Subclasses may override
+        this.
+        """
         return CredentialResolver(self._client)
 
     def _on_update(self, old: JsonObject, new: JsonObject) -> None:
@@ -225,7 +228,11 @@ class ScaledObjectController(Controller[Config]):
         )
 
     def _running(self, namespace: str, scaled: ScaledObject, target: ScaleTarget) -> RunningReplicas:
-        """Return the running pods, which KEDA's objects consider as an HPA does. Argosy's use only the metric."""
+        """Return the target workload's replica count, pods and scaling tolerances.
+
+        A KEDA ScaledObject takes these into account as an HPA does. An Argosy ScaledObject scales on the metric value
+        alone, so the result for it is empty.
+        """
         if not scaled.is_keda:
             return NONE_RUNNING
         try:
@@ -288,6 +295,9 @@ class ScaledObjectController(Controller[Config]):
         return True
 
     def get_scale_event_reason(self, scaled: ScaledObject, old: int, new: int) -> str:
+        """Return the reason of the Event for scaling the target from `old` to `new` replicas: activated, deactivated
+        or scaled.
+        """
         rest = scaled.limits.idle_replicas or 0
         if old <= rest:
             return f"{self.event_reason_prefix}ScaleTargetActivated"

@@ -43,6 +43,10 @@ class PollResult:
     formula_problem: str = ""
 
     def format_errors(self, *, resource_triggers: bool = False) -> str:
+        """Join the error messages of the failed triggers and of the scaling formula, or return "" if there are none.
+
+        The cpu and memory triggers are left out. With `resource_triggers`, only their errors are returned.
+        """
         found = [each.problem for each in self.results if each.is_resource_trigger is resource_triggers]
         return "; ".join(filter(None, (*found, "" if resource_triggers else self.formula_problem)))
 
@@ -55,6 +59,12 @@ def combine_trigger_results(
     running: RunningReplicas,
     current: int,
 ) -> PollResult:
+    """Combine the results of a ScaledObject's triggers into replica demands, applying `spec.fallback` and the
+    formula.
+
+    `failures_before` holds each trigger's number of consecutive failures before this poll, and `current` is the
+    workload's replica count.
+    """
     failures = [count + 1 if each.problem else 0 for each, count in zip(results, failures_before, strict=True)]
     fallback = scaled.limits.fallback
     fallback_demand = None if fallback is None else fallback.compute_demand(current)
@@ -89,9 +99,10 @@ def _demand_from_formula(
     running: RunningReplicas,
     fallback_demand: ReplicaDemand | None,
 ) -> ReplicaDemand:
-    """Return the demand from the formula, or the fallback `fallback_demand` if the formula evaluates to nil.
+    """Evaluate the `scalingModifiers` formula on the triggers' `values` and return the replica count it calls for.
 
-    Raises TriggerReadError or CalculationError if no demand can be computed.
+    Return `fallback_demand` if the formula evaluates to nil. Raises TriggerReadError or CalculationError if no demand
+    can be computed.
     """
     reading = modifiers.compute_reading(values)
     if reading is not None:

@@ -79,7 +79,10 @@ def _kind(value: object) -> str:
 
 
 def _single(value: object) -> object:
-    """Reject an array as an array element. With nested arrays, each `let` could double a value's size."""
+    """Return an array element unchanged, or raise FormulaError if it is itself an array.
+
+    Nested arrays are forbidden because each `let` in a formula could then double the size of a value.
+    """
     if isinstance(value, list):
         raise FormulaError("arrays of arrays are not supported")
     return value

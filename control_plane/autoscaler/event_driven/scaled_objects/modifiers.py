@@ -33,7 +33,11 @@ class ScalingModifiers:
     target: MetricTarget
 
     def compute_reading(self, values: Mapping[str, float | None]) -> MetricReading | None:
-        """Evaluate the formula on values by trigger name (None is nil). Raises TriggerReadError if it fails."""
+        """Evaluate the formula and return its result as a metric reading, or None if it evaluates to nil.
+
+        `values` maps trigger names to metric values, with None for nil. Raises TriggerReadError if the evaluation
+        fails.
+        """
         try:
             value = self.formula.evaluate(values)
             return None if value is None else self.target.make_reading(value)

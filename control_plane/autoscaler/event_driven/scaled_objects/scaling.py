@@ -93,10 +93,11 @@ def decide_replicas(
     idle_s: float,
     is_partial: bool = False,
 ) -> ScalingDecision:
-    """Decide the replica count, before stabilization.
+    """Decide a ScaledObject's replica count from its triggers, before the stabilization window is applied.
 
-    `demands` has None for each failed trigger, and `compute_idle_s` is the time since a trigger was last active.
-    `is_partial` means that a cpu or memory metric is unavailable, which also keeps an active workload from shrinking.
+    `demands` holds the replica count that each trigger asks for, or None for a failed trigger. `idle_s` is the number
+    of seconds since a trigger was last active. `is_partial` means that a cpu or memory metric is unavailable. Like a
+    failed trigger, this keeps an active workload from shrinking.
     """
     known = [demand for demand in demands if demand is not None]
     failed = len(known) < len(demands)

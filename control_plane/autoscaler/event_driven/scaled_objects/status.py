@@ -89,7 +89,11 @@ def build_status(
 
 
 def _ready_condition(scaled: ScaledObject, poll: PollResult, decision: ScalingDecision) -> ConditionUpdate:
-    """Return the Ready condition. For KEDA, a failing trigger makes it False only if nothing else sets the count."""
+    """Return the ScaledObject's Ready condition after a poll of its triggers.
+
+    A failing trigger normally makes it False. For a KEDA object it stays True if `spec.fallback` covers the failure,
+    and is otherwise Unknown while the object is active.
+    """
     errors, fallback = poll.format_errors(), scaled.limits.fallback
     is_covered = False
     if scaled.is_keda and fallback is not None and not poll.formula_problem:

@@ -92,7 +92,10 @@ class CredentialResolver:
     async def _resolve_auth_ref(
         self, namespace: str, reference: JsonObject, environment: _Environment, missing: list[str]
     ) -> dict[str, str]:
-        """Return an authentication's parameters, and append to `missing` what does not exist."""
+        """Return the parameters supplied by the TriggerAuthentication or ClusterTriggerAuthentication in `reference`.
+
+        A message is appended to `missing` for each referenced object, key or variable that does not exist.
+        """
         name, kind = str(reference["name"]), reference.get("kind") or "TriggerAuthentication"
         is_cluster = kind == "ClusterTriggerAuthentication"
         found = self._cluster_authentication(name) if is_cluster else self._authentication(f"{namespace}/{name}")
@@ -194,7 +197,10 @@ class _Environment:
         raise TriggerReadError(f"the target has no container {container}".rstrip())
 
     async def _resolve(self, container: JsonObject, name: str, before: int, depth: int) -> str | None:
-        """Return the value that `envFrom` and the first `before` entries of `env` give a variable, if any."""
+        """Return the value of the container's environment variable `name`, or None if it is not set.
+
+        Only `envFrom` and the first `before` entries of `env` are considered.
+        """
         key = (str(container.get("name")), name, before)
         if key not in self._known:
             self._known[key] = await self._find(container, name, before, depth)

@@ -30,6 +30,8 @@ AUTH_PARAMETERS: Final = (
 
 @dataclass(frozen=True)
 class HttpSource:
+    """An HTTP server that a trigger reads its metric from, with the headers, TLS settings and timeout to use."""
+
     scheme: str
     host: str
     port: int
@@ -38,6 +40,7 @@ class HttpSource:
     timeout_s: float
 
     def origin(self, endpoint: tuple[str, int]) -> str:
+        """Return the URL prefix `scheme://host:port` for a (host, port) endpoint."""
         host, port = endpoint
         return f"{self.scheme}://{f'[{host}]' if ':' in host else host}:{port}"
 
@@ -89,7 +92,10 @@ def parse_url_address(given: TriggerParameters, name: str, url: SplitResult, def
 def build_http_source(
     given: TriggerParameters, name: str, url: SplitResult, headers: Mapping[str, str]
 ) -> HttpSource:
-    """Build a WebServer from the URL in parameter `name`. `headers` override any credentials in the URL."""
+    """Build an HttpSource from `url`, the parsed value of the trigger parameter `name`.
+
+    `headers` override any credentials in the URL.
+    """
     host, port = parse_url_address(given, name, url, 443 if url.scheme == "https" else 80)
     login = basic_auth_header(unquote(url.username), unquote(url.password or "")) if url.username else {}
     head = {"Host": url.netloc.rpartition("@")[2], **login, **headers}

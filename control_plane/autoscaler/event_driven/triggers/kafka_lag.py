@@ -26,6 +26,8 @@ class PartitionOffsets:
 
 @dataclass(frozen=True)
 class LagPolicy:
+    """The settings that determine how a Kafka consumer group's lag is computed from its partition offsets."""
+
     goal: MetricTarget
     from_earliest: bool = False
     """True if a consumer with no committed offset starts at the earliest message, not the latest."""
@@ -39,7 +41,10 @@ class LagPolicy:
     """True to allow only replica counts that divide the number of partitions evenly."""
 
     def compute_reading(self, partitions: Sequence[PartitionOffsets], before: dict[str, int]) -> MetricReading:
-        """Compute the reading. `before` holds the previous poll's committed offsets and is updated in place."""
+        """Return the consumer group's lag over `partitions` as a metric reading.
+
+        `before` holds each partition's committed offset from the previous poll, and is updated in place.
+        """
         lags = [self._lag(each) for each in partitions]
         moving = [
             0

@@ -66,10 +66,10 @@ class TriggerParameters:
     def check_keys(
         self, names: Sequence[str], keda_only: Sequence[str] = (), unsupported: Sequence[str] = ()
     ) -> None:
-        """Check the metadata keys against `names` and, for KEDA objects, `keda_only`.
+        """Check that each key in the trigger's metadata is in `names` or, for KEDA objects, in `keda_only`.
 
-        As in KEDA, an unknown key has no effect and only adds a warning. Raises InvalidTriggerError instead in strict
-        mode, or if the key is in `unsupported` or looks security-related.
+        As in KEDA, an unknown key has no effect and only adds a warning. Raises InvalidTriggerError instead if
+        `is_strict` is set, or if the key is in `unsupported` or looks security-related.
         """
         known = {*names, *(() if self.is_strict else keda_only)}
         for name in sorted(self.metadata):
@@ -80,7 +80,11 @@ class TriggerParameters:
     def check_keys_and_secrets(
         self, names: Sequence[str], secrets: Sequence[str], unsupported: Sequence[str] = ()
     ) -> None:
-        """Run `check_keys`, and also check the authentication's parameters, which alone may include `secrets`."""
+        """Check for unknown keys in the trigger's metadata and in the parameters from its TriggerAuthentication.
+
+        Keys in `names` are allowed in both places, and keys in `secrets` only in the TriggerAuthentication. Unknown
+        keys cause a warning or an InvalidTriggerError, as in `check_keys`.
+        """
         self.check_keys(names, unsupported=unsupported)
         for name in sorted(self.resolved.auth.keys() - {*names, *secrets}):
             self._unknown(f"authenticationRef: the parameter {name}", name, unsupported)
@@ -112,9 +116,10 @@ class TriggerParameters:
         raise InvalidTriggerError(f"{self.field_path}.authenticationRef: the parameter {names[0]} is required")
 
     def get_enum(self, name: str, *choices: str) -> str:
-        """Return an enum parameter, which defaults to the first choice.
+        """Return the value of the parameter `name`, which must be one of `choices` and defaults to the first.
 
-        A conflict with the authentication's value is an error, because the less secure one might otherwise win.
+        Raises InvalidTriggerError for any other value. It is also an error if the TriggerAuthentication sets a
+        different value, because the less secure of the two might otherwise win.
         """
         text = self.get_str(name) or choices[0]
         if text not in choices:
@@ -185,6 +190,9 @@ class TriggerParameters:
 
     @property
     def is_total(self) -> bool:
+        """Whether the trigger's target is a total for all replicas (metricType Value) and not an average per
+        replica.
+        """
         kind = self.trigger.get("metricType") or AVERAGE_VALUE_TYPE
         if kind not in (AVERAGE_VALUE_TYPE, VALUE_TYPE):
             raise InvalidTriggerError(
@@ -193,7 +201,11 @@ class TriggerParameters:
         return bool(kind == VALUE_TYPE)
 
     def get_metric_target(self, target: str, activation: str, default: float | None = None) -> MetricTarget:
-        """Build the Goal from the parameters that `target` and `activation` name."""
+        """Build the trigger's MetricTarget from two of its parameters.
+
+        `target` names the parameter that holds the target value, and `default` applies if that is unset. `activation`
+        names the parameter that holds the activation threshold.
+        """
         amount = self.get_float(target, 0.0 if default is None and self.feeds_formula else default)
         if amount <= 0 and not self.feeds_formula:
             raise self.field_error(target, "must be more than 0")
@@ -212,11 +224,15 @@ class TriggerParameters:
         )
 
     def unused_tls_error(self, advice: str) -> InvalidTriggerError:
+        """Build the error for a TriggerAuthentication whose TLS settings would be ignored. `advice` says how to fix
+        it.
+        """
         return InvalidTriggerError(
             f"{self.field_path}.authenticationRef has TLS settings that would not be used: {advice}"
         )
 
     def field_error(self, name: str, problem: str) -> InvalidTriggerError:
+        """Build the InvalidTriggerError which reports that the parameter `name` has the given `problem`."""
         return InvalidTriggerError(f"{self.field_path}.metadata.{name} {problem}")
 
 

@@ -142,7 +142,10 @@ class TriggerPoller:
     def _was_pushed(
         self, key: str, state: _ObjectState, index: int, trigger: ExternalTrigger, context: PollContext
     ) -> bool:
-        """Ensure the trigger has a current listener, and return whether it pushed activity since the last poll."""
+        """Return whether an `external-push` trigger's scaler has reported activity since the last poll.
+
+        This also opens the stream to the scaler if there is none yet, and reopens it if the trigger has changed.
+        """
         wake = self._wake
         # The object may have been deleted while its Secrets were being read.
         if not trigger.is_push or wake is None or self._states.get(key) is not state:

@@ -134,9 +134,11 @@ class ManagementApiTrigger:
         return float(queue.get(self.length_field, 0)), float(published), float(delivered)
 
     def _reading(self, messages: int, published: float, delivered: float) -> MetricReading:
-        """Compute the reading for the trigger's mode. The rates are per second.
+        """Return the metric for the trigger's `mode`, given a queue's length and its publish and delivery rates per
+        second.
 
-        Work that is not being consumed makes the trigger active, even though no ratio can be computed.
+        In the modes that divide by the delivery rate, pending messages with no deliveries make the trigger active
+        even though no ratio can be computed.
         """
         goal = self.goal
         match self.mode:

@@ -71,9 +71,10 @@ class MetricTarget:
     is_total: bool = False
 
     def make_reading(self, value: float, *, active: bool | None = None) -> MetricReading:
-        """Build a Reading. `active`, if given, overrides the activation threshold.
+        """Return a MetricReading of `value` against this target.
 
-        Raises TriggerReadError if the value is NaN or out of range.
+        The reading is active if `value` exceeds the activation threshold, unless `active` overrides that. Raises
+        TriggerReadError if the value is NaN or out of range.
         """
         if not abs(value) <= MAX_METRIC_VALUE:
             raise TriggerReadError(f"the metric value {value} is not a number or out of range")
@@ -122,7 +123,7 @@ class EventSource(Protocol):
 
 @contextlib.asynccontextmanager
 async def guard_server_call(server: str) -> AsyncIterator[None]:
-    """Apply a timeout to a client library's calls, and convert any exception into a TriggerFailure.
+    """Apply a timeout to a client library's calls to `server`, and convert any exception into a TriggerReadError.
 
     The libraries raise their own errors when a server rejects a request, but may raise anything if the port speaks a
     different protocol.

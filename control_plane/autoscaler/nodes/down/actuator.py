@@ -69,6 +69,10 @@ class ScaleDownActuator:
         self._unneeded.update({}, 0.0)
 
     def pause_scale_down(self, groups: Iterable[str], until_s: float) -> None:
+        """Pause scale-down until the time `until_s` on account of these node groups.
+
+        The pause covers only these groups with `--scale-down-delay-type-local`, and the whole cluster otherwise.
+        """
         for group in groups:
             key = group if self._settings.scale_down_delay_type_local else ""
             self._pause_ends_s[key] = max(until_s, self._pause_ends_s.get(key, until_s))
@@ -104,6 +108,10 @@ class ScaleDownActuator:
                 del self._removed_s[name], self._removing[name]
 
     async def run_scale_down(self, cluster: ClusterSnapshot) -> ScaleDownPlan:
+        """Find and taint the unneeded nodes, and start removing those that have been unneeded for long enough.
+
+        Return the plan that lists the unneeded and the unremovable nodes.
+        """
         has_nodes = any(state.registered_nodes for state in cluster.group_states.values())
         plan = self._find_unneeded(cluster) if has_nodes else ScaleDownPlan()
         self._unneeded.update(plan.unneeded, cluster.now_s)

@@ -37,7 +37,10 @@ class RemovalError(Exception):
 
 
 async def remove_nodes(removals: Sequence[NodeRemoval], provider: NodeProvider) -> bool:
-    """Drain nodes of one group and delete all of them in one request, or none. Return whether they were deleted."""
+    """Drain nodes of one group, delete them in a single provider request, and return whether that succeeded.
+
+    If any node fails to drain, none of them is deleted.
+    """
     items = [removal.item for removal in removals]
     try:
         for result in await asyncio.gather(

@@ -143,10 +143,11 @@ def _unremovable_reason(node: JsonObject, used: float, settings: NodeAutoscalerC
 def _try_removal(
     item: UnneededNode, simulation: ClusterSimulation, candidates: Mapping[str, None], destinations: dict[str, None]
 ) -> str:
-    """Simulate removing a node. Return "" on success, or undo it and return the key of a pod that fits nowhere.
+    """Simulate removing a node and rescheduling its pods, and return "" if they all fit elsewhere.
 
-    Pods are placed on non-candidate nodes where possible. Nodes that receive pods are added to `destinations`, and
-    are kept.
+    Otherwise undo the simulated changes and return the key of a pod that fits nowhere. Where possible, pods avoid the
+    nodes in `candidates`, which may be removed too. Nodes that receive pods are added to `destinations`, so that the
+    caller keeps them.
     """
     there = item.name in simulation
     before = simulation.pods_on(item.name)
@@ -202,10 +203,11 @@ class UnneededTracker:
         totals: ClusterResourceTotals,
         now_s: float,
     ) -> list[list[UnneededNode]]:
-        """Return the batches of nodes from the groups in `states` to remove now, and subtract them from `totals`.
+        """Return the unneeded nodes to remove now, in batches that are each deleted together.
 
-        A batch must have been unneeded for long enough, and must respect the group's and the cluster's minimums and
-        the parallelism limits.
+        Only the node groups in `states` are considered. A batch must have been unneeded for long enough, and must
+        respect the group's minimum size, the cluster's minimum resources and the parallelism limits. The selected
+        nodes are subtracted from the cluster's resource `totals`.
         """
         room = {name: count_removable_nodes(state) for name, state in states.items()}
         free = self._settings.max_scale_down_parallelism - in_progress.total

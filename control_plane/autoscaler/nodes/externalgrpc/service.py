@@ -266,7 +266,10 @@ def _listed(group: NodeGroup, snapshot: ProviderSnapshot) -> pb.NodeGroup:
 
 
 def _completed(template: JsonObject, group: str) -> JsonObject:
-    """Complete a template for upstream, which reads only `allocatable` and expects the node to be Ready."""
+    """Return a group's template Node with `allocatable`, a Ready condition and an annotation that names the group.
+
+    The upstream Cluster Autoscaler reads only `allocatable`, not `capacity`, and expects the node to be Ready.
+    """
     status = {"conditions": [{"type": "Ready", "status": "True"}], **meta.status(template)}
     status["allocatable"] = status.get("allocatable") or status.get("capacity")
     metadata = {
