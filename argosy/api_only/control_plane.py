@@ -109,7 +109,10 @@ class ControlPlane:
         closing.push_async_callback(server.stop, 0.0)
 
     async def _start_etcd(self, closing: contextlib.AsyncExitStack) -> list[asyncio.Task[None]]:
-        """Start etcd and return the tasks that must keep running."""
+        """Start etcd in this process, and return its background tasks, whose end means that etcd has stopped.
+
+        An in-memory etcd has no such task, so the list is then empty.
+        """
         from argosy.etcd.config import Config
 
         config = clients.parse_component_flags(Config, "etcd", self._flags["etcd"])
@@ -127,7 +130,10 @@ class ControlPlane:
         return []
 
     async def _run_with_restarts(self, kind: str, part: clients.ComponentMain) -> None:
-        """Run a component and restart it whenever it ends, as a supervisor would."""
+        """Run a control plane component, such as the scheduler, and restart it whenever it returns or fails.
+
+        `kind` is the component's name and `part` is its main function.
+        """
         while True:
             try:
                 await part(self._flags[kind], self._host, self._network)

@@ -56,9 +56,10 @@ KubeconfigOption = Annotated[
 
 
 def _use_wait(context: typer.Context, duration: str) -> str:
-    """Extend every time limit of this command. Raises ValueError.
+    """Handle `--wait` by extending this command's timeouts to `duration`, and return `duration` unchanged.
 
-    kind's --wait never fails a start, so a short one must not shorten any limit here.
+    A short duration never shortens a timeout, because kind's `--wait` never makes a start fail. Raises ValueError for
+    an invalid duration.
     """
     if duration:
         from argosy.deploy.linux import time_limits

@@ -92,7 +92,12 @@ class _Exploration:
             self._update_totals()
 
     async def _check_slowly(self, testing: asyncio.Task[None]) -> bool:
-        """Make the slow clean run and return whether it changed the baseline. It does not outlast the budget."""
+        """Run the scenario without a fault but with long pauses, and return whether that changed the expected
+        results.
+
+        `testing` is the task that tries the faults meanwhile. Once it is done and the time budget is spent, give up
+        and return False.
+        """
         checking = self.tasks.create_task(self._learning.check_slowly())
         await asyncio.wait((checking, testing), return_when=asyncio.FIRST_COMPLETED)
         remaining_s = self._began_s + self._settings.budget_s - RealClock.monotonic()
@@ -100,7 +105,10 @@ class _Exploration:
         return not checking.cancel() and checking.result()
 
     def _plan(self, replay: Point | None) -> None:
-        """Plan the points from the current baseline, and forget any results from an earlier one."""
+        """Fill the report with the faults to try, planned from the fault-free runs, and discard any earlier results.
+
+        If `replay` is given, it is the only fault to try.
+        """
         baseline, report, settings = self._learning.baseline, self._report, self._settings
         for task in self._controls.values():
             task.cancel()
@@ -133,7 +141,9 @@ class _Exploration:
                     group.create_task(self._test(point))
 
     async def _test(self, point: Point) -> None:
-        """Run one point, and confirm its failure if it has one."""
+        """Run the scenario with one fault and store the result in the report. A failure is first checked by
+        `_confirm`.
+        """
         early_replays: list[asyncio.Task[Outcome]] = []
 
         def build_job() -> Job | None:
@@ -166,7 +176,11 @@ class _Exploration:
                 task.cancel()
 
     async def _confirm(self, point: Point, failure: Failure, early_replays: list[asyncio.Task[Outcome]]) -> bool:
-        """Add a failure to the finding with the same cause, or to a new one if a replay fails in the same way."""
+        """Record a run's failure as a finding, and return whether the failure was confirmed.
+
+        It joins an existing finding with the same cause. Otherwise a replay must fail in the same way, and a
+        fault-free run must not. `early_replays` are replays that have already been started.
+        """
         while busy := next((done for other, done in self._confirming if have_same_cause(failure, other)), None):
             await busy.wait()
         if finding := find_group(failure, self._report.findings):
@@ -193,7 +207,9 @@ class _Exploration:
             entry[1].set()
 
     def _start_control(self, failure: Failure) -> asyncio.Task[Outcome]:
-        """Return a run without a fault that takes as long as the failing one, starting it unless one exists."""
+        """Return the task of a fault-free control run that waits as long as the failing run did. Start it if there is
+        none yet.
+        """
         has_waited = failure.reason == "differs" and all(item.aspect not in EFFECTS for item in failure.differences)
         step = failure.step if has_waited else None
         if step not in self._controls:

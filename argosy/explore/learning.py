@@ -23,7 +23,10 @@ _NOT_FOUND: Final = ("code 126", "code 127")
 
 
 class Learning:
-    """The clean runs of a scenario. After `learn`, `job` is the template of a run that is compared with them."""
+    """Runs a scenario without faults to learn its expected results, which are stored in `baseline`.
+
+    After `learn`, `job` is the template for the runs that inject faults.
+    """
 
     baseline: Baseline
 
@@ -61,7 +64,9 @@ class Learning:
             self._note(f"RBAC denies a request even without a fault: {message}")
 
     def _wait_longer(self) -> bool:
-        """Make the clean runs wait as long as the slow one, and return False if they already do."""
+        """Raise the quiet time that ends each scenario step to `SLOW_SETTLE_S`. Return False if it was already that
+        long.
+        """
         if self.job.settings.settle_s >= SLOW_SETTLE_S:
             return False
         self._note(f"The operator may need more time; trying again with --settle {SLOW_SETTLE_S:g}s.")
@@ -69,7 +74,11 @@ class Learning:
         return True
 
     async def check_slowly(self) -> bool:
-        """Run the scenario with long pauses, and learn again if that ends differently. Return whether it did."""
+        """Run the scenario without a fault but with long pauses after each step, to catch an operator that reacts
+        late.
+
+        If the outcome differs from the baseline, update the baseline and return True.
+        """
         settings = self.job.settings
         slow_job = replace(settings, settle_s=max(SLOW_SETTLE_S, settings.settle_s))
         slow = _require_trace(await self._run(slow_job), "passed three times but then failed")
@@ -133,7 +142,9 @@ def _all_agree(first: Trace, outcomes: Sequence[Outcome], job: Job) -> bool:
 
 
 def _find_disagreement(baseline: Baseline) -> str:
-    """Return how the clean runs differ if that rules out comparing others with them."""
+    """Return why the fault-free runs differ too much to serve as a baseline, or an empty string if they agree well
+    enough.
+    """
     if unstable := baseline.list_unstable_objects():
         return f"only some of them end with {', '.join(unstable[:MAX_LISTED])}"
     if baseline.shared_steps < 2:

@@ -33,7 +33,10 @@ _MESSAGE: Final = msgspec.json.Decoder(Waiting | Outcome)
 
 
 class Pool:
-    """The runs of one exploration. `directory` is for their shared files, and is removed at the end."""
+    """Schedules the scenario runs of one `argosy explore`, and limits how many run at once.
+
+    `directory` holds the files that the runs share, and is removed at the end.
+    """
 
     def __init__(self, link: socket.socket, directory: str, jobs: int) -> None:
         self._link, self.directory = link, directory
@@ -52,9 +55,11 @@ class Pool:
         *,
         is_urgent: bool = True,
     ) -> Outcome | None:
-        """Wait for a turn, then perform the job that `build_job` returns, if any. Cancelling this ends the run.
+        """Wait for free capacity, then run the job that `build_job` returns and return its outcome, or None if it
+        returns no job.
 
-        `on_suspicion` is called if the run begins to wait for the operator to correct a difference.
+        Cancelling this ends the run. If the run sees a wrong state and starts waiting for the operator to correct it,
+        `on_suspicion` is called with that provisional failure. Urgent jobs are started first.
         """
         turn: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         heapq.heappush(self._queue, (not is_urgent, next(self._tickets), turn))
@@ -101,7 +106,10 @@ class Pool:
 
 @contextlib.contextmanager
 def open_pool(jobs: int) -> Iterator[Pool]:
-    """Start the process that forks runs. On exit, wait until it has removed everything. Raises SetupError."""
+    """Start the helper process that forks one child per scenario run, and yield a `Pool` that submits runs to it.
+
+    On exit, wait until the helper has cleaned up after all runs. Raises SetupError if it cannot start.
+    """
     ours, theirs = socket.socketpair()
     with theirs:
         # The command line sets PYTHONSAFEPATH for its own children, which would break an operator's imports.

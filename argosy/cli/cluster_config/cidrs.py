@@ -60,8 +60,10 @@ def assign_cidrs(
 
 
 def compare_ip_family(existing: ClusterConfig, ip_family: str) -> tuple[str, bool, bool]:
-    """Return the `--ip-family` check for `flag_values.reject_conflicting_flags`. Raises ValueError for an unknown
-    family.
+    """Compare `--ip-family` with an existing cluster, and return (flag name, whether it was given, whether it
+    matches).
+
+    `flag_values.reject_conflicting_flags` takes this tuple. Raises ValueError for an unknown family.
     """
     there = _family_name(tuple(map(ipaddress.ip_network, existing.service_cidrs)))
     return "--ip-family", bool(ip_family), _parse_ip_family(ip_family) == there

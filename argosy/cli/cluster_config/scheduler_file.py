@@ -19,9 +19,11 @@ SchedulerConfigOption = Annotated[
 def install_scheduler_config(
     path: str, layout: Layout, config: ClusterConfig, before_change: Callable[[], None] = lambda: None
 ) -> ClusterConfig:
-    """Store the scheduler configuration and return a config that uses it. An empty path changes nothing.
+    """Copy the scheduler configuration file at `path` into the cluster's files, and return a cluster config that uses
+    it.
 
-    Raises ValueError or OSError if the file is invalid or unreadable.
+    An empty path changes nothing. `before_change` is called just before a different configuration is saved. Raises
+    ValueError or OSError if the file is invalid or unreadable.
     """
     if not path:
         return config

@@ -122,7 +122,11 @@ def _apply_plan(
     progress: Progress,
     prestarted: PrestartedSupervisor | None,
 ) -> None:
-    """Start the cluster and apply the plan. Every step can be repeated."""
+    """Start the cluster, apply the manifests in `objects`, and carry out the extra startup steps in `plan`.
+
+    Those steps set up registries, a StorageClass, the number of etcd members and scheduled faults. Each is safe to
+    repeat after an interruption.
+    """
     from argosy.cli.startup import manifests, processes, resume
 
     if plan.registries is not None:
@@ -309,7 +313,11 @@ def _new_cluster(
 
 
 def _save_new(layout: Layout, config: ClusterConfig, options: UpOptions) -> ClusterConfig:
-    """Save a new cluster's files. The configuration comes last, as it makes the cluster exist."""
+    """Save a new cluster's scheduler configuration, audit policy and cluster config, and return the config with its
+    API port.
+
+    The cluster config is saved last, because a cluster counts as existing once that file does.
+    """
     from argosy.cli.cluster_config import scheduler_file
     from argosy.deploy.lifecycle import audit, launch
 

@@ -170,7 +170,10 @@ def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption 
 
 @contextlib.contextmanager
 def _changing_power_state(layout: Layout, command: str, node: str) -> Iterator[None]:
-    """Lock the cluster and record that a node is being switched on or off. Raises ConfigError, NotRunningError."""
+    """Hold the cluster's lock during the block, and record on disk that `command` is powering a node on or off.
+
+    Raises ConfigError for an unknown cluster or node, and NotRunningError if the cluster is stopped.
+    """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
 

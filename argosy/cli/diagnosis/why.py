@@ -34,7 +34,7 @@ EXIT_CHECK_FAILED: Final = 2
 
 
 class ClusterAccess(TypedDict):
-    """The values that suggested commands need in order to reach the same cluster."""
+    """The cluster name, context and kubeconfig path to put in the follow-up commands that `argosy why` suggests."""
 
     cluster: str
     context: str

@@ -154,7 +154,11 @@ def register(chaos: typer.Typer) -> None:
 
 
 def _command(build: Callable[..., JsonObject], *shared: Callable[..., None]) -> Callable[..., None]:
-    """Return a command with the flags of `build`, which returns the effect, and of the `shared` declarations."""
+    """Build an `argosy chaos pod` subcommand that injects the fault which `build` describes as JSON.
+
+    The subcommand's flags are the parameters of `build` and of the `shared` functions, which only declare common
+    flags.
+    """
     own, *others = (inspect.signature(each, eval_str=True).parameters for each in (build, *shared))
 
     def command(**flags: Any) -> None:

@@ -71,7 +71,11 @@ def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
 
 
 def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject] = (), its_flag: str = "") -> None:
-    """Print a table of faults. `its_flag` selects the cluster in suggested commands if it has no name."""
+    """Print a table of the active faults: `faults` on cluster components, and `objects` such as ApiFaults and
+    PodFaults.
+
+    The table suggests heal commands. If `cluster` is empty, they select the cluster with the flags in `its_flag`.
+    """
     its_flag = cluster_name_flag(cluster) if cluster else its_flag
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
     for item in (*map(fault_to_json, faults), *map(object_to_json, objects)):

@@ -34,6 +34,8 @@ ContextOption = Annotated[str, typer.Option("--context", help="Kubeconfig contex
 
 @dataclass(frozen=True)
 class Target:
+    """The cluster that an `argosy chaos` command acts on, with access to its fault objects in the API."""
+
     objects: FaultObjects
     cluster: str
     """The name of the cluster on this machine, or empty if it is reached through a kubeconfig."""
@@ -41,7 +43,11 @@ class Target:
     """The flags that select the same cluster in a suggested command, with a leading space."""
 
     def list_objects(self) -> Sequence[JsonObject]:
-        """Return the fault objects. A local cluster's API being down must not hide its other faults."""
+        """Return the cluster's faults that are API objects, such as ApiFaults and PodFaults.
+
+        If the API of a cluster on this machine is down, warn and return an empty list, so that its other faults can
+        still be listed.
+        """
         from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultsDisabled
 
         if not self.cluster:

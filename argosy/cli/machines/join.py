@@ -160,9 +160,10 @@ def _apply_cloud_metadata(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
 def _resume_or_rejoin(
     layout: Layout, server: tuple[str, int], token: JoinToken, progress: Progress, change: ChangeTracker
 ) -> bool:
-    """Finish an interrupted join of that cluster, or follow it to its new address. Return whether either applied.
+    """Handle `argosy join` on a machine that is already a node of the token's cluster.
 
-    Raises JoinError, DiscoveryError.
+    Finish an interrupted join, or reconnect the node if the control plane's address has changed. Return True if
+    either was done. Raises JoinError or DiscoveryError.
     """
     import asyncio
     from pathlib import Path
@@ -200,7 +201,10 @@ def _resume_or_rejoin(
 
 
 def _remove_leftovers(layout: Layout, progress: Progress) -> None:
-    """Remove leftovers of that name. Raises ValueError if this machine has a cluster of that name."""
+    """Remove anything that an earlier cluster with the same name left on this machine.
+
+    Raises ValueError if a cluster with that name still exists here.
+    """
     from argosy.deploy.lifecycle import cleanup, launch
     from argosy.deploy.spec import cluster
 

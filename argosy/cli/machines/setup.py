@@ -68,7 +68,10 @@ def setup(
 
 
 def _check_host() -> None:
-    """Print the problems that packages do not fix. They are not errors, as this may be an image for another host."""
+    """Run the host checks and print the problems that remain after installing packages.
+
+    They do not fail the command, because it may be preparing a machine image that will run on another host.
+    """
     from argosy.cli.machines import doctor
     from argosy.deploy.machine import preflight
     from argosy.deploy.machine.checks.result import CheckStatus

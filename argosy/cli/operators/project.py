@@ -51,7 +51,11 @@ def render(directory_name: str, kind: str, group: str, *, webhooks: bool) -> dic
 
 
 def _argosy() -> dict[str, str]:
-    """Return the requirements for Argosy. They name the source that it came from, as a bare name may be another's."""
+    """Return the quoted pip requirements for `argosy` and `argosy[cluster]`, keyed by template variable.
+
+    If Argosy was installed from a URL or repository, they point there, because the name on a package index may belong
+    to another project.
+    """
     installed = importlib.metadata.distribution("argosy")
     origin = json.loads(installed.read_text("direct_url.json") or "{}")
     source = f">={installed.version}"
@@ -63,7 +67,9 @@ def _argosy() -> dict[str, str]:
 
 
 def write(directory: Path, files: dict[str, str]) -> None:
-    """Write the files. Raises ValueError, before writing any, if one exists."""
+    """Write `files`, a map from relative path to text, into `directory`. If any already exists, write none and raise
+    ValueError.
+    """
     if taken := [name for name in files if (directory / name).exists() or (directory / name).is_symlink()]:
         raise ValueError(f"nothing was written, because {directory} already has {', '.join(taken)}: choose another")
     for name, text in files.items():

@@ -117,7 +117,10 @@ def _operators(module: ModuleType, variable: str) -> dict[Operator, str]:
 
 
 def _imported_from(roots: Sequence[Path], main: str) -> list[Path]:
-    """Return the top-level modules and packages that were imported from these directories, and that of `main`."""
+    """Return the paths of the top-level modules and packages that have been imported from the `roots` directories.
+
+    The top-level module or package that contains the module named `main` is always included.
+    """
     found: list[Path] = []
     if (spec := importlib.util.find_spec(main.partition(".")[0])) is not None:
         found += map(Path, spec.submodule_search_locations or [spec.origin or ""])

@@ -25,9 +25,13 @@ class ObjectSelection:
 
     @property
     def resource(self) -> str:
+        """The selected kind's resource name with its API group, such as `deployments.apps`."""
         return qualified_resource_name(self.kind)
 
     def object_key(self, namespace: str, name: str) -> str:
+        """Return an object's key in a recording: `RESOURCE/NAMESPACE/NAME`, or `RESOURCE/NAME` if it is
+        cluster-scoped.
+        """
         return f"{self.resource}/{namespace}/{name}" if self.kind.namespaced else f"{self.resource}/{name}"
 
     def matches(self, key: str, namespace: str) -> bool:

@@ -34,6 +34,10 @@ _OPS: Final = {"create": "created", "update": "updated", "delete": "deleted"}
 
 @dataclass(frozen=True)
 class RecordingQuery:
+    """A parsed `argosy recording show` command: the loaded recording, the time range and the kubectl-style
+    arguments.
+    """
+
     history: History
     arguments: Sequence[str]
     """The arguments after the verb."""
@@ -49,13 +53,17 @@ class RecordingQuery:
 
     @property
     def effective_namespace(self) -> str:
-        """The namespace for kubectl's verbs, which fall back to `default`."""
+        """The namespace to query: the one given on the command line, or `default` as in kubectl. Empty means all
+        namespaces.
+        """
         return "default" if self.namespace is None else self.namespace
 
     def selections(self) -> list[ObjectSelection]:
+        """Parse the command's arguments, such as `pods web-0`, into the kinds and names that they select."""
         return resources.parse_selections(self.arguments, resources.known_kinds(self.history, self.at_s))
 
     def format_offset(self, t: float) -> str:
+        """Format a Unix time as seconds since the start of the recording, such as `12.345s`."""
         return f"{max(0.0, t - self.history.start_s):.3f}s"
 
     def key_filter(self) -> Callable[[str], bool]:

@@ -61,7 +61,11 @@ def report_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -
 
 
 def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_port: int) -> None:
-    """Start the cluster's process. `new` has the flags if the cluster is new. Raises ValueError, LaunchError."""
+    """Start the single process of an API-only cluster, wait until it is ready, and print how to use it.
+
+    `new` holds the `argosy up` flags if the cluster is being created, and is None if it exists. Raises ValueError or
+    LaunchError.
+    """
     from argosy.deploy.lifecycle import audit, cleanup, launch
     from argosy.deploy.lifecycle.api_only import PendingControlPlane
     from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs

@@ -105,7 +105,10 @@ def _configuration(
 
 
 def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
-    """Start the control plane, and roll back on failure. After Ctrl-C, `argosy up` or `argosy down` takes over."""
+    """Register this control plane's etcd member and start its processes. On an error, try to undo the join.
+
+    Ctrl-C undoes nothing: the user can then finish the join with `argosy up` or undo it with `argosy down`.
+    """
     try:
         launch.write_cluster_files(config, layout)
         with progress.step(f"{build_topology(layout, config).etcd_members[0].name} is registered with etcd"):

@@ -17,6 +17,7 @@ def target_node_state(config: ClusterConfig) -> str:
 
 
 def print_remaining_steps(config: ClusterConfig) -> None:
+    """Print what the user must still install if the cluster has no built-in CNI plugin or no Service proxy."""
     if config.has_builtin_cni and config.proxy_mode != "none":
         return
     from argosy.deploy.linux import cgroups

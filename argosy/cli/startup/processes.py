@@ -210,7 +210,9 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
 
 
 async def wait_pods(api: Client, layout: Layout, names: Sequence[str]) -> None:
-    """Wait until the pods of nodes that have booted run again, and name those that take too long."""
+    """Wait until the pods on the freshly booted nodes in `names` are running again. Print a note about pods that take
+    too long.
+    """
     from argosy.deploy.lifecycle.crash_safety import node_boots
 
     if late := await node_boots.wait_for_restarted_pods(api, layout, names):

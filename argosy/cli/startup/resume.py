@@ -42,6 +42,7 @@ class StartPlan:
 
     @property
     def etcd_files(self) -> EtcdTlsFiles:
+        """The TLS files for connecting to an external etcd."""
         return EtcdTlsFiles(**self.files)
 
 
@@ -82,7 +83,11 @@ def finish_member_changes(layout: Layout, config: ClusterConfig, progress: Progr
 
 
 def rerun_interrupted_commands(layout: Layout) -> None:
-    """Run the other interrupted commands again. The cluster is up, and the caller no longer holds its lock."""
+    """Rerun each interrupted `argosy node remove` or `argosy addons` command in a subprocess.
+
+    The cluster must be up, and the caller must have released the cluster's lock. Raises LaunchError if a command
+    fails.
+    """
     for record in unfinished.list_interrupted(layout, ("node remove", *unfinished.ADDON_COMMANDS)):
         print(f"Finishing the interrupted `{record}`.", flush=True)
         words = [*record.command.split(), record.subject, *record.details.get("flags", ()), "--name", layout.name]

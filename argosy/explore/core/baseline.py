@@ -23,10 +23,11 @@ _RANDOM_TEXT: Final = re.compile(r'"(?=.*[A-Za-z]).{8,}"')
 
 
 class Baseline:
-    """What the clean runs have in common.
+    """The expected outcome of a test scenario, learned from the traces of its clean runs (runs without a fault).
 
-    `ignored` holds the user's patterns `KIND` or `KIND:PATH`. The first trace's steps are the reference: a step has
-    an expected state only if every clean run took the same steps up to it. The last step always has one.
+    `ignored` holds the user's patterns, `KIND` or `KIND:PATH`, for what not to compare. The first trace's steps are
+    the reference: a step has an expected state only if every clean run took the same steps up to it. The last step
+    always has one.
     """
 
     def __init__(self, traces: Sequence[Trace], ignored: Sequence[str] = ()) -> None:
@@ -50,7 +51,11 @@ class Baseline:
         self._varying = {field for states in self._states.values() for field in _varying_fields(states)}
 
     def match_step(self, index: int, step: Step, trace: Trace, *, is_last: bool = False) -> int | None:
-        """Return the index of the clean step that a run's step repeats, -1 for the last, or None if there is none."""
+        """Return the index of the baseline step whose expected state applies to step number `index` of another run.
+
+        That is `index` if the fault-free runs took the same step there. Otherwise it is -1 (the final state) if
+        `is_last` is set, or else None.
+        """
         if index < self.shared_steps and self._label(step, trace) == self._label(self.steps[index], self.traces[0]):
             return index
         return -1 if is_last else None
@@ -66,11 +71,14 @@ class Baseline:
         return sorted(f"{ref}: {path}" for ref, path in self._varying)
 
     def exists_after(self, index: int, stable: Ref) -> bool:
-        """Return whether an object with this stable name exists after a step in every clean run."""
+        """Return whether an object exists after scenario step `index` in every fault-free run.
+
+        `stable` refers to the object with the random parts of its name replaced by `*`.
+        """
         return all(stable in state for state in self._states.get(index, self._states[-1]))
 
     def compare(self, index: int, objects: Sequence[tuple[Ref, JsonObject]], trace: Trace) -> list[Difference]:
-        """Return how a run's objects differ from the state after the clean step `index`."""
+        """Return how a run's objects differ from those that the fault-free runs had after scenario step `index`."""
         actual, states = self._normalize(objects, trace), self._states[index]
         written = {self.names.of(ref, trace) for ref in trace.written}
         if not written <= self._written:
@@ -90,7 +98,12 @@ class Baseline:
         return found + list(self._broken_copies(states, actual))
 
     def find_extra_effects(self, trace: Trace, point: Point | None) -> list[Difference]:
-        """Return what the operator has created or deleted more often than any clean run had after as many steps."""
+        """Return the objects that the operator created or deleted more often than in any fault-free run of as many
+        steps.
+
+        Random values that it regenerated, such as passwords, are reported too. `point` is the injected fault: if it
+        caused stale reads, some repetition is tolerated.
+        """
         usual: Counter[tuple[EffectKind, Ref]] = Counter()
         steps = len(trace.steps) if len(trace.steps) <= self.shared_steps else math.inf
         for clean in self.traces:
@@ -123,7 +136,10 @@ class Baseline:
         return [Difference("replaced", *field, "", "") for field in sorted(fields) if not self._is_ignored(*field)]
 
     def _deleted_needed_object(self, ref: Ref, trace: Trace) -> bool:
-        """Return whether the operator, unlike in clean runs, deleted an object in a step after which it exists."""
+        """Return whether the operator deleted an object during a scenario step at whose end the object should exist.
+
+        Deletions that also happen in fault-free runs do not count.
+        """
 
         def count_by_step(trace: Trace) -> Counter[int]:
             deletions = (item for item in trace.effects if item.action == "deleted" and not item.is_orphan)
@@ -153,7 +169,12 @@ class Baseline:
                 yield Difference("field", ref, path, _show(ref, path, wanted), _show(ref, path, found))
 
     def _broken_copies(self, states: Sequence[State], actual: State) -> Iterator[Difference]:
-        """Yield the fields that hold a copy of another's random value, such as a password, in clean runs only."""
+        """Yield a difference for each field that should be a copy of another field's random value, but is not in
+        `actual`.
+
+        An example is a password stored in two Secrets. `states`, from the fault-free runs, show which fields should
+        be equal.
+        """
         copies: dict[tuple[Values, ...], list[Field]] = defaultdict(list)
         for ref, path in sorted(self._varying):
             values = tuple(_values_of(state, (ref, path)) for state in states)
@@ -198,14 +219,21 @@ def _is_within(path: str, pattern: str) -> bool:
 
 
 def _is_cleared_condition(path: str, expected: dict[str, Values], actual: dict[str, Values]) -> bool:
-    """Return whether the path is in a False condition that clean runs lack, such as a `Degraded` that is over."""
+    """Return whether a field path is inside a status condition that is False in `actual` and absent from `expected`.
+
+    An example is `Degraded=False`, left behind after the operator has recovered from a fault.
+    """
     condition = _CONDITION.match(path)
     status = f"{condition[1]}.status" if condition else ""
     return status not in expected and actual.get(status) == ('"False"',)
 
 
 def _has_random_keys(path: str, clean: Sequence[Objects]) -> bool:
-    """Return whether the path is in a map that has a key of its own in every clean run."""
+    """Return whether a field path is inside a map whose keys look random.
+
+    `clean` holds the object's fields from each fault-free run. The keys look random if each run has a key that not
+    all runs share.
+    """
     parent = path.rpartition(".")[0]
     keys = [{key for key in objects.fields if key.rpartition(".")[0] == parent} for objects in clean]
     shared = set.intersection(*keys)

@@ -22,7 +22,10 @@ Symptoms = frozenset[tuple[str, ...]]
 
 
 class Difference(Struct, frozen=True):
-    """One way in which a run differs from the clean runs: a field's value, or else a number of objects or effects."""
+    """One way in which a run with a fault differs from the fault-free runs.
+
+    It is either a field's value, the number of objects, or how often the operator created or deleted an object.
+    """
 
     aspect: Literal["count", "field", "copy", "created", "deleted", "replaced"]
     target: Ref
@@ -71,7 +74,9 @@ class Failure(Struct):
 
     @property
     def symptoms(self) -> Symptoms:
-        """What went wrong, without the values and numbers that vary with the fault point."""
+        """A fingerprint of this failure, used to group similar ones. It omits values and counts that depend on the
+        fault's timing.
+        """
         if self.reason != "differs":
             last_line = self.output[-1] if self.output and self.reason == "exit" else ""
             words = re.findall(r"\b[A-Za-z]+\b", last_line)[:3]
@@ -85,7 +90,9 @@ class Failure(Struct):
 
 
 class Finding(Struct):
-    """A failure that a replay has confirmed, and the other points that fail in the same way."""
+    """A reported operator bug: a failure that a replay has reproduced, and the other injected faults that fail in the
+    same way.
+    """
 
     point: Point
     failure: Failure
@@ -97,7 +104,10 @@ class Finding(Struct):
 
 
 def have_same_cause(first: Failure, second: Failure) -> bool:
-    """Return whether one failure's symptoms include the other's, as when a crash one write later loses less."""
+    """Return whether two failures probably have the same cause: the symptoms of one are a subset of the other's.
+
+    A subset is enough because, for example, a crash one write later leaves fewer objects wrong.
+    """
     return first.symptoms <= second.symptoms or second.symptoms <= first.symptoms
 
 
@@ -108,7 +118,10 @@ def find_group(failure: Failure, findings: Iterable[Finding]) -> Finding | None:
 
 
 def subtract(failure: Failure, clean: Sequence[Failure]) -> Failure | None:
-    """Return a failure without what also went wrong in runs with no fault, or None if nothing is left."""
+    """Return `failure` without the problems that also occur in `clean`, the failures of fault-free runs.
+
+    Return None if no problem is left.
+    """
     if failure.reason != "differs":
         return None if any(other.symptoms == failure.symptoms for other in clean) else failure
     usual = {(item.aspect, item.target, item.path) for other in clean for item in other.differences}

@@ -12,10 +12,10 @@ _WORD: Final = re.compile(r"[^-.]+")
 
 
 class StableNames:
-    """The random parts of names, learned from clean runs.
+    """Replaces the random parts of object names with `*`, so that objects can be matched between runs of a scenario.
 
-    The API server's generated names are known from `generateName`. Any other random part is a word that is missing
-    from some clean run's names.
+    The random parts are learned from fault-free runs. Suffixes that the API server adds are known from
+    `generateName`. Any other word counts as random if it is missing from the names in some run.
     """
 
     def __init__(self, traces: Sequence[Trace]) -> None:
@@ -25,13 +25,19 @@ class StableNames:
         self._patterns = {self._mask(name) for run in names for name in run}
 
     def of_name(self, name: str, trace: Trace) -> str:
-        """Return the stable form of a name from `trace`. A name unlike any of the clean runs stays as it is."""
+        """Return an object name from the run in `trace` with its random parts replaced by `*`.
+
+        A name that fits no pattern seen in the fault-free runs keeps its words.
+        """
         name = _without_suffix(name, trace)
         masked = self._mask(name)
         return masked if masked in self._patterns else name
 
     def of(self, ref: Ref, trace: Trace) -> Ref:
-        """Return the stable form of a reference from `trace`. Several objects may share it."""
+        """Return an object reference with the random parts of its name and namespace replaced by `*`.
+
+        `trace` is the run that it comes from. Several objects may give the same result.
+        """
         return Ref(ref.kind, ref.resource, self.of_name(ref.namespace, trace), self.of_name(ref.name, trace))
 
     def _mask(self, name: str) -> str:

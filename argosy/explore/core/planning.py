@@ -27,7 +27,11 @@ _ORDER: Final = (
 
 
 def plan_points(baseline: Baseline) -> list[Point]:
-    """Return every point that is worth a run, in an order that lets any prefix cover the most ground."""
+    """Return the fault points to test, each being one fault at one moment of the scenario.
+
+    Different kinds of faults and requests come first, so that an exploration that stops early has still covered a
+    wide variety.
+    """
     points = [point for trace in baseline.traces for point in _request_points(baseline, trace)]
     points += _watch_points(baseline)
     points += _stale_points(baseline)
@@ -35,7 +39,10 @@ def plan_points(baseline: Baseline) -> list[Point]:
 
 
 def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
-    """Yield the faults on single requests. A random name is left out, so its point counts all names instead."""
+    """Yield the faults that can be injected into each API request that the operator made in a fault-free run.
+
+    If an object's name is random, the fault selects the request by its position among the requests for any name.
+    """
     earlier: dict[tuple[int, str, str], list[Call]] = defaultdict(list)
     repeats: Counter[tuple[object, ...]] = Counter()
     for call in trace.calls:
@@ -64,7 +71,9 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
 
 
 def _watch_points(baseline: Baseline) -> Iterator[Point]:
-    """Yield the faults on watches, and the restarts that miss events."""
+    """Yield the faults that delay, drop or break the operator's watches, or keep the operator down while objects
+    change.
+    """
     trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
     scripted = {ref.resource for step in steps for ref in step.written}
     changed = scripted | {ref.resource for ref in trace.written}
@@ -86,7 +95,10 @@ def _watch_points(baseline: Baseline) -> Iterator[Point]:
 
 
 def _span_ends(baseline: Baseline, first: int) -> Iterator[int]:
-    """Yield the steps up to which the scenario can go from `first` without any reaction from the operator."""
+    """Yield the index of each scenario step at which a fault that begins at step `first` could end.
+
+    Such a fault keeps the operator from reacting, so it cannot extend to a step that depends on the operator's work.
+    """
     trace = baseline.traces[0]
     yield first
     for last in range(first + 1, min(first + MAX_SPAN, baseline.shared_steps)):
@@ -100,7 +112,10 @@ def _span_ends(baseline: Baseline, first: int) -> Iterator[int]:
 
 
 def _stale_points(baseline: Baseline) -> Iterator[Point]:
-    """Yield the restarts onto an old view, first those in which a deletion would hit an object that exists again."""
+    """Yield the faults that restart the operator and serve it an outdated view of the cluster.
+
+    Those that could make it repeat an old deletion on an object that has since been recreated come first.
+    """
     trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
     cached = {call.target.resource for call in trace.calls if call.can_be_stale and call.verb in READS}
     actions = [index for index, step in enumerate(steps) if step.written and not step.is_start]
@@ -119,7 +134,10 @@ def _stale_points(baseline: Baseline) -> Iterator[Point]:
 
 
 def _interleave(points: Iterable[Point]) -> list[Point]:
-    """Order points so that the faults take turns, and each hits every sort of request once before it repeats one."""
+    """Sort fault points so that the fault types alternate.
+
+    Each type is tried once on every combination of verb and resource before any combination is repeated.
+    """
     seen: Counter[tuple[object, ...]] = Counter()
     by_fault: dict[str, list[tuple[int, bool, Point]]] = defaultdict(list)
     for point in points:

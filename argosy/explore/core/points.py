@@ -27,9 +27,10 @@ _VERBS: Final = {"deletecollection": "deletion of all", "create": "creation of",
 
 
 class Point(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True):
-    """A fault and when it strikes. Empty selectors match every request.
+    """A fault point: one fault, and the scenario step and operator request at which to inject it.
 
-    Requests are counted from the start of `step`, so that a run's timing in earlier steps does not shift the point.
+    An empty `verb`, `resource`, `namespace` or `name` matches every request. Requests are counted from the start of
+    `step`, so that a run's timing in earlier steps does not change which request is hit.
     """
 
     fault: str
@@ -95,7 +96,10 @@ def describe_point(point: Point, steps: list[str]) -> str:
 
 
 def build_api_faults(point: Point, users: list[str], revision: int = 0) -> list[JsonObject]:
-    """Return the ApiFaults that inject a point for some users. `revision` is the view of a stale restart."""
+    """Build the ApiFault objects that inject the fault `point` into the API requests of `users`.
+
+    `revision` is the old resourceVersion that reads are served from, and only applies to a `stale-restart` fault.
+    """
     selectors = {"resources": point.resource}
     request = {"verbs": point.verb, "namespaces": point.namespace, "names": point.name}
     is_throttled = point.fault in ("throttle", "reconnect")

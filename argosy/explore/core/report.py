@@ -22,6 +22,10 @@ ReplayCommand = Callable[[Point], str]
 
 @dataclass
 class Report:
+    """The result of `argosy explore`: the planned faults, the outcome of each one that was tried, and the bugs
+    found.
+    """
+
     steps: list[str] = field(default_factory=list)
     points: list[Point] = field(default_factory=list)
     results: dict[Point, Result] = field(default_factory=dict)
@@ -37,7 +41,7 @@ class Report:
 
     @property
     def tested(self) -> int:
-        """The number of planned points that were run."""
+        """The number of planned fault points (one fault at one moment) that have been tried."""
         return sum(point in self.results for point in self.points)
 
 

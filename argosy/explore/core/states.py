@@ -53,7 +53,10 @@ Values = tuple[str, ...]
 
 @dataclass(frozen=True)
 class Objects:
-    """The objects that share a stable name. There are several only if their names are generated."""
+    """The count and field values of the objects whose names are equal once their random parts are masked.
+
+    There is more than one such object only if their names are generated.
+    """
 
     count: int
     fields: dict[str, Values]
@@ -112,10 +115,11 @@ def normalize(
     compared: Collection[Ref],
     with_status: Collection[str],
 ) -> State:
-    """Return the state of the objects whose stable names are in `compared`.
+    """Reduce a run's objects to field values that can be compared between runs, with UIDs, times and random names
+    masked.
 
-    The status of a built-in kind is left out unless its resource is in `with_status`, because Kubernetes' own
-    controllers write it.
+    Only objects whose masked reference is in `compared` are included. The status of a built-in kind is left out
+    unless its resource is in `with_status`, because Kubernetes' own controllers write it.
     """
     objects = list(objects)
     mask = _masker(trace, names, {meta.uid(obj) for _, obj in objects})

@@ -58,7 +58,7 @@ class Call(Struct, frozen=True):
 
 
 class Effect(Struct, frozen=True):
-    """A creation or deletion by the operator."""
+    """A record that the operator created or deleted an object during a scenario step."""
 
     action: EffectKind
     step: int
@@ -89,6 +89,10 @@ class Step(Struct):
 
 
 class Trace(Struct):
+    """Everything observed in one run of a scenario: the operator's requests and changes, and the objects after each
+    step.
+    """
+
     steps: list[Step] = []
     calls: list[Call] = []
     effects: list[Effect] = []
