@@ -47,11 +47,15 @@ class Published:
 
     @property
     def authorities(self) -> list[str]:
+        """The PEM bundles of the front-proxy CA and the client CA, leaving out any that is not set."""
         return [item for item in (self.proxy_ca, self.client_ca) if item]
 
 
 def published(data: Mapping[str, str]) -> Published:
-    """Parse the ConfigMap's data. Raises ValueError if a list is not a JSON list of strings."""
+    """Parse the data of the extension-apiserver-authentication ConfigMap into authentication settings.
+
+    Raises ValueError if a `requestheader-*` list of names or headers is not a JSON list of strings.
+    """
 
     def names(key: str, *, lower: bool = True) -> tuple[str, ...]:
         found = orjson.loads(data.get(f"requestheader-{key}") or "[]")
@@ -101,9 +105,11 @@ class Trust:
         return self.published
 
     async def user(self, certificate: bytes, subject: object, headers: Sequence[tuple[str, str]]) -> User:
-        """Return the user who made a request. Raises ApiError 401 if the bearer token is invalid.
+        """Authenticate a request by front-proxy headers, client certificate or bearer token, and return its user.
 
-        `certificate` is the DER client certificate that the TLS handshake verified, or empty if there was none.
+        `certificate` is the DER client certificate that the TLS handshake verified, or empty if there was none, and
+        `subject` is that certificate's subject. A request without accepted credentials gets the anonymous user.
+        Raises ApiError 401 if the bearer token is invalid.
         """
         trusted = await self.refresh()
         lower = [(name.lower(), value) for name, value in headers]
@@ -125,7 +131,10 @@ class Trust:
         return found
 
     def _is_signed(self, certificate: bytes, ca_pem: str) -> bool:
-        """Return whether this particular CA issued a certificate. The handshake accepts any of the CAs."""
+        """Return whether the CA in `ca_pem` issued a DER client certificate.
+
+        The TLS handshake accepts both the front-proxy CA and the client CA, so it does not tell which one did.
+        """
         if not ca_pem:
             return False
         key = (hashlib.sha256(certificate).digest(), ca_pem)

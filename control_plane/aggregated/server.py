@@ -95,7 +95,11 @@ class AggregatedServer:
                 await asyncio.wait_for(self._runner.cleanup(), SHUTDOWN_S)
 
     def _load_client_cas(self) -> None:
-        """Make TLS handshakes accept every published CA. `Trust` checks afterwards which one issued a certificate."""
+        """Make TLS handshakes accept client certificates from each CA in the extension-apiserver-authentication
+        ConfigMap.
+
+        `Trust` checks later, for each request, which of these CAs issued the certificate.
+        """
         for authority in self._trust.published.authorities:
             if authority not in self._accepted and self._tls is not None:
                 try:
@@ -152,9 +156,11 @@ class AggregatedServer:
         return user
 
     def _resource(self, place: Place, verb: str) -> ApiResource | None:
-        """Return the requested resource, or None if it is unlisted and the group has `any_resource`.
+        """Return the served resource that a request path refers to, after checking its scope and the request's verb.
 
-        Raises ApiError 404 for an unknown resource or a wrong scope, and 405 for an unsupported verb.
+        Return None if the resource is not listed in discovery but its group version accepts any resource name
+        (`any_resource`). Raises ApiError 404 for an unknown resource or a wrong scope, and 405 for an unsupported
+        verb.
         """
         missing = errors.status_error(404, "NotFound", "the server could not find the requested resource")
         found = next((g for g in self._groups if (g.group, g.version) == (place.group, place.version)), None)

@@ -244,7 +244,7 @@ def _encryption(config: Config, host: Host, network: Network, kinds: Iterable[Ki
 
 
 def _feeder(store: EtcdStorage, resources: ResourceRegistry) -> CacheFeeder:
-    """Build the feeder that fills every resource's watch cache from etcd."""
+    """Return a CacheFeeder, which fills the watch caches from etcd, with every resource's cache added to it."""
     feeder = CacheFeeder(store)
     for cache in resources.caches():
         feeder.add_cache(cache)

@@ -75,6 +75,7 @@ class RequestMetrics:
         return counted
 
     def count_termination(self, request: ApiRequest, code: int) -> None:
+        """Count a request that was rejected with status `code` in `apiserver_request_terminations_total`."""
         key = (*self._row(request), str(code))
         self.terminations[key] = self.terminations.get(key, 0) + 1
 
@@ -103,9 +104,10 @@ class RequestMetrics:
             self.body_sizes.observe(len(request.body), request.resource.group, request.resource.plural, request.verb)
 
     def metric_families(self, others: Mapping[tuple[str, int], int]) -> list[list[str]]:
-        """Render the request metrics. `others` counts non-resource requests by verb and code.
+        """Render the request metrics in the Prometheus text format, as one list of lines per metric family.
 
-        This bypasses prometheus_client, which would need about 0.1 s for these thousands of lines.
+        `others` counts non-resource requests by verb and code. This bypasses prometheus_client, which would need
+        about 0.1 s for these thousands of lines.
         """
         from argosy.daemon.exposition import render_family, render_histogram
 
@@ -154,7 +156,10 @@ def object_count_metrics(resources: ResourceRegistry) -> Iterator[MetricLines]:
 
 
 def bookmark_metrics(feeder: CacheFeeder) -> Iterator[MetricLines]:
-    """Yield the count of etcd bookmarks. One etcd watch feeds all resources, so the resource label is empty."""
+    """Yield the metric `etcd_bookmark_total`, which counts the progress notifications received from etcd.
+
+    Its resource label is empty, because a single etcd watch fills the watch caches of all resources.
+    """
     from argosy.daemon.exposition import render_family
 
     about = "Progress notifications received from etcd"
@@ -203,7 +208,11 @@ class ApiServerMetrics:
         self.audit = AuditCounters()
 
     def observe_request(self, verb: str, code: int, seconds: float, *, served: bool = False) -> None:
-        """Record a finished request. `served` means that the pipeline has already counted it by resource."""
+        """Record the latency of a finished request, and count it as a non-resource request unless `served` is set.
+
+        `served` means that the request reached a resource, and is therefore already counted in the per-resource
+        metrics.
+        """
         if not served:
             self.non_resource_counts[verb, code] = self.non_resource_counts.get((verb, code), 0) + 1
         row = self.seconds.get(verb)
@@ -213,6 +222,7 @@ class ApiServerMetrics:
         row[-1] += seconds
 
     def count_listed_objects(self, objects: int) -> None:
+        """Add to the count of objects that list responses have returned."""
         self.listed_objects += objects
 
     def observe_certificate_expiry(self, remaining_s: float) -> None:

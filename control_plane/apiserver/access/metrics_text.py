@@ -75,4 +75,5 @@ def _flows(control: FlowControl) -> list[Metric]:
 
 
 def build_collector(metrics: ApiServerMetrics) -> Collector:
+    """Return a prometheus_client collector that exposes the API server's metrics."""
     return _Collector(metrics)

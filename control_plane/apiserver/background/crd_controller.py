@@ -70,8 +70,9 @@ class CrdController:
         self._timers: dict[str, asyncio.TimerHandle] = {}
 
     async def catch_up(self) -> None:
-        """Wait up to CATCH_UP_TIMEOUT_S until the CRDs now in etcd are processed. Raises ApiError if the caches
-        cannot sync.
+        """Wait until this controller has processed every CRD that is now in etcd, but at most CATCH_UP_TIMEOUT_S.
+
+        Raises ApiError if the watch caches cannot catch up with etcd first.
         """
         await self._context.feeder.wait_until_consistent()
         if self._watcher is not None and self._watcher.pending_count:

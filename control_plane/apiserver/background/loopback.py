@@ -1,4 +1,7 @@
-"""Write objects through the pipeline as the API server itself, while other API servers may be writing the same."""
+"""Create and update objects as `system:apiserver` through the server's own request pipeline, without a network call.
+
+The helpers tolerate other API servers writing the same objects at the same time.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,7 @@ async def create_missing(pipeline: RequestPipeline, objects: Sequence[JsonObject
 
 
 def _is_missing(pipeline: RequestPipeline, obj: JsonObject) -> bool:
-    """Return whether the object is absent from the cache. Objects of kinds that are not served never count."""
+    """Return whether the object's kind is served and its watch cache has no object with that namespace and name."""
     served = _resource_of(pipeline, obj)
     return served is not None and served.cache.get(served.cache_key(meta.namespace(obj), meta.name(obj))) is None
 

@@ -1,8 +1,9 @@
-"""Write an API server's part of a recording: all etcd changes, their authors, rejected requests and warnings.
+"""Write this API server's data to a cluster recording: all etcd changes, their authors, rejected requests and
+warnings.
 
-The recorder hooks into the feeder, the store and the pipeline only while recording is on. Objects are written as the
-bytes that etcd sent. Expensive work, such as computing patches and searching for tokens, is left to the reader
-(`argosy.recording.follower`).
+The recorder hooks into the etcd watch, the storage layer and the request pipeline only while recording is on. Objects
+are written as the bytes that etcd sent. Expensive work, such as computing patches and searching for tokens, is left
+to the reader (`argosy.recording.follower`).
 """
 
 from __future__ import annotations
@@ -45,12 +46,18 @@ _request: ContextVar[ApiRequest | None] = ContextVar("recorded request", default
 
 
 class ChangeRecorder:
-    """Writes one API server's etcd changes and rejected requests to a cluster recording.
-    `look` starts or stops recording according to the recording's directory. Load the caches before calling it.
+    """Writes one API server's etcd changes and rejected requests to a cluster recording, a log of the cluster's
+    history.
+
+    `sync_recording_state` starts or stops recording according to the settings in the recording's directory. Load the
+    watch caches before calling it.
     """
 
     def __init__(self, pipeline: RequestPipeline, part: PartWriter, *, is_encrypted: bool) -> None:
-        """Create the recorder. `is_encrypted` means that values in etcd may be encrypted."""
+        """Create a recorder that writes to `part`, this server's share of the cluster recording.
+
+        `is_encrypted` means that values in etcd may be encrypted.
+        """
         self._is_encrypted = is_encrypted
         self._pipeline = pipeline
         self._feeder = pipeline.context.feeder
@@ -64,15 +71,22 @@ class ChangeRecorder:
         """Pending authors. Both lists are formatted only when the part is flushed, which is far cheaper in bulk."""
 
     def sync_recording_state(self) -> None:
+        """Reload the cluster recording's settings, and start or stop recording accordingly.
+
+        If recording is already on, first record the etcd revision that this server has reached.
+        """
         if self.part.is_recording:
             self.part.add(encode_line({"type": "reached", "t": self.part.clock.now(), "rev": self._feeder.revision}))
         self.part.reload_settings()
         self._hook()
 
     async def handle_sync_request(self, _line: bytes) -> bool:
-        """Catch up with etcd, start or stop recording as requested, and return False if writing the recording fails.
-        If etcd responds in time, the recording includes every write that was acknowledged before the call. This
-        implements `argosy.recording.control_socket.NotificationHandler`.
+        """Handle a request on the recording's control socket: catch up with etcd, then start or stop recording as
+        configured.
+
+        Return False if writing the recording is failing, and True otherwise. If etcd responds in time, the recording
+        includes every write that was acknowledged before the call. This implements
+        `argosy.recording.control_socket.NotificationHandler`.
         """
         with contextlib.suppress(ApiError, TimeoutError):
             await asyncio.wait_for(self._feeder.wait_until_consistent(), CATCH_UP_TIMEOUT_S)
@@ -105,9 +119,13 @@ class ChangeRecorder:
     # ---- what the feeder tells
 
     def on_reload(self) -> None:
+        """Restart the recording from the current state of all objects, after the watch caches were reloaded from
+        etcd.
+        """
         self.part.restart_from_state()
 
     def on_events(self, events: Sequence[pb.Event]) -> None:
+        """Queue a batch of etcd watch events to be written to the recording."""
         was_empty, now_s = not self._changes, self._now()
         for event in events:
             kv = event.kv
@@ -165,7 +183,10 @@ class ChangeRecorder:
         return result
 
     def _record_author(self, revision: int) -> None:
-        """Record the author of a revision. The change itself may be recorded earlier, later or by another server."""
+        """Record the user, field manager and verb of the current request as the author of an etcd revision.
+
+        The object change at that revision is recorded separately: earlier, later or by another API server.
+        """
         request = _request.get()
         if request is not None:
             author = _fields_of_author(

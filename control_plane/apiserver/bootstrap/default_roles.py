@@ -24,6 +24,7 @@ from argosy.objects.types import JsonObject
 
 
 def leader_election_rules(name: str) -> tuple[JsonObject, ...]:
+    """Return the RBAC rules that a component needs for leader election with the Lease called `name`."""
     return (
         rule("create", "coordination.k8s.io", "leases"),
         rule("get list watch update", "coordination.k8s.io", "leases", name),
@@ -339,7 +340,10 @@ AGGREGATED_ROLES: Final[dict[str, tuple[str, tuple[JsonObject, ...]]]] = {
 
 
 def initial_aggregated_rules(name: str) -> list[JsonObject]:
-    """Return the initial rules of the admin, edit or view ClusterRole. Each includes the next."""
+    """Return the initial rules of the ClusterRole `name`, which is admin, edit or view.
+
+    The rules of admin include those of edit, which include those of view.
+    """
     order = ["admin", "edit", "view"]
     wanted = order[order.index(name) :]
     return [item for into, rules in AGGREGATED_ROLES.values() if into in wanted for item in rules]

@@ -33,7 +33,9 @@ log = logs.get("apiserver.bootstrap.kubernetes_service")
 
 
 async def ensure_service(parts: ServerComponents, config: Config) -> None:
-    """Create the Service, if it is missing, with the first IP of the Service CIDR. Raises ApiError on failure."""
+    """Create the `kubernetes` Service with the first IP of the Service CIDR, unless it exists. Raises ApiError on
+    failure.
+    """
     first = parts.allocator.addresses.configured_ranges[0]
     service: JsonObject = {
         "apiVersion": "v1",

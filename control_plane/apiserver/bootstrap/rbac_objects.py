@@ -44,10 +44,12 @@ async def ensure_default_rbac(pipeline: RequestPipeline) -> None:
 
 
 def _legacy_kubelet_bindings(resources: ResourceRegistry) -> list[JsonObject]:
-    """Return the temporary binding that kubelets of release `9f4c623` need during an upgrade, if any.
+    """Return a temporary ClusterRoleBinding that lets old kubelets read all Nodes during an upgrade, or [] if
+    unneeded.
 
-    Those kubelets read every Node to maintain their routes, and keep running while the control plane is upgraded.
-    Such a cluster has Nodes but not yet the role. `argosy up` replaces the kubelets and then deletes the binding.
+    Kubelets of release `9f4c623` read every Node to maintain their routes, and keep running while the control plane
+    is upgraded. Such a cluster is recognized by having Nodes but not yet the ClusterRole OLD_KUBELETS_ROLE. `argosy
+    up` replaces the kubelets and then deletes the binding.
     """
     roles, nodes = (
         resources.storage_resource(RBAC_GROUP, "clusterroles"),
@@ -61,7 +63,10 @@ def _legacy_kubelet_bindings(resources: ResourceRegistry) -> list[JsonObject]:
 
 
 def _reconcile(present: JsonObject, wanted: JsonObject) -> JsonObject | None:
-    """Return `present` with its missing rules and subjects added, or None if none are missing."""
+    """Return a copy of the role or binding `present` with the rules and subjects that it lacks from `wanted` added.
+
+    Return None if it lacks none.
+    """
     new = dict(present)
     if wanted.get("rules") and not wanted.get("aggregationRule"):
         lost = uncovered_rules(present.get("rules") or [], wanted["rules"])

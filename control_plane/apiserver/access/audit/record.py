@@ -97,8 +97,10 @@ class AuditRecord:
             self.annotate(key, value, level)
 
     def add_latency(self, part: str, seconds: float, *, concurrent: bool = False) -> None:
-        """Add time to the latency annotation named `part` (upstream's name for it).
-        If `concurrent` is true, the calls ran concurrently, so only the longest counts.
+        """Add `seconds` to the time that the request spent in one phase, for the audit event's latency annotations.
+
+        `part` is upstream's name for the phase's annotation. Set `concurrent` for calls that ran at the same time:
+        the longest duration is then kept instead of the sum.
         """
         before_s = self._spent_s.get(part, 0.0)
         self._spent_s[part] = max(before_s, seconds) if concurrent else before_s + seconds
@@ -160,7 +162,10 @@ class AuditRecord:
         self._emit(AuditStage.REQUEST_RECEIVED, self._received)
 
     def emit_unauthorized(self, attempted: str) -> None:
-        """Emit the only event of a request that is rejected with 401 for invalid credentials."""
+        """Emit the only audit event of a request that is rejected with 401 for invalid credentials.
+
+        `attempted` becomes the message of the event's response status.
+        """
         self._status = {"status": "Failure", "message": attempted, "reason": "Unauthorized", "code": 401}
         self._emit(AuditStage.RESPONSE_STARTED)
 

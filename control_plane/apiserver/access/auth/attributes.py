@@ -1,6 +1,6 @@
 """The input to an authorizer (upstream's `authorizer.Attributes`), and how to derive it from a request.
 
-An Action consists of a user, a verb, and either a resource or a non-resource path.
+This input, called an action, consists of a user, a verb, and either a resource or a non-resource path.
 """
 
 from __future__ import annotations
@@ -13,6 +13,8 @@ from argosy.objects import field_selectors, selectors
 
 
 class AuthzAttributes(NamedTuple):
+    """An action to authorize: a user, a verb, and either a resource or a non-resource path."""
+
     user: User
     verb: str
     group: str = ""
@@ -29,11 +31,14 @@ class AuthzAttributes(NamedTuple):
 
     @property
     def full_resource(self) -> str:
+        """The resource with its subresource, if any, such as `pods` or `pods/log`."""
         return f"{self.resource}/{self.subresource}" if self.subresource else self.resource
 
 
 @dataclass(frozen=True)
 class AuthzDecision:
+    """An authorizer's answer: whether an action is allowed, and optionally why."""
+
     allowed: bool
     reason: str = ""
 

@@ -21,9 +21,9 @@ from argosy.scheduling.node_affinity import selected_node_names
 def authorize_status_changes(
     decide: Callable[[AuthzAttributes], AuthzDecision], action: AuthzAttributes, new: JsonObject, old: JsonObject
 ) -> list[FieldError]:
-    """Return an error for each status change that the user may not make.
+    """Authorize the changes from `old` to `new` in a ResourceClaim's status, and return an error for each denied one.
 
-    `action` is the status update itself, which has already been authorized.
+    `decide` is the authorizer. `action` is the status update request as a whole, which has already been authorized.
     """
     found = []
     if claims.allocation(new) != claims.allocation(old) or claims.consumers(new) != claims.consumers(old):
@@ -59,7 +59,10 @@ def _changed_drivers(new: JsonObject, old: JsonObject) -> list[str]:
 
 
 def _is_on_its_node(action: AuthzAttributes, claim: JsonObject) -> bool:
-    """Return whether the user is a ServiceAccount whose token is bound to the one node with the claim's devices."""
+    """Return whether the user is a ServiceAccount on the node where the ResourceClaim's devices are allocated.
+
+    The user's token must be bound to that node, and the allocation must select no other node.
+    """
     nodes = selected_node_names((claims.allocation(claim) or {}).get("nodeSelector") or {})
     own = action.user.extra.get(NODE_NAME_EXTRA_KEY, ())
     return action.user.name.startswith("system:serviceaccount:") and len(own) == 1 and nodes == set(own)

@@ -54,9 +54,10 @@ class Impersonator:
     authorization: AuthorizerChain
 
     def impersonate(self, action: AuthzAttributes, target: User) -> tuple[User, str]:
-        """Return the impersonated user and the constrained verb that allowed it ("" for legacy impersonation).
+        """Authorize the user of `action` to act as `target`, and return (impersonated user, verb that allowed it).
 
-        Raises ApiError 403 if no mode allows the impersonation.
+        The verb is `impersonate:MODE` for constrained impersonation (KEP-5284), and "" if the legacy `impersonate`
+        verb allowed it. Raises ApiError 403 if neither allows it.
         """
         first: errors.ApiError | None = None
         for mode in _modes(action.user, target):
@@ -122,7 +123,10 @@ class Impersonator:
 
 
 def _modes(user: User, target: User) -> Iterator[str]:
-    """Yield the impersonation modes that may apply, constrained modes first."""
+    """Yield the impersonation modes (KEP-5284) under which `user` might act as `target`, in the order to try them.
+
+    Constrained modes, such as `serviceaccount` and `user-info`, come first, and legacy impersonation comes last.
+    """
     node, is_account = _node_name(target.name), target.name.startswith(SERVICE_ACCOUNT_USER_PREFIX)
     if not (target.uid or target.groups or target.extra):
         if (

@@ -157,9 +157,10 @@ class NodeAuthorizer:
         return AuthzDecision(False, f"node '{node}' cannot read {what}, only its own Node object")
 
     def _volume(self, node: str, action: AuthzAttributes) -> AuthzDecision:
-        """Allow a node to read its pods' PersistentVolumes and to manage those on its local disk.
+        """Authorize a node's request for PersistentVolumes.
 
-        Admission restricts which volumes it can create and change.
+        A node may read the volumes of its pods, and manage the volumes on its local disk. Admission restricts which
+        volumes it can create and change.
         """
         if action.verb in ("list", "watch") and exact_selector_value(action.field_selector, PV_NODE_FIELD) == node:
             return AuthzDecision(True)

@@ -40,9 +40,9 @@ class CsiVolumeReferences:
         }
 
     def _sources(self, pod: JsonObject) -> Iterator[JsonObject]:
-        """Yield the CSI sources of the PersistentVolumes that are bound to the pod's PVCs.
+        """Yield the `spec.csi` of each PersistentVolume that is bound to one of the pod's PVCs, or {} if it has none.
 
-        A PVC can name any volume, so the volume must also reference the PVC.
+        A volume counts only if it references the PVC in turn, because a PVC's author can name any volume.
         """
         for key in storage.pod_pvc_keys(pod):
             claim = self._claims.get(key)

@@ -44,8 +44,9 @@ def path_matches(paths: Sequence[str], path: str) -> bool:
 
 
 def uncovered_rules(held_rules: Sequence[JsonObject], requested_rules: Sequence[JsonObject]) -> list[JsonObject]:
-    """Return the parts of the `requested_rules` rules that the `held_rules` rules do not allow.
-    Granting those parts would be privilege escalation.
+    """Return the permissions in `requested_rules` that `held_rules` do not allow, as RBAC rules with one verb each.
+
+    A user who has only `held_rules` would escalate privileges by granting them.
     """
     unlike = (rule for rule in requested_rules if rule not in held_rules)
     return [

@@ -101,6 +101,7 @@ class RbacAuthorizer:
     # Subject index
 
     def index_binding(self, entry: CacheEntry, cache: ResourceCache) -> None:
+        """Add a RoleBinding or ClusterRoleBinding from `cache` to the index of bindings by subject."""
         for subject, described in _subjects(entry.obj):
             self._by_subject.setdefault(subject, {})[cache.prefix, entry.key] = _binding(entry.obj, described)
 
@@ -113,6 +114,7 @@ class RbacAuthorizer:
                     del self._by_subject[subject]
 
     def rebuild_index(self, cache: ResourceCache) -> None:
+        """Replace the bindings from `cache` in the index of bindings by subject with the cache's current contents."""
         for subject in list(self._by_subject):
             held = self._by_subject[subject]
             for key in [key for key in held if key[0] == cache.prefix]:
@@ -123,7 +125,11 @@ class RbacAuthorizer:
             self.index_binding(entry, cache)
 
     def _invalidate_grants(self) -> None:
-        """Replace the memo rather than clear it, because a thread in mid-decision may still write to the old one."""
+        """Forget the cached RBAC decisions.
+
+        The cache is replaced instead of cleared, because another thread may still write an outdated decision to the
+        old one.
+        """
         self._grants = BoundedCache(MAX_CACHED_DECISIONS)
 
     # Decisions
@@ -145,7 +151,12 @@ class RbacAuthorizer:
         return NO_OPINION
 
     def _matching_grants(self, action: AuthzAttributes) -> Iterator[CachedGrant]:
-        """Yield the grants for an action regardless of object name, stopping at the first that covers all names."""
+        """Yield (resourceNames, allowing decision) for each of the user's rules that allows the action on some
+        object.
+
+        The action's own object name is ignored. Iteration stops after the first rule without resourceNames, since
+        that rule covers all objects.
+        """
         for binding in self._bindings_of(action.user):
             if binding.namespace and (action.path or binding.namespace != action.namespace):
                 continue
@@ -212,9 +223,10 @@ class RbacAuthorizer:
 
 
 def _binding(obj: JsonObject, subject: str) -> RoleBinding:
-    """Build the index entry of a binding for the subject that `subject` describes.
+    """Return the record of the role that a RoleBinding or ClusterRoleBinding object grants to one subject.
 
-    The reason uses upstream's wording (`plugin/pkg/auth/authorizer/rbac`).
+    `subject` is a readable description of that subject. It goes into the record's "RBAC: allowed by …" reason, which
+    uses upstream's wording (`plugin/pkg/auth/authorizer/rbac`).
     """
     reference, namespace = obj.get("roleRef") or {}, meta.namespace(obj)
     kind, name = str(reference.get("kind", "")), str(reference.get("name", ""))

@@ -123,9 +123,11 @@ class ServiceAccountTokens:
         return token, float(now + expiration_s)
 
     def sign_legacy(self, namespace: str, name: str, uid: str, secret: BoundObject) -> str:
-        """Return a token for a token Secret, which has no expiry and no audience (pkg/serviceaccount/legacy.go).
+        """Sign and return a legacy ServiceAccount token, which is stored in `secret` and has no expiry and no
+        audience.
 
-        It also names the Secret's UID, where upstream compares the token with the Secret's content.
+        The token includes the Secret's UID, which ties it to that Secret. Upstream (pkg/serviceaccount/legacy.go)
+        instead compares the token with the Secret's content.
         """
         import jwt
 
@@ -231,7 +233,10 @@ class ServiceAccountTokens:
 
 
 def _from_legacy_claims(claims: JsonObject, audiences: Sequence[str]) -> JsonObject:
-    """Return the claims of a bound token that mean the same as those of a token Secret's token."""
+    """Convert the JWT claims of a legacy, Secret-based ServiceAccount token to the format of a bound token's claims.
+
+    The result never expires and is valid for `audiences`.
+    """
 
     def reference(prefix: str) -> JsonObject:
         return {part: claims.get(f"{LEGACY_CLAIM_PREFIX}{prefix}.{part}") for part in ("name", "uid")}

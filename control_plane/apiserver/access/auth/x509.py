@@ -25,6 +25,9 @@ AUTHENTICATED_GROUP: Final = "system:authenticated"
 
 
 def authenticated_user(common_name: str, organizations: tuple[str, ...]) -> User:
+    """Return the user for a client certificate's common name and organizations, plus the group
+    system:authenticated.
+    """
     return User(common_name, (*organizations, AUTHENTICATED_GROUP))
 
 

@@ -78,14 +78,20 @@ class FlowControl:
                 _ConfigWatcher(self, cache)
 
     def mark_config_changed(self) -> None:
-        """Mark the configuration as changed."""
+        """Record that a FlowSchema or PriorityLevelConfiguration changed, and wake the tasks that wait for such a
+        change.
+        """
         self._is_stale = True
         self.config_changed.set()
 
     # Configuration
 
     def _objects(self, cache: ResourceCache | None, defaults: dict[str, JsonObject]) -> dict[str, JsonObject]:
-        """Return the cached objects by name. The mandatory ones apply even before they have been created."""
+        """Return the FlowSchemas or PriorityLevelConfigurations in a watch cache by name, or `defaults` if `cache` is
+        None.
+
+        The mandatory objects (`exempt` and `catch-all`) are taken from `defaults` until they have been created.
+        """
         if cache is None:
             return defaults
         kept = {name: defaults[name] for name in flow_defaults.MANDATORY_NAMES}

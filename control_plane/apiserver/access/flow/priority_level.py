@@ -46,7 +46,10 @@ class Flow:
 
     @property
     def headers(self) -> dict[str, str]:
-        """The response headers that identify the flow. They hold UIDs because not every client may see the names."""
+        """The response headers with the UIDs of the flow's FlowSchema and priority level.
+
+        They hold UIDs instead of names because not every client may see the names.
+        """
         return {FLOW_SCHEMA_UID_HEADER: self.schema.uid, PRIORITY_LEVEL_UID_HEADER: self.level.uid}
 
 
@@ -69,7 +72,10 @@ class QueueSet:
         return bool(self._filled)
 
     def enqueue(self, waiter: QueuedRequest) -> bool:
-        """Add the waiter to the shortest queue of its flow. Return False if all of them are full."""
+        """Add a waiting request to the shortest of the queues that its flow may use.
+
+        Return whether it was queued, which fails if all of those queues are full.
+        """
         hand = shuffle_shard(f"{waiter.flow.schema.name}\n{waiter.flow.distinguisher}", self.count, self.hand_size)
         waiter.queue_index = min(hand, key=lambda number: len(self._filled.get(number, ())))
         if len(self._filled.get(waiter.queue_index, ())) >= self.max_length:
@@ -124,7 +130,11 @@ class PriorityLevel:
         """Counts of rejected requests by FlowSchema name and reason."""
 
     def configure(self, obj: JsonObject, all_seats: int, all_shares: int) -> None:
-        """Apply a valid PriorityLevelConfiguration. `all_shares` is the sum of the shares of all levels."""
+        """Set this level's concurrency limit, lending limits and queues from a valid PriorityLevelConfiguration.
+
+        `all_seats` is the server's total concurrency limit, and `all_shares` is the sum of the
+        nominalConcurrencyShares of all levels.
+        """
         spec = meta.spec(obj)
         self.uid = meta.uid(obj)
         self.is_exempt = spec["type"] == "Exempt"

@@ -42,6 +42,7 @@ class AggregatedApi:
 
     @property
     def path(self) -> str:
+        """The URL path of this group version, such as `/apis/GROUP/VERSION`."""
         return f"/apis/{self.group}/{self.version}" if self.group else f"/api/{self.version}"
 
     @property
@@ -51,11 +52,12 @@ class AggregatedApi:
 
     @property
     def service_key(self) -> tuple[str, str, int]:
+        """The (namespace, name, port) of the Service in front of the aggregated server."""
         return self.namespace, self.service, self.port
 
 
 def parse_api_service(obj: JsonObject) -> AggregatedApi | None:
-    """Return the Remote that an APIService describes, or None if the API is served locally."""
+    """Return the aggregated API that an APIService describes, or None if the API is served locally."""
     spec = meta.spec(obj)
     service = spec.get("service")
     if service is None:

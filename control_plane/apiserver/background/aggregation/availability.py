@@ -27,6 +27,10 @@ MAX_DISCOVERY_BYTES: Final = 4 << 20
 
 @dataclass(frozen=True)
 class AvailabilityResult:
+    """Whether an aggregated API is available, with the reason and message for its APIService's Available
+    condition.
+    """
+
     available: bool
     reason: str
     message: str
@@ -45,6 +49,7 @@ class AvailabilityChecker:
         self._connector = connector
 
     async def check(self, remote: AggregatedApi) -> AvailabilityResult:
+        """Check whether an aggregated API is available: first its Service and endpoints, then a discovery request."""
         return self.check_service(remote) or await self._check_discovery(remote)
 
     def check_service(self, remote: AggregatedApi) -> AvailabilityResult | None:

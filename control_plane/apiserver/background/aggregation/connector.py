@@ -66,7 +66,10 @@ class AggregatedApiClient:
 
     @contextlib.contextmanager
     def hold_request_slot(self, remote: AggregatedApi) -> Iterator[None]:
-        """Hold one of a server's in-flight request slots. Raises ApiError 429 if all are taken."""
+        """Count a request as in flight to an aggregated server for the duration of the `with` block.
+
+        Raises ApiError 429 if that server already has MAX_IN_FLIGHT_REQUESTS requests in flight.
+        """
         running = self._running.get(remote.service_key, 0)
         if running >= MAX_IN_FLIGHT_REQUESTS:
             raise errors.too_many_requests(f"too many requests are waiting for {remote.name}", 1)

@@ -139,7 +139,11 @@ class AggregationManager:
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _register(self) -> None:
-        """Register the local APIServices at startup, whenever the served versions change, and at every resync."""
+        """Keep an APIService for each group version that this API server serves itself, until cancelled.
+
+        They are synced at startup, whenever the served versions change, and at every resync. At startup this also
+        publishes the extension-apiserver-authentication ConfigMap.
+        """
         seen: object = None
         done_at = self._clock.monotonic()
         while True:
@@ -217,7 +221,12 @@ class AggregationManager:
         return await self._refresh_documents(remote, result)
 
     async def _reconcile_fallback(self, name: str) -> float | None:
-        """Reconcile a name without an APIService: use the built-in fallback if there is one, or drop its state."""
+        """Reconcile an APIService name for which no object exists, and return the seconds until the next check, or
+        None.
+
+        If the name has a fallback route to the built-in metrics server and that server's Service has endpoints, the
+        API is routed there. Otherwise everything cached for the name is dropped, and the result is None.
+        """
         remote = self._parts.fallback_routes.get(name)
         if remote is None or self._parts.availability.check_service(remote) is not None:
             self._failures.pop(name, None)
@@ -232,7 +241,12 @@ class AggregationManager:
         return await self._refresh_documents(remote, result)
 
     async def _refresh_documents(self, remote: AggregatedApi, result: AvailabilityResult) -> float:
-        """Refresh the server's documents if it is available, and return the seconds until the next check."""
+        """Refresh an aggregated server's discovery and OpenAPI documents, and return the seconds until its next
+        check.
+
+        If `result` says that the server is unavailable, its cached documents are marked stale instead, and the delay
+        backs off.
+        """
         name = remote.name
         if not result.available:
             self._parts.documents.mark_stale(name)
@@ -243,7 +257,9 @@ class AggregationManager:
         return self._config.apiservice_resync_s
 
     async def _discover(self, remote: AggregatedApi) -> None:
-        """Fetch the server's documents unless a recent copy is still fresh."""
+        """Fetch an aggregated server's discovery and OpenAPI documents, unless the cached ones are recent and still
+        valid.
+        """
         now = self._clock.monotonic()
         young = now - self._discovered.get(remote.name, float("-inf")) < DISCOVERY_INTERVAL_S
         known = self._parts.documents.documents_for(remote)

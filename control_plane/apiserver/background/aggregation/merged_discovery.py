@@ -55,6 +55,10 @@ class MergedDiscovery:
         return self._local.resource_list_json(group, version)
 
     def aggregated_json(self, core: bool, version: str) -> tuple[bytes, str]:
+        """Return the aggregated discovery document for /api (if `core`) or /apis as (JSON, ETag).
+
+        `version` is the apidiscovery.k8s.io version of the document.
+        """
         body, etag = self._local.aggregated_json(core, version)
         if core or not self._services.aggregated_apis:
             return body, etag
@@ -82,7 +86,11 @@ class MergedDiscovery:
     def _merge(
         self, local: list[tuple[str, Sequence[str]]]
     ) -> list[tuple[str, list[tuple[str, AggregatedApi | None]]]]:
-        """Return local and aggregated groups and versions by priority (apiregistration `SortedByGroupAndVersion`)."""
+        """Merge the `local` API groups with the aggregated ones, and sort groups and versions by discovery priority.
+
+        Each item is (group, versions), and each version is (name, its aggregated API or None if it is served
+        locally). The order follows apiregistration's `SortedByGroupAndVersion`.
+        """
         if not self._services.aggregated_apis:
             return [(group, [(version, None) for version in versions]) for group, versions in local]
         table: dict[str, dict[str, AggregatedApi | None]] = {

@@ -20,9 +20,13 @@ from argosy.objects.types import JsonObject
 class OpenApiDocuments(Protocol):
     """A source of OpenAPI v2 and v3 documents, such as `openapi.OpenApi`."""
 
-    def v3_root(self) -> bytes: ...
+    def v3_root(self) -> bytes:
+        """Return the JSON of /openapi/v3, the index of the documents of all group versions."""
+        ...
 
-    def v3_document(self, path: str) -> tuple[bytes, str]: ...
+    def v3_document(self, path: str) -> tuple[bytes, str]:
+        """Return the OpenAPI v3 document of the group version at `path`, and its ETag."""
+        ...
 
     def v2_json(self) -> bytes: ...
 
@@ -39,6 +43,7 @@ class MergedOpenApi:
         self._merged: tuple[object, bytes, bytes] = (None, b"", b"")
 
     def v3_root(self) -> bytes:
+        """Return the JSON of /openapi/v3, the index of the documents of local and aggregated group versions."""
         body = self._local().v3_root()
         found = {
             remote.path.strip("/"): {"serverRelativeURL": url}
@@ -52,7 +57,9 @@ class MergedOpenApi:
         return orjson.dumps({**root, "paths": dict(sorted(listed.items()))})
 
     def v3_document(self, path: str) -> tuple[bytes, str]:
-        """Return the OpenAPI v3 document of a local group version. Raises KeyError for any other path."""
+        """Return the OpenAPI v3 document of a local group version and its ETag. Raises KeyError for any other
+        path.
+        """
         return self._local().v3_document(path)
 
     def v2_json(self) -> bytes:
@@ -71,7 +78,12 @@ class MergedOpenApi:
         return merged[2]
 
     def _merge(self, body: bytes) -> tuple[object, bytes, bytes]:
-        """Return the merged v2 document, rebuilding it if a local or remote document has changed."""
+        """Merge the aggregated servers' OpenAPI v2 documents into `body`, the local one. Return (cache key, JSON,
+        protobuf).
+
+        The result is cached until a local or remote document changes. The protobuf is empty until it is first
+        requested.
+        """
         key = (self._documents.version, len(body), hash(body))
         if self._merged[0] != key:
             document = orjson.loads(body)

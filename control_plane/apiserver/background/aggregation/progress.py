@@ -55,7 +55,10 @@ class StartupProgress:
             self._pending[step].clear()
 
     def complete_when_checked(self, step: str, names: Iterable[str]) -> None:
-        """Complete a startup step once all of the named APIServices have been checked, now or earlier."""
+        """Make a startup step complete as soon as the availability of all the named APIServices has been checked.
+
+        Checks that happened before this call count too.
+        """
         self._pending[step] = set(names) - self._names
 
     def mark_checked(self, name: str) -> None:

@@ -52,6 +52,7 @@ class RemoteDocumentCache:
         self.version = 0
 
     def documents_for(self, remote: AggregatedApi) -> VersionDocuments:
+        """Return the cached discovery data of an aggregated API, which is empty if none has been fetched."""
         return self._known.get(remote.name) or VersionDocuments()
 
     def openapi_v2(self) -> list[tuple[JsonObject, list[str]]]:

@@ -257,9 +257,10 @@ class RestServer:
 
     @contextlib.asynccontextmanager
     async def _hold_seat(self, http: web.BaseRequest, action: AuthzAttributes) -> AsyncIterator[None]:
-        """Hold a priority and fairness seat for a request that bypasses the pipeline, which seats its own requests.
+        """Hold an API Priority and Fairness seat for the duration of the `with` block. Raises ApiError 429 if none is
+        granted.
 
-        Raises ApiError 429 if the request gets no seat.
+        This is for requests that bypass the request pipeline, because the pipeline acquires seats itself.
         """
         flow = http[FLOW_KEY] = self._pipeline.flow_control.classify(action)
         await self._pipeline.flow_control.acquire_seat(flow)

@@ -43,8 +43,9 @@ _GZIP_HEAD: Final = b"\x1f\x8b\x08\0\0\0\0\0\0\xff"
 
 class PacedResponse(web.StreamResponse):
     """A response whose body is produced chunk by chunk as the client reads it.
-    `packed` compresses the body with gzip. `aside` produces the chunks in a thread, for bodies that are expensive to
-    encode.
+
+    `compress` compresses the body with gzip. `in_thread` produces the chunks in a thread, for bodies that are
+    expensive to encode.
     """
 
     _send_headers_immediately = False  # Send them with the first piece, as aiohttp's `Response` does.
@@ -105,9 +106,10 @@ class PacedResponse(web.StreamResponse):
 
 
 def can_send_whole(http: web.BaseRequest, size: int) -> bool:
-    """Return whether the client can take `size` bytes now, so that the response can be sent whole, which is fastest.
+    """Return whether a response of `size` bytes can be sent at once, which is faster than pacing it chunk by chunk.
 
-    HTTP/1.1 has no flow-control window, so its clients are assumed to read unless many connections are full.
+    With HTTP/2 it must fit the client's flow-control window. HTTP/1.1 has no such window, so its clients are assumed
+    to keep reading unless too many connections have full write buffers. In both cases the limit is MAX_CHUNK_BYTES.
     """
     protocol: object = http.protocol
     if isinstance(protocol, http2.StreamProtocolAdapter):
@@ -178,6 +180,9 @@ class GzipStream:
         self._checksum = self._size = 0
 
     def compress_chunk(self, content: bytes, *, is_last: bool) -> bytes:
+        """Compress the next chunk of a body and return its bytes of the gzip stream. `is_last` also ends the
+        stream.
+        """
         is_first = not self._size
         if is_first and is_last:
             return gzip_compress(content)

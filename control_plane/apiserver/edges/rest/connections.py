@@ -48,7 +48,11 @@ class Http1Server(web.Server):
         return Http1Connection(self, loop=asyncio.get_running_loop(), **self._connection_options)
 
     async def connect_in_process(self, user: User | None, peer: str) -> http1.Connection:
-        """Open a connection on behalf of the gRPC client at `peer`. `user` takes the place of its certificate."""
+        """Open an HTTP/1.1 connection to this server over a socket pair, to forward a gRPC client's request to the
+        REST API.
+
+        The server treats the connection as coming from the address `peer`, with a client certificate for `user`.
+        """
         loop = asyncio.get_running_loop()
         served = InProcessConnection(self, loop=loop, **self._connection_options)
         served.user, served.client_host = user, peer.rpartition(":")[0]
@@ -98,8 +102,12 @@ class Http1Connection(web.RequestHandler):
             self._stall_timer = None
 
     def _check_stalled(self, before: int, from_s: float) -> None:
-        """Abort the connection if the client has read nothing for `UNREAD_TIMEOUT_S`. Repeats while the buffer is
-        full.
+        """Abort the connection if the client has read nothing for `UNREAD_TIMEOUT_S`, or else schedule the next
+        check.
+
+        These checks run while the write buffer is full. `before` is the number of bytes that the client had
+        acknowledged at the previous check, and `from_s` is the event loop time of its last progress. Long-running
+        requests are never aborted.
         """
         loop, taken = asyncio.get_running_loop(), acknowledged_bytes(self.transport)
         if taken > before or self.is_long_running:
@@ -127,7 +135,9 @@ class Http1Connection(web.RequestHandler):
         exc: BaseException | None = None,
         message: str | None = None,
     ) -> web.StreamResponse:
-        """Respond to input that is not valid HTTP. `Rest.handle` deals with all other errors."""
+        """Respond with 400 or 431 to input that is not valid HTTP. `RestServer.handle` deals with all other
+        errors.
+        """
         self.on_request_received()
         log.debug("received an invalid HTTP request", peer=request.remote, reason=str(exc or message)[:200])
         text = "431 Request Header Fields Too Large" if isinstance(exc, LineTooLong) else "400 Bad Request"

@@ -58,7 +58,9 @@ class EncodedResponse(NamedTuple):
 
 
 class GrpcServices(NamedTuple):
-    """The gRPC side of the HTTPS port."""
+    """The gRPC methods that are served on the HTTPS port alongside REST, and a function that checks a call's
+    credentials.
+    """
 
     methods: Methods
     has_valid_credentials: Callable[[Call], bool]
@@ -97,7 +99,9 @@ class ParsedHeaders:
 
 @dataclass(frozen=True)
 class SharedHeaders:
-    """A request's headers without the path. Most requests of one client share them."""
+    """A request's method and headers, without the path. Most requests of one client have the same ones and share an
+    instance.
+    """
 
     method: str
     headers: CIMultiDictProxy[str]
@@ -227,6 +231,9 @@ class RestStream(Http2Stream):
         return self._answered
 
     def start(self, ended: bool) -> None:
+        """Start the request's handler in a task. `ended` means that the headers ended the stream, so there is no
+        body.
+        """
         loop = self._connection.loop
         self._ended = ended
         if not ended:
@@ -238,6 +245,7 @@ class RestStream(Http2Stream):
         self._task.add_done_callback(self._done)
 
     def consume_data(self, data: bytes, end: bool) -> None:
+        """Pass received request body data to the handler. `end` marks the end of the body."""
         if data:
             self._body.feed_data(data)
         if end:
@@ -246,6 +254,9 @@ class RestStream(Http2Stream):
             self.replenish_window()
 
     def replenish_window(self) -> None:
+        """Send a WINDOW_UPDATE if the stream's receive window is under half its size and more request body is
+        wanted.
+        """
         if self._ended or self._answered or self._link.is_reading_paused:
             return
         if self.receive_window < STREAM_WINDOW_BYTES // 2:
@@ -253,6 +264,7 @@ class RestStream(Http2Stream):
             self._connection.write(frames.encode_window_update(self.id, size))
 
     def abandon(self) -> None:
+        """Give up on the request because the client is gone: drop unsent data and cancel the handler."""
         self._answered = True
         self._pending.clear()
         self.wake_sender()
@@ -261,10 +273,12 @@ class RestStream(Http2Stream):
         self.stop()
 
     def stop(self) -> None:
+        """Cancel the task that runs the request's handler."""
         if self._task is not None:
             self._task.cancel()
 
     def check_timeouts(self, now_s: float) -> None:
+        """Reset the stream if the client has stopped reading the response, unless the request is long-running."""
         if self.is_response_stalled(now_s) and not self._link.is_long_running:
             log.info(
                 "resetting a stream whose client stopped reading the response",
@@ -274,7 +288,10 @@ class RestStream(Http2Stream):
             self.abort_response()
 
     def stop_peer_sending(self) -> None:
-        """Tell the client to stop sending, after a delay: curl discards a response that arrives with the reset."""
+        """Reset the stream after a short delay, to stop the client from sending the rest of its request body.
+
+        The delay is for curl, which discards a response that arrives together with the reset.
+        """
         self._connection.loop.call_later(RESET_DELAY_S, super().stop_peer_sending)
 
     async def _run(self) -> None:
@@ -304,7 +321,10 @@ class RestStream(Http2Stream):
             await self.drain()
 
     def _reply(self, fields: bytes, body: bytes) -> None:
-        """Send a complete response as aiohttp would, in a single write if the client's windows allow it."""
+        """Send a complete response, in a single write if the client's flow-control windows allow it.
+
+        `fields` holds the encoded response headers. Date and Content-Length are added, as aiohttp would add them.
+        """
         connection = self._connection
         fields += _field("Date", rfc822_formatted_time()) + encode_literal(b"content-length", b"%d" % len(body))
         head = frames.encode_header_block(self.id, 0, fields, connection.max_frame_bytes)
@@ -448,6 +468,7 @@ class StreamProtocolAdapter:
 
     @property
     def send_window_bytes(self) -> int:
+        """The number of bytes that HTTP/2 flow control allows this stream to send now."""
         return self._stream.sendable_bytes
 
     ssl_context = True

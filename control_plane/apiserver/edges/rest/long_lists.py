@@ -26,6 +26,7 @@ _ITEM_INDENT: Final = b"\n    "
 
 
 def list_size_bytes(result: ListResult) -> int:
+    """Return the total size of the stored JSON of a list's items."""
     return sum(map(len, map(attrgetter("raw"), result.entries)))
 
 
