@@ -25,8 +25,8 @@ ResourceObject = tuple[str, str, str, JsonObject]
 """An API object with its resource, as (group, version, plural, object)."""
 NAMESPACE: Final = "kube-system"
 METRICS_SERVICE: Final = "argosy-metrics"
-"""The Service that the API servers look for (`control_plane.apiserver.aggregation.fallback_routes`). Its name leaves the
-usual one free for users who install metrics-server.
+"""The Service that the API servers look for (`control_plane.apiserver.aggregation.fallback_routes`). Its name leaves
+the usual one free for users who install metrics-server.
 """
 METRICS_HOST: Final = "metrics-server.kube-system.svc"
 """The host name in the metrics server's certificate."""

@@ -104,7 +104,7 @@ def systemd(tmp_path: Path) -> Iterator[Site]:
     with prepare_site(tmp_path) as site:
         site.environment["PATH"] = f"{program.parent}:{os.environ['PATH']}"
         module = "argosy.deploy.lifecycle.systemd"
-        site.constants |= {f"{module}:UNIT_DIR": str(root / "units"), f"{module}:BOOTED": str(root)}
+        site.constants |= {f"{module}:UNIT_DIR": str(root / "units"), f"{module}:SYSTEMD_RUNTIME_DIR": str(root)}
         site.run("up --api-only --port {port}")
         yield site
 

@@ -97,7 +97,9 @@ def _failure(text: str) -> ApiError:
 
 
 def _converted_objects(body: JsonObject, version: str, uid: str) -> list[Any]:
-    """Return the objects in a ConversionReview response. Raises _InvalidResponse if it is invalid or reports a failure."""
+    """Return the objects in a ConversionReview response. Raises _InvalidResponse if it is invalid or reports a
+    failure.
+    """
     if version == "v1":
         wanted = f"{REVIEW_GROUP}/v1, Kind=ConversionReview"
         given = f"{body.get('apiVersion', '')}, Kind={body.get('kind', '')}"

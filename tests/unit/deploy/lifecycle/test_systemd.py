@@ -26,7 +26,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
     program.write_text(f'#!/bin/sh\necho "$@" >>{said}\n[ "$1" != "$REFUSED" ] || {{ echo no >&2; exit 1; }}\n')
     program.chmod(0o755)
     monkeypatch.setenv("PATH", str(program.parent), prepend=":")
-    for name, folder in (("UNIT_DIR", tmp_path / "units"), ("BOOTED", tmp_path / "booted")):
+    for name, folder in (("UNIT_DIR", tmp_path / "units"), ("SYSTEMD_RUNTIME_DIR", tmp_path / "booted")):
         folder.mkdir()
         monkeypatch.setattr(systemd, name, str(folder))
     return said
