@@ -146,7 +146,7 @@ PROGRAMS = ("control_plane", "deploy", "etcd", "node_agent")
 
 
 def program() -> str:
-    """Return the module given to `python -m` if it is a former name of one of ours, or an empty string."""
+    """Return the module name given to `python -m` if it is an Argosy module's old name, or else an empty string."""
     line = sys.orig_argv
     at = line.index("-m") + 1 if "-m" in line else len(line)
     name = line[at] if at < len(line) else ""

@@ -31,6 +31,8 @@ class Clock(Protocol):
 
 
 class Rng(Protocol):
+    """A source of random numbers, which tests can replace. The real one is `real_host().rng`."""
+
     def random(self) -> float:
         """Return a uniformly distributed number in [0, 1)."""
 

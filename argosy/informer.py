@@ -51,7 +51,9 @@ class Source(Protocol):
     @property
     def plural(self) -> str: ...
 
-    async def pause(self, seconds: float) -> None: ...
+    async def pause(self, seconds: float) -> None:
+        """Sleep before retrying a failed list or watch."""
+        ...
 
     async def list(
         self,
@@ -73,7 +75,9 @@ class Source(Protocol):
         resource_version: str = "",
         bookmarks: bool = False,
         initial_events: bool = False,
-    ) -> AsyncIterator[Sequence[Event]]: ...
+    ) -> AsyncIterator[Sequence[Event]]:
+        """Watch the resource, and yield events that arrive together as one batch."""
+        ...
 
 
 @dataclass(frozen=True)
@@ -92,10 +96,12 @@ class Handler:
 
 
 def by_namespace(obj: JsonObject) -> Iterable[str]:
+    """Return an object's namespace as its only informer index value."""
     return (meta.namespace(obj),)
 
 
 def by_owner_uid(obj: JsonObject) -> Iterable[str]:
+    """Return the UIDs of an object's owners as its informer index values."""
     return [str(owner.get("uid", "")) for owner in meta.owner_references(obj)]
 
 
@@ -150,6 +156,7 @@ class Cache:
         return len(self._index(name).get(value, ()))
 
     def index_values(self, name: str) -> Keys:
+        """Return the values under which the index `name` has at least one object."""
         return list(self._index(name))
 
     def put(self, key: str, obj: JsonObject) -> JsonObject | None:
@@ -260,7 +267,10 @@ class Informer:
         return handler
 
     def on_relist(self, callback: Callable[[], None]) -> None:
-        """Register a callback for each list after the first. Changes that cancel out between lists go unseen."""
+        """Register a callback to run whenever the informer has had to list all objects again.
+
+        Handlers miss changes that cancel out before such a list, as when an object is created and deleted.
+        """
         self._on_relist.append(callback)
 
     def remove_handler(self, handler: Handler) -> None:
@@ -349,7 +359,11 @@ class Informer:
         self._backoff_s = BACKOFF_MIN_S
 
     async def _list(self, consistent: bool) -> None:
-        """List from a server's cache, never older than what was already seen, or from etcd if `consistent`."""
+        """List all objects and replace the informer's cache with them.
+
+        With `consistent`, this is a consistent read. Otherwise the API server may answer from its watch cache, but
+        not with a state older than the informer has already seen.
+        """
         version = "" if consistent else self.resource_version or "0"
         # At version "0", servers ignore the limit and paginate only if the response would be too large.
         limit = PAGE_ITEMS if version in ("", "0") else 0

@@ -72,6 +72,7 @@ def computed_column(
 
 
 def join_values(values: Sequence[object], empty: str = NONE_CELL) -> str:
+    """Join values with commas for a table cell, or return `empty` if the result is empty."""
     return ",".join(str(value) for value in values) or empty
 
 

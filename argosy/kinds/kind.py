@@ -81,10 +81,12 @@ class Subresource:
 
 
 def no_errors(_obj: JsonObject) -> list[FieldError]:
+    """Return no errors. This is the default validation hook of a Kind."""
     return []
 
 
 def no_update_errors(_new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Return no errors. This is the default update validation hook of a Kind."""
     return []
 
 
@@ -106,6 +108,7 @@ class ServedVersion:
 
 
 def no_warnings(_obj: JsonObject) -> list[str]:
+    """Return no warnings. This is the default `warnings` hook of a Kind."""
     return []
 
 
@@ -185,6 +188,8 @@ class DefaultGcPolicy(Enum):
 
 @dataclass(frozen=True)
 class Kind:
+    """One resource type as the API server sees it: its names, verbs, and hooks for defaulting and validation."""
+
     group: str
     """The API group, which is empty for the core group."""
     version: str
@@ -295,6 +300,7 @@ def status_subresource(group: str, version: str, kind: str) -> Subresource:
 
 
 def proxy_subresource(kind: str) -> Subresource:
+    """Return the description of the /proxy subresource of `kind`, such as Pod or Service."""
     return Subresource("proxy", f"{kind}ProxyOptions", "", "v1", ("create", "delete", "get", "patch", "update"))
 
 

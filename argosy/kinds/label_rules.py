@@ -76,5 +76,8 @@ def validate_template_metadata(metadata: Mapping[str, object], path: str) -> lis
 
 
 def _is_set_in_go(field: str, value: object) -> bool:
-    """Return whether Go distinguishes this empty value from an unset field."""
+    """Return whether an empty-looking metadata value still counts as set upstream.
+
+    That holds for an empty list, and for any deletionGracePeriodSeconds other than null.
+    """
     return value == [] or (field == "deletionGracePeriodSeconds" and value is not None)

@@ -30,6 +30,7 @@ def default_selectors(matching: JsonObject) -> None:
 
 
 def default_scopes(rules: Sequence[JsonObject] | None) -> None:
+    """Default the `scope` of each admission rule to `*`, in place."""
     for rule in rules or ():
         if rule.get("scope") is None:
             rule["scope"] = "*"

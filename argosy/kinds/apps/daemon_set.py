@@ -97,7 +97,10 @@ def _validate_strategy(strategy: JsonObject) -> list[FieldError]:
 
 
 def _validate_pods(spec: JsonObject) -> list[FieldError]:
-    """Validate the selector and pod template. Unlike other workloads, check both even if the selector is bad."""
+    """Validate a DaemonSet's selector and pod template.
+
+    Unlike in other workloads, the template is validated even if the selector is invalid.
+    """
     selector, template = spec.get("selector"), spec.get("template") or {}
     errors = validate_selector(selector, "spec.selector")
     labels = (template.get("metadata") or {}).get("labels")

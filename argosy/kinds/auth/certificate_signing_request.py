@@ -129,6 +129,7 @@ def _validate_decisions(new: JsonObject, old: JsonObject, *, may_decide: bool) -
 
 
 def validate_approval(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate a CSR update through /approval, which may add an Approved or Denied condition but not remove one."""
     return _validate_decisions(new, old, may_decide=True)
 
 

@@ -66,6 +66,7 @@ def default_role(obj: JsonObject) -> None:
 
 
 def prepare_role(obj: JsonObject, _old: JsonObject | None = None) -> None:
+    """Replace a role's empty `rules` with null in place, which is how Go serializes them."""
     obj["rules"] = obj.get("rules") or None
 
 

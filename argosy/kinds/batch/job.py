@@ -193,6 +193,7 @@ def _duration(obj: JsonObject, now: float) -> str:
 
 
 def get_large_job_warnings(spec: JsonObject, path: str) -> list[str]:
+    """Return a warning if an Indexed Job has both very high completions and very high parallelism."""
     many = (
         int(spec.get("completions") or 0) > WARN_ABOVE_COMPLETIONS
         and int(spec.get("parallelism") or 0) > WARN_ABOVE_PARALLELISM

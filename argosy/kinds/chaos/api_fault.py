@@ -62,7 +62,7 @@ def describe(obj: JsonObject) -> str:
 
 
 def describe_outcome(obj: JsonObject) -> str:
-    """Say how often a fault has fired, or what is known about why it has not."""
+    """Return text saying how often an ApiFault was injected, or the known reasons why it never was."""
     status = meta.status(obj)
     fired, matched = status.get("fired", 0), status.get("matched", 0)
     if fired:

@@ -1,4 +1,6 @@
-"""Validates an ApiFault. It rejects what no real cluster does, which a correct client need not survive."""
+"""Validates an ApiFault. Faults that could not occur in a real cluster are rejected, as clients need not survive
+them.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +41,7 @@ def effect_of(spec: JsonObject) -> tuple[str, JsonObject]:
 
 
 def verbs_of(effect: str, options: JsonObject) -> tuple[str, ...]:
-    """Return the verbs that an effect can apply to."""
+    """Return the API verbs whose requests an ApiFault effect, such as `delay`, can be applied to."""
     return CONFLICTING_VERBS if options.get("code") == 409 else EFFECT_VERBS[effect]
 
 

@@ -41,7 +41,7 @@ def array(items: JsonObject, description: str) -> JsonObject:
 
 
 def reference(name: str, description: str = "") -> JsonObject:
-    """Return a field of another type. A name without dots is one of this group."""
+    """Return an OpenAPI `$ref` to the definition `name`. A name without dots belongs to chaos.argosy.dev."""
     target = {"$ref": f"#/definitions/{name if '.' in name else PREFIX + name}"}
     return {"description": description, **target} if description else target
 
@@ -55,7 +55,10 @@ def struct(description: str, fields: Mapping[str, JsonObject], required: Sequenc
 
 
 def kind_definitions(kind: str, description: str, parts: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
-    """Return the definitions of a kind, its list kind and its `parts`, which include KINDSpec and KINDStatus."""
+    """Return the OpenAPI definitions of a kind, its list kind and its nested types, by qualified name.
+
+    `parts` holds the nested types by name, and must include `{kind}Spec` and `{kind}Status`.
+    """
 
     def top_level(name: str, text: str, fields: Mapping[str, JsonObject], required: str) -> JsonObject:
         type_meta = {"apiVersion": string(f"Always {API_VERSION}."), "kind": string(f"Always {name}.")}

@@ -46,9 +46,10 @@ def _normalise_sources(spec: JsonObject) -> None:
 
 
 def _drop_sources(spec: JsonObject, before: JsonObject) -> None:
-    """Drop the data sources that upstream disables by default, unless the old spec already had a data source.
+    """Drop unsupported data sources from a PVC's spec in place, unless its old spec `before` had a data source.
 
-    These are a dataSourceRef with a namespace, and a lone dataSource that is neither a PVC nor a VolumeSnapshot.
+    This drops a dataSourceRef with a namespace, a feature that upstream disables by default. It also drops a
+    dataSource that is neither a PVC nor a VolumeSnapshot if there is no dataSourceRef.
     """
     if before.get("dataSource") or before.get("dataSourceRef"):
         return

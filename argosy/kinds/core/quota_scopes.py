@@ -38,10 +38,12 @@ _HUGE_PAGES: Final = ("hugepages-", "requests.hugepages-")
 
 
 def is_standard_quota_resource(name: str) -> bool:
+    """Return whether `name` is one of Kubernetes' own ResourceQuota resources, such as `pods` or huge pages."""
     return name in STANDARD_QUOTA_RESOURCES or name.startswith(_HUGE_PAGES)
 
 
 def validate(spec: JsonObject) -> list[FieldError]:
+    """Validate the `scopes` and `scopeSelector` of a ResourceQuota's spec."""
     return _validate_list(spec) + _validate_selector(spec)
 
 

@@ -109,6 +109,7 @@ def validate_qualified_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_fully_qualified_name(name: str, path: str) -> list[FieldError]:
+    """Validate a device attribute name of the form `domain/identifier`, in which the domain is required."""
     errors = validate_qualified_name(name, path)
     if "/" not in name:
         detail = "a fully qualified name must be a domain and a name separated by a slash"

@@ -151,6 +151,7 @@ def validate_node_selection(spec: JsonObject, path: str) -> tuple[list[str], lis
 
 
 def format_field_set(fields: list[str]) -> str:
+    """Format field names for an error message, as a comma-separated list in braces."""
     return "{" + ", ".join(f"`{field}`" for field in fields) + "}"
 
 

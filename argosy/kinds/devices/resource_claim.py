@@ -95,7 +95,7 @@ def _device(item: JsonObject) -> tuple[str, ...]:
 
 
 def _share(item: JsonObject) -> tuple[str | None, ...]:
-    """Return the key of one share of a device. It includes the shareID, because claims can share a device."""
+    """Return (driver, pool, device, shareID), which identifies one allocation of a possibly shared device."""
     return (*_device(item), item.get("shareID"))
 
 

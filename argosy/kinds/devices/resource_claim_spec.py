@@ -56,7 +56,7 @@ def default_tolerations(item: JsonObject) -> None:
 
 
 class RequestReferences:
-    """The valid references to a claim's requests: `request`, and `request/subrequest` for each of its subrequests."""
+    """Validates names that refer to a ResourceClaim's device requests, written `request` or `request/subrequest`."""
 
     def __init__(self, spec: JsonObject) -> None:
         self._names = set(_references((spec.get("devices") or {}).get("requests") or ()))

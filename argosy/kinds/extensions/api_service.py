@@ -44,6 +44,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def build_local_available_condition(time: str) -> JsonObject:
+    """Return the Available=True condition of an APIService that the API server serves itself."""
     return conditions.new_condition(AVAILABLE_CONDITION, True, time, LOCAL_REASON, LOCAL_MESSAGE)
 
 

@@ -106,7 +106,10 @@ def _validate_named(named: JsonObject, kind: str, path: str) -> list[FieldError]
 
 
 def _validate_wildcard_list(values: list[str], path: str, empty: str, others: str) -> list[FieldError]:
-    """Validate that a list is not empty and that `*`, if present, is its only item."""
+    """Validate that a list is not empty and that `*`, if present, is its only item.
+
+    `empty` is the error detail for an empty list, and `others` is what the error about `*` calls the items.
+    """
     if not values:
         return [required(path, empty)]
     if "*" in values and len(values) > 1:

@@ -42,6 +42,7 @@ def get_owner_service(obj: JsonObject) -> tuple[str, str] | None:
 
 
 def check_name(name: str) -> str:
+    """Return why an IPAddress's name is not a canonical IP address, or an empty string if it is one."""
     found = names.check_ip(name)
     if found:
         return found[0]

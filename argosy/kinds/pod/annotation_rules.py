@@ -44,6 +44,7 @@ def _has_profile_annotations(annotations: Mapping[str, str]) -> bool:
 
 
 def validate(annotations: Mapping[str, str], spec: JsonObject, path: str) -> list[FieldError]:
+    """Validate the mirror, deletion cost, seccomp and AppArmor annotations of a pod with this `spec`."""
     errors: list[FieldError] = []
     for key, text in annotations.items():
         if key == meta.MIRROR and not spec.get("nodeName"):

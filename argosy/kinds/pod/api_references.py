@@ -114,7 +114,10 @@ def first_referenced_resource(pod: JsonObject) -> str:
 
 
 def _volume_dependency(volume: JsonObject) -> str:
-    """Return the resource type that a volume depends on, or an empty string. Unknown sources count as dependent."""
+    """Return the type of API object that a pod volume needs, or an empty string if it needs none.
+
+    An unknown volume source is assumed to need one, and yields a description such as `NAME volumes`.
+    """
     for source, value in volume.items():
         if source == "name" or source in _LOCAL_VOLUMES or value is None:
             continue

@@ -255,6 +255,7 @@ def _validate_devices(container: JsonObject, volumes: Mapping[str, JsonObject], 
 
 
 def validate_uids_and_gids(context: JsonObject, fields: tuple[str, ...], path: str) -> list[FieldError]:
+    """Validate that the named `fields` of a security context are within the range of user and group IDs."""
     return [
         invalid_value(f"{path}.{field}", context[field], ID_RANGE_MESSAGE)
         for field in fields
@@ -345,6 +346,7 @@ def validate_restart_policy(container: JsonObject, path: str) -> list[FieldError
 
 
 def validate_container(container: JsonObject, volumes: Mapping[str, JsonObject], path: str) -> list[FieldError]:
+    """Validate the fields that all types of container share. `volumes` holds the pod's volumes by name."""
     errors: list[FieldError] = []
     name = container.get("name", "")
     if not name:

@@ -37,6 +37,7 @@ SecurityContexts = list[tuple[str, JsonObject]]
 
 
 def validate(spec: JsonObject, path: str) -> list[FieldError]:
+    """Validate a PodSpec's Windows security options, and that its fields are allowed for `spec.os`."""
     if spec.get("os") is None and not _has_options(spec):
         return []
     contexts = [
@@ -51,7 +52,10 @@ def validate(spec: JsonObject, path: str) -> list[FieldError]:
 
 
 def _has_options(spec: JsonObject) -> bool:
-    """Return whether any security context has windowsOptions. It runs for every pod, so it builds no paths."""
+    """Return whether the pod or any of its containers has windowsOptions in its security context.
+
+    This is a cheap check that lets most pods skip the full validation.
+    """
     holders = [spec]
     for group in ("initContainers", "containers", "ephemeralContainers"):
         holders += spec.get(group) or ()

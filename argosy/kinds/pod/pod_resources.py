@@ -37,7 +37,10 @@ def _container_totals(spec: JsonObject, field: str = "requests") -> dict[str, Qu
 
 
 def default_requests(spec: JsonObject) -> None:
-    """Default pod-level requests in place if there are pod-level limits: to the containers' total, else the limit."""
+    """Fill in missing pod-level requests in place, if the pod has pod-level limits.
+
+    A request defaults to the sum of the containers' requests, or to the pod-level limit if they have none.
+    """
     pod_level = spec.get("resources")
     if isinstance(pod_level, dict) and (pod_level.get("limits") or pod_level.get("requests")):
         _default_huge_pages(spec, pod_level)
@@ -70,6 +73,7 @@ def _validate_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate(spec: JsonObject, path: str) -> list[FieldError]:
+    """Validate a PodSpec's pod-level `resources`, and that they are consistent with its containers' resources."""
     pod_level = spec.get("resources")
     if not pod_level:
         return []

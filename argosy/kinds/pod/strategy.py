@@ -27,7 +27,10 @@ _SPECS: Final[Mapping[str, tuple[str, ...]]] = {
 
 
 def drop_disabled_fields(kind: Kind, obj: JsonObject) -> None:
-    """Drop the PodSpec fields of disabled features in place. The field manager that set them still owns them."""
+    """Drop the PodSpec fields behind disabled feature gates from a pod or workload, in place.
+
+    managedFields is not changed, so the field manager that set them still owns them.
+    """
     path = _SPECS.get(kind.kind)
     if path is None or kind.custom:
         return

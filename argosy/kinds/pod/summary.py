@@ -43,7 +43,10 @@ def _exit_reason(terminated: JsonObject) -> str:
 
 
 def _initialising(pod: JsonObject, summary: PodSummary, sidecars: PodSummary) -> bool:
-    """Summarize the init containers up to the first unfinished one, and return whether there is such a container."""
+    """Add a pod's init container statuses to `summary`, and return whether the pod is still initializing.
+
+    This stops at the first unfinished init container. The restarts of sidecars are also counted in `sidecars`.
+    """
     spec = meta.spec(pod)
     kept_running = {
         item["name"] for item in spec.get("initContainers") or () if item.get("restartPolicy") == "Always"
@@ -88,6 +91,7 @@ def _running(pod: JsonObject, summary: PodSummary) -> None:
 
 
 def summarize_pod(pod: JsonObject) -> PodSummary:
+    """Compute the Ready, Status and Restarts values that `kubectl get pods` shows for a pod."""
     spec, status = meta.spec(pod), meta.status(pod)
     phase = status.get("phase", "")
     summary = PodSummary(reason=status.get("reason") or phase)
