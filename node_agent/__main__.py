@@ -63,7 +63,10 @@ log = logs.get("node_agent")
 
 
 def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgroups) -> CriRuntime:
-    """Return the runtime. The sandbox check uses the `plain` channel, so that it does not count in the metrics."""
+    """Create the CRI client, wrapped in a check that sandboxes can start if `sandbox_check_file` is configured.
+
+    `measured` is the gRPC channel whose calls count in the kubelet's metrics. The check uses `plain`, which does not.
+    """
     if not config.sandbox_check_file:
         return CriRuntime(measured, cgroups.container_cgroup_settings())
     settings = sandbox_check.SandboxCheckSettings(
@@ -74,7 +77,11 @@ def _runtime(config: Config, plain: Channel, measured: Channel, cgroups: NodeCgr
 
 
 def build_real_machine(config: Config, host: Host, network: Http2Network) -> tuple[Machine, CriRuntime, NodeCgroups]:
-    """Build a real node's machine. Raises ValueError for invalid flags, or OSError if setup fails."""
+    """Build the kubelet's access to a real node: its container runtime, cgroups, files, volumes and network.
+
+    Return the `Machine` that bundles them, and also its runtime and cgroups. Raises ValueError for invalid flags, or
+    OSError if setup fails.
+    """
     http, metrics = StreamHttpClient(), KubeletMetrics()
     cgroups = NodeCgroups(
         config.cgroup_root,

@@ -294,7 +294,9 @@ class NodeAgent:
     # Jobs
 
     async def _run_after_registration(self, part: AnyInformer | PluginRegistry) -> None:
-        """Run `part` after registration. Listing before the API server responds would only lengthen an informer's
+        """Run an informer or the plugin registry once the Node is registered.
+
+        An informer started earlier would fail to list while the API server is unreachable, which would lengthen its
         backoff.
         """
         await self.registration.registered.wait()
@@ -424,7 +426,10 @@ class NodeAgent:
                 log.warning("housekeeping failed, will retry", error=error)
 
     def _wanted_containers(self) -> dict[str, str]:
-        """Map the running containers and sandboxes of pods that are not being deleted to their sandboxes."""
+        """Return the sandbox ID of each running container, by container ID, for the pods that are not being deleted.
+
+        Each ready sandbox of those pods is included too, mapped to itself.
+        """
         workers = [worker for worker in self.pods.workers.values() if worker.has_object]
         uids = {worker.uid for worker in workers if not meta.is_deleting(worker.pod)}
         running = [

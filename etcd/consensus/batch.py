@@ -121,7 +121,7 @@ class Batcher:
         """Whether `_flush` is scheduled for the end of this event loop iteration."""
 
     def propose(self, kind: CommandKind, request: bytes) -> asyncio.Future[bytes]:
-        """Queue a request and return a future for its response, which fails with StoreError on an error.
+        """Queue a request and return a future for its response, which fails with EtcdError on an error.
 
         Raises EtcdError at once if too many requests are waiting.
         """

@@ -32,7 +32,7 @@ class LeadershipTransfer:
     async def move_leader(self, target_id: int) -> None:
         """Transfer leadership to the voter with this ID, for the MoveLeader RPC.
 
-        Raises StoreError if the target is not a voter, this member is not the leader, or the transfer times out.
+        Raises EtcdError if the target is not a voter, this member is not the leader, or the transfer times out.
         """
         name = next((row.key for row in self._membership.table.voters if row.id == target_id), "")
         if not name:

@@ -153,7 +153,7 @@ class AuthService:
 
 
 def _translate_errors(call: Unary) -> Unary:
-    """Wrap a handler so that it translates StoreError to RpcError."""
+    """Wrap a handler so that it translates EtcdError to RpcError."""
 
     async def handler(data: bytes, context: Call) -> bytes:
         try:

@@ -30,12 +30,12 @@ class PasswordHasher:
         self._waiting = 0
 
     async def hash_password(self, password: str) -> str:
-        """Return a salted digest of a password. Raises StoreError if too many requests are waiting."""
+        """Return a salted digest of a password. Raises EtcdError if too many requests are waiting."""
         salt = self._rng.token(SALT_BYTES)
         return _text(salt, await self._derive(password, salt))
 
     async def verify_password(self, password: str, digest: str) -> bool:
-        """Return whether a password matches a digest. Raises StoreError if too many requests are waiting.
+        """Return whether a password matches a digest. Raises EtcdError if too many requests are waiting.
 
         An empty digest takes just as long, so that timing does not reveal which users exist.
         """

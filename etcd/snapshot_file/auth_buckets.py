@@ -43,10 +43,11 @@ def build_auth_buckets(saved: bytes) -> dict[bytes, KeyValuePairs]:
 
 
 def read_auth_state(bucket: Callable[[bytes], Iterable[tuple[bytes, bytes]]]) -> bytes:
-    """Return the input for `Users.load`, or b"" if the file has no users that Argosy can restore.
+    """Return a snapshot file's users and roles, encoded for `AuthStore.load`, or b"" if it has none that Argosy can
+    restore.
 
-    Raises InvalidBoltFileError if upstream etcd enabled authentication, because dropping the users would expose
-    protected keys.
+    `bucket` returns the keys and values of the named bbolt bucket. Raises InvalidBoltFileError if upstream etcd
+    enabled authentication, because dropping the users would expose protected keys.
     """
     auth, own = dict(bucket(AUTH_BUCKET)), dict(bucket(ARGOSY_BUCKET)).get(_USERS, b"")
     if own and users_pb2.Users.FromString(own).revision == int.from_bytes(auth.get(AUTH_REVISION_KEY, b""), "big"):

@@ -19,6 +19,8 @@ _ELEMENT_BYTES = bolt.LEAF_ELEMENT.size
 
 @dataclass(frozen=True)
 class Bucket:
+    """A bbolt bucket to write: its name, and a function that returns its keys and values."""
+
     name: bytes
     pairs: Callable[[], Iterable[tuple[bytes, bytes]]]
     """Returns the keys and values in key order. It is called twice and must return the same both times."""
@@ -61,7 +63,9 @@ class BoltWriter:
     """
 
     def __init__(self, buckets: Sequence[Bucket], transaction: int = 1) -> None:
-        """`buckets` must be sorted by name."""
+        """Prepare to write `buckets`, which must be sorted by name. `transaction` is the file's bbolt transaction
+        ID.
+        """
         self.size_bytes = 0
         """The size of the file, which is known once `compute_layout` has finished."""
         self._buckets = buckets

@@ -69,7 +69,10 @@ class SnapshotFileContents:
         self.compacted_revision = self.revision
 
     def versions(self) -> Iterator[bytes]:
-        """Yield the versions for `History.load`. Raises BadSnapshotFile if the file is damaged, or OSError."""
+        """Yield the file's key versions as encoded KeyValue messages, for `MvccHistory.load`.
+
+        Raises BadSnapshotFile if the file is damaged, or OSError.
+        """
         try:
             yield from self._versions()
         except (InvalidBoltFileError, DecodeError, struct.error) as error:

@@ -50,7 +50,9 @@ async def stream_snapshot(
 
 
 def _advance(steps: Iterator[None]) -> bool:
-    """Run up to `_MEASURED_PAGES` steps, and return whether more may remain."""
+    """Advance the computation of the file's layout by up to `_MEASURED_PAGES` pages, and return False once it is
+    finished.
+    """
     return all(next(steps, True) is None for _ in range(_MEASURED_PAGES))
 
 

@@ -18,7 +18,7 @@ CHANGES_PER_SLICE = 1000
 
 
 def check_compaction(history: MvccHistory, revision: int) -> None:
-    """Raise StoreError if `revision` is already compacted or in the future.
+    """Raise EtcdError if `revision` is already compacted or in the future.
 
     As in etcd, revision 0 is accepted until the first compaction, because clients that know no revision start with
     it.

@@ -29,7 +29,9 @@ class MvccHistory:
     """All versions of all keys from the compacted revision on."""
 
     def __init__(self, recent_bytes: int = DEFAULT_RECENT_BYTES) -> None:
-        """The newest `recent_bytes` of changes are kept uncompressed."""
+        """Create an empty history. The newest `recent_bytes` bytes of changes are kept uncompressed, and older ones
+        compressed.
+        """
         self.revision = 1
         self.compacted_revision = 0
         self.current: dict[bytes, KeyVersion] = {}
@@ -130,7 +132,9 @@ class MvccHistory:
         self.size_bytes += len(tombstone.encoded)
 
     def _index_superseded(self, item: KeyVersion) -> None:
-        """Index an item in `superseded`, because it can now be found only among the changes."""
+        """Record the position of an old version or a tombstone in the change log, so that reads at past revisions can
+        find it.
+        """
         numbers = self.superseded.get(item.key)
         if numbers is None:
             self.superseded[item.key] = array("Q", (item.number,))
@@ -140,7 +144,9 @@ class MvccHistory:
     # Compaction: `compact` decides, `drop` does the work in slices (argosy.etcd.state.compaction says why)
 
     def compact(self, revision: int) -> None:
-        """Compact up to `revision`, which is not validated. The memory is freed later by `drop`."""
+        """Set the compacted revision, without validating it. The memory of older versions is freed later, by
+        `drop_compacted`.
+        """
         self.compacted_revision = revision
         self._to_settle = self.changes.first_at_revision(revision + 1)
 
@@ -160,7 +166,10 @@ class MvccHistory:
         return self._settled < self._to_settle
 
     def _settle(self, change: KeyVersion) -> None:
-        """Process one compacted change. Only a key's last such version stays visible, unless it is a tombstone."""
+        """Discard a key version at or below the compacted revision, unless reads still need it.
+
+        Reads need only each key's last version up to that revision, and not even that if it is a tombstone.
+        """
         key, number, size_bytes = change.key, change.number, len(change.encoded)
         newest = self.current.get(key)
         numbers = self.superseded.get(key)

@@ -42,7 +42,11 @@ class KeyVersion:
     def build(
         key: bytes, value: bytes, create_revision: int, mod_revision: int, version: int, lease: int
     ) -> KeyVersion:
-        """Build an item. The KeyValue is encoded by hand, which is twice as fast, because every write does this."""
+        """Build a key version from its fields.
+
+        Every write calls this, so the KeyValue message is encoded by hand, which is twice as fast as using protobuf
+        objects.
+        """
         varint = protobuf.encode_varint
         encoded = b"\x0a%b%b\x10%b\x18%b\x20%b%b%b" % (
             varint(len(key)),
@@ -63,6 +67,9 @@ class KeyVersion:
 
     @staticmethod
     def decode(encoded: bytes, number: int = NO_SEQUENCE_NUMBER) -> KeyVersion:
-        """Build an item from an encoded KeyValue. Raises google.protobuf.message.DecodeError if it is malformed."""
+        """Build a key version from an encoded KeyValue. `number` is its position in the change log.
+
+        Raises google.protobuf.message.DecodeError if the message is malformed.
+        """
         kv = pb.KeyValue.FromString(encoded)
         return KeyVersion(kv.key, kv.create_revision, kv.mod_revision, kv.version, kv.lease, encoded, number)

@@ -38,14 +38,14 @@ class LeaseTable:
         return self._leases.values()
 
     def require(self, lease_id: int) -> Lease:
-        """Return a lease. Raises StoreError if it does not exist."""
+        """Return a lease. Raises EtcdError if it does not exist."""
         lease = self._leases.get(lease_id)
         if lease is None:
             raise errors.lease_not_found()
         return lease
 
     def grant(self, lease_id: int, ttl_s: int) -> Lease:
-        """Create a lease. Raises StoreError if the ID is 0 or taken, or the TTL is too long."""
+        """Create a lease. Raises EtcdError if the ID is 0 or taken, or the TTL is too long."""
         if lease_id == 0:
             raise errors.lease_not_found()
         if ttl_s > MAX_TTL_S:
@@ -56,7 +56,7 @@ class LeaseTable:
         return lease
 
     def remove(self, lease_id: int) -> Lease:
-        """Remove a lease and return it. Raises StoreError if it does not exist."""
+        """Remove a lease and return it. Raises EtcdError if it does not exist."""
         lease = self.require(lease_id)
         del self._leases[lease_id]
         return lease
@@ -108,7 +108,10 @@ class LeaseDeadlines:
         return self._deadlines.get(lease_id, now + full) - now
 
     def pop_expired(self, now: float) -> list[int]:
-        """Return the IDs of the leases to revoke now. Each is returned once per grant, touch or retry."""
+        """Return the IDs of the leases whose deadline has passed, which the caller must revoke.
+
+        A lease is returned only once, unless `renew` or `reschedule_expiry` gives it a new deadline.
+        """
         result = []
         while self._queue and self._queue[0][0] <= now:
             deadline, lease_id = heappop(self._queue)

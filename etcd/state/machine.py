@@ -103,7 +103,10 @@ class StateMachine:
     """One member's copy of the keys, leases, users, alarms and member table."""
 
     def __init__(self, cluster_id: int = 1, member_id: int = 1, recent_bytes: int = DEFAULT_RECENT_BYTES) -> None:
-        """The newest `recent_bytes` of changes are kept uncompressed."""
+        """Create an empty state machine.
+
+        The IDs go into response headers. The newest `recent_bytes` bytes of key changes are kept uncompressed.
+        """
         self.history = MvccHistory(recent_bytes)
         self.leases = LeaseTable()
         self.users = AuthStore()
@@ -157,7 +160,9 @@ class StateMachine:
         )
 
     def encode_header(self, revision: int | None = None) -> bytes:
-        """Return the encoded `encode_header` field with which every response starts."""
+        """Return the encoded `header` field with which every response starts, for `revision` or else the current
+        revision.
+        """
         content = self._identity + protobuf.encode_varint(self.history.revision if revision is None else revision)
         if self.raft_term:
             content += b"\x20" + protobuf.encode_varint(self.raft_term)

@@ -11,7 +11,7 @@ from argosy.pb import etcd_pb2 as pb
 
 
 def check_put_permission(users: AuthStore, leases: LeaseTable, name: str, request: pb.PutRequest) -> None:
-    """Raise StoreError unless the user may make this put. Attaching a lease needs write access to all its keys."""
+    """Raise EtcdError unless the user may make this put. Attaching a lease needs write access to all its keys."""
     users.require_write(name, request.key)
     if request.lease:
         check_lease_permission(users, leases, name, request.lease)
@@ -20,14 +20,14 @@ def check_put_permission(users: AuthStore, leases: LeaseTable, name: str, reques
 
 
 def check_delete_permission(users: AuthStore, name: str, request: pb.DeleteRangeRequest) -> None:
-    """Raise StoreError unless the user may write the range, and also read it if `prev_kv` is set."""
+    """Raise EtcdError unless the user may write the range, and also read it if `prev_kv` is set."""
     users.require_write(name, request.key, request.range_end)
     if request.prev_kv:
         users.require_read(name, request.key, request.range_end)
 
 
 def check_txn_permission(users: AuthStore, leases: LeaseTable, name: str, plan: TxnPlan) -> None:
-    """Raise StoreError unless the user may run the comparisons and both branches of a transaction."""
+    """Raise EtcdError unless the user may run the comparisons and both branches of a transaction."""
     users.require_known_user(name)
     for condition in plan.conditions:
         users.require_read(name, condition.key, condition.range_end)
@@ -43,13 +43,13 @@ def check_txn_permission(users: AuthStore, leases: LeaseTable, name: str, plan: 
 
 
 def check_lease_permission(users: AuthStore, leases: LeaseTable, name: str, lease_id: int) -> None:
-    """Raise StoreError unless the user may write all of a lease's keys, as needed to revoke or renew it."""
+    """Raise EtcdError unless the user may write all of a lease's keys, as needed to revoke or renew it."""
     lease = leases.get(lease_id)
     _require_keys([lease] if lease is not None else [], users, name, users.require_write)
 
 
 def check_lease_keys_readable(users: AuthStore, name: str, leases: Iterable[Lease]) -> None:
-    """Raise StoreError unless the user may read all keys attached to these leases."""
+    """Raise EtcdError unless the user may read all keys attached to these leases."""
     _require_keys(leases, users, name, users.require_read)
 
 

@@ -29,7 +29,7 @@ def key_interval(key: bytes, range_end: bytes) -> tuple[bytes, bytes | None]:
 
 
 def validate_range_request(request: pb.RangeRequest) -> None:
-    """Raise StoreError if the request has no key or an invalid sort option."""
+    """Raise EtcdError if the request has no key or an invalid sort option."""
     if not request.key:
         raise errors.empty_key()
     if request.sort_order not in (0, 1, 2) or request.sort_target not in (0, 1, 2, 3, 4):
@@ -37,7 +37,7 @@ def validate_range_request(request: pb.RangeRequest) -> None:
 
 
 def check_revision(history: MvccHistory, revision: int, current: int) -> None:
-    """Raise StoreError if `revision` is compacted or greater than `current`."""
+    """Raise EtcdError if `revision` is compacted or greater than `current`."""
     if revision > current:
         raise errors.future_revision()
     if 0 < revision < history.compacted_revision:
@@ -47,7 +47,7 @@ def check_revision(history: MvccHistory, revision: int, current: int) -> None:
 def encode_range_response(history: MvccHistory, request: pb.RangeRequest, current: int) -> bytes:
     """Encode the RangeResponse without its header. A request without a revision reads at `current`.
 
-    Raises StoreError for a compacted or future revision.
+    Raises EtcdError for a compacted or future revision.
     """
     revision = request.revision
     check_revision(history, revision, current)

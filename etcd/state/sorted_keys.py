@@ -16,7 +16,7 @@ class SortedKeys:
     """Distinct byte strings in ascending order."""
 
     def __init__(self, keys: Iterable[bytes] = ()) -> None:
-        """`keys` must be distinct."""
+        """Create the set from `keys`, which may be in any order but must be distinct."""
         ordered = sorted(keys)
         half = MAX_KEYS_PER_CHUNK // 2
         self._chunks = [ordered[start : start + half] for start in range(0, len(ordered), half)]

@@ -90,7 +90,7 @@ def _holds(condition: pb.Compare, item: KeyVersion) -> bool:
 
 
 class WriteTxn:
-    """One write operation. All of its changes get the next revision."""
+    """One put, delete or transaction while it is applied to the keys. All of its changes share one new revision."""
 
     def __init__(self, history: MvccHistory, leases: LeaseTable) -> None:
         self._history = history
@@ -100,7 +100,9 @@ class WriteTxn:
 
     @property
     def revision(self) -> int:
-        """The revision that a read inside the operation sees, which is the current one after `commit`."""
+        """The revision that a read inside this write sees: the new one if a key has been changed, and otherwise the
+        current one.
+        """
         return self._next if self._changed else self._history.revision
 
     def commit(self) -> int:
@@ -110,7 +112,7 @@ class WriteTxn:
         return self._history.revision
 
     def check_put(self, request: pb.PutRequest) -> None:
-        """Raise StoreError if the put names a missing lease, or keeps the value or lease of a missing key."""
+        """Raise EtcdError if the put names a missing lease, or keeps the value or lease of a missing key."""
         if request.lease:
             self._leases.require(request.lease)
         if (request.ignore_value or request.ignore_lease) and self._history.get(request.key) is None:
@@ -157,7 +159,7 @@ class WriteTxn:
         return old
 
     def txn(self, plan: TxnPlan) -> bytes:
-        """Run a transaction and return the TxnResponse without its header. Any StoreError precedes all writes."""
+        """Run a transaction and return the TxnResponse without its header. Any EtcdError precedes all writes."""
         path: list[bool] = []
         self._decide(plan, path)
         self._check(plan, iter(path))

@@ -98,6 +98,7 @@ class WatcherGroup:
         self._hub = hub
 
     def flush(self) -> None:
+        """Queue the pending events of this key range on the stream of each of its watchers."""
         items, self.pending = self.pending, []
         first = items[0].mod_revision
         header = self._hub.encode_header()
@@ -119,7 +120,9 @@ class WatchHub:
     """All watches of one member."""
 
     def __init__(self, history: MvccHistory, header: Callable[[int], bytes]) -> None:
-        """`header` encodes a response header for a revision."""
+        """Create a hub that serves watches from `history`. `header` returns the encoded response header for a
+        revision.
+        """
         self.history = history
         self.revision = history.revision
         """The revision up to which all changes have been fanned out."""
@@ -167,7 +170,9 @@ class WatchHub:
                 watcher.stream.mark_unsynced(watcher, max(watcher.next_revision, head))
 
     def send_progress(self) -> None:
-        """Send a progress notification to watchers that asked for them and had no events since the last tick."""
+        """Send a progress notification to each watcher that asked for them and has had no events since the previous
+        call.
+        """
         for stream in list(self.streams):
             stream.send_progress()
 
@@ -191,7 +196,11 @@ class WatchHub:
             self._index.remove(*group.key, group)
 
     def encode_events(self, items: Iterable[KeyVersion], variant: tuple[bool, bool, bool]) -> list[list[bytes]]:
-        """Encode events in chunks of about CHUNK_BYTES at most, never splitting a revision."""
+        """Encode key versions as watch events, and return them in lists of about `CHUNK_BYTES` that never split a
+        revision.
+
+        `variant` holds the watch's options: (include previous values, omit puts, omit deletes).
+        """
         prev_kv, no_put, no_delete = variant
         chunks: list[list[bytes]] = []
         size = CHUNK_BYTES
@@ -317,6 +326,9 @@ class WatchStream:
         self._wake()
 
     def send_progress(self) -> None:
+        """Send a progress notification to this stream's up-to-date watchers that asked for them and have had no
+        recent events.
+        """
         is_idle = not self._out  # read first, so that one watcher's notification does not suppress the next one's
         for watcher in self._watchers.values():
             if watcher.progress_notify:
@@ -366,6 +378,9 @@ class WatchStream:
                 self._push(message)
 
     def mark_unsynced(self, watcher: Watcher, revision: int) -> None:
+        """Stop sending new events to a watcher directly, and make it catch up from the history, starting at
+        `revision`.
+        """
         watcher.next_revision = revision
         self._hub.remove_synced_watcher(watcher)
         self._behind[watcher] = None

@@ -60,7 +60,7 @@ class TxnPlan:
 
 
 def check_put(request: pb.PutRequest) -> None:
-    """Raise StoreError if a put has no key, or supplies a value or lease that it also says to ignore."""
+    """Raise EtcdError if a put has no key, or supplies a value or lease that it also says to ignore."""
     if not request.key:
         raise errors.empty_key()
     if request.ignore_value and request.value:
@@ -70,13 +70,13 @@ def check_put(request: pb.PutRequest) -> None:
 
 
 def check_delete(request: pb.DeleteRangeRequest) -> None:
-    """Raise StoreError if a delete has no key."""
+    """Raise EtcdError if a delete has no key."""
     if not request.key:
         raise errors.empty_key()
 
 
 def parse_txn(data: bytes) -> TxnPlan:
-    """Parse an encoded TxnRequest. Raises StoreError if it is invalid, and DecodeError if it is malformed."""
+    """Parse an encoded TxnRequest. Raises EtcdError if it is invalid, and DecodeError if it is malformed."""
     return _read_cached(data) if len(data) <= MAX_CACHED_REQUEST_BYTES else _read(data)
 
 
@@ -129,7 +129,7 @@ def _operation(op: pb.RequestOp, budget: int) -> TxnOperation:
 
 
 def _check_intervals(ops: Iterable[pb.RequestOp], is_strict: bool) -> tuple[set[bytes], KeyIntervals]:
-    """Return the keys put and the ranges deleted. Raises StoreError if a key is put twice, or put and deleted.
+    """Return the keys put and the ranges deleted. Raises EtcdError if a key is put twice, or put and deleted.
 
     The two branches of a nested transaction are mutually exclusive, so they may overlap. As in etcd, an open-ended
     delete is not counted, unless `is_strict` is set.

@@ -96,10 +96,14 @@ class IdentityFile:
 
     @property
     def local_identity(self) -> str:
+        """The random ID of this data directory, by which peers recognise it."""
         return self._identity.own
 
     @property
     def predates_identities(self) -> bool:
+        """Whether this data directory already held data before it was given an identity, having been created by an
+        older release.
+        """
         return self._identity.inherited
 
     @property

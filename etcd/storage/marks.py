@@ -27,6 +27,10 @@ MAX_KEPT_MARKS: Final = 20
 
 
 class FreshnessMark(msgspec.Struct, array_like=True, frozen=True):
+    """A numbered random token that a member stores periodically, so that peers can detect an older copy of its data
+    directory.
+    """
+
     number: int
     text: str
 
@@ -72,6 +76,7 @@ class MarksFile:
 
     @property
     def peer_marks(self) -> Mapping[str, FreshnessMark]:
+        """The latest freshness mark recorded for each peer, by the identity of the peer's data directory."""
         return self._content.met
 
     def create_mark(self, done: Callable[[], None]) -> None:

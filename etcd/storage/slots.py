@@ -31,7 +31,9 @@ N = TypeVar("N", bound=SlotValue)
 
 
 def init_slots(file: File) -> None:
-    """Allocate both slots and fill them with zeros."""
+    """Initialise a new file with two zero-filled slots, the fixed-size areas to which its value is written
+    alternately.
+    """
     file.pwrite(bytes(2 * SLOT_BYTES), 0)
 
 

@@ -131,8 +131,10 @@ def _frames(path: str, file: File) -> Iterator[bytes]:
 
 
 class VersionSource(Protocol):
+    """A source of the key versions to write to a snapshot."""
+
     def versions(self) -> Iterator[bytes]:
-        """Yield the encoded versions in the order of `Capture.versions`."""
+        """Yield the key versions as encoded KeyValue messages, in revision order, as `HistoryView.versions` does."""
 
 
 def write_snapshot(disk: Disk, path: str, header: SnapshotHeader, capture: VersionSource) -> int:
@@ -168,7 +170,10 @@ class SnapshotManager:
     """Manages the snapshot on disk, the one being written, and transfers to and from other members."""
 
     def __init__(self, disk: Disk, path: str, cluster_id: int, machine: StateMachine, submit: SubmitDiskJob) -> None:
-        """`path` is a directory used only for snapshots. `submit` runs disk work in a thread or inline."""
+        """Create the manager and its directory `path`, which must hold only snapshots.
+
+        `submit` runs a job of disk work, in a thread or inline.
+        """
         self.is_congested: Callable[[object], bool] = lambda node: False
         self.get_applied_index: Callable[[], int] = lambda: 0
         self.on_restored: Callable[[], None] = lambda: None
@@ -216,6 +221,9 @@ class SnapshotManager:
         return self._state == _NOT_SERIALIZING
 
     def checkSerializing(self) -> tuple[int, int]:
+        """Return pysyncobj's status code and the ID of the snapshot being written. A success or failure is reported
+        only once.
+        """
         state = self._state
         if state in (_SUCCESS, _FAILED):
             self._state = _NOT_SERIALIZING
@@ -266,13 +274,19 @@ class SnapshotManager:
         self._submit(work, done)
 
     def deserialize(self) -> tuple[None, LogEntry, LogEntry, set[object]]:
-        """Return the Raft position of the snapshot that `load` or `setTransmissionData` has just restored."""
+        """Return the Raft position of the snapshot that `load` or `setTransmissionData` has just restored.
+
+        The result is in pysyncobj's format: (None, the snapshot's last log entry, the entry before it, the cluster's
+        nodes).
+        """
         header, self._head = self._head, None
         assert header is not None
         return None, header.last, header.prev, self.cluster_nodes
 
     def getTransmissionData(self, node: object) -> tuple[bytes, bool, bool] | None:
-        """Return the next snapshot chunk for a lagging follower, or None if none can be sent now."""
+        """Return the next snapshot chunk for a lagging follower as (data, is first, is last), or None if none can be
+        sent now.
+        """
         if self._state == _SERIALIZING or self.is_congested(node) or not self._disk.exists(self._file):
             return None
         found = self._outgoing.get(node)
@@ -351,5 +365,5 @@ class SnapshotManager:
 
 
 def boundary_entries(header: SnapshotHeader) -> list[LogEntry]:
-    """Return the two entries with which the log begins after this snapshot."""
+    """Return the last two Raft entries that the snapshot covers. The log must begin with them once it is restored."""
     return [cast(LogEntry, tuple(header.prev)), cast(LogEntry, tuple(header.last))]

@@ -60,6 +60,8 @@ class WalFailed(Exception):
 
 @dataclass
 class Segment:
+    """One file of the write-ahead log."""
+
     number: int
     path: str
     file: File

@@ -31,6 +31,11 @@ PodDeviceAllocations = dict[str, dict[str, dict[str, DeviceAllocation]]]
 
 
 def encode_checkpoint(grants: PodDeviceAllocations, registered: Mapping[str, Iterable[str]]) -> JsonObject:
+    """Return the device checkpoint in upstream's JSON layout.
+
+    `grants` holds the allocations by pod UID, container and resource. `registered` holds the device IDs of each
+    resource.
+    """
     entries = []
     for uid, pod in grants.items():
         for container, resources in pod.items():

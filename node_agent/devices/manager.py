@@ -74,6 +74,9 @@ class DeviceManager:
         return requests.requested_amounts(pod, container, of) if self.plugins.resources else {}
 
     def needs_allocation(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
+        """Return whether the container, or the whole pod if `container` is None, requests any device plugin
+        resource.
+        """
         return bool(self._requested_counts(pod, container))
 
     def _supply(self, pod: JsonObject, resource: str) -> tuple[DeviceIds, DeviceIds]:
@@ -86,6 +89,11 @@ class DeviceManager:
     def topology_hints(
         self, pod: JsonObject, container: JsonObject | None, machine: NumaNodeSet
     ) -> list[list[TopologyHint]]:
+        """Return one list of NUMA topology hints for each requested device resource whose plugin reports topology.
+
+        The requests are the container's, or the whole pod's if `container` is None. `machine` is the machine's NUMA
+        nodes.
+        """
         found = (
             inventory.device_topology_hints(
                 self.plugins.resources[resource].devices, *self._supply(pod, resource), count, machine
@@ -95,6 +103,7 @@ class DeviceManager:
         return [hints for hints in found if hints is not None]
 
     def unallocated_counts(self, pod: JsonObject, container: JsonObject) -> dict[str, int]:
+        """Return how many devices the container requests of each resource for which it has no allocation yet."""
         has = self.container_allocations(meta.uid(pod), container["name"])
         return {
             resource: count
@@ -136,6 +145,7 @@ class DeviceManager:
         return self.pod_devices.get(pod_uid, {}).get(container_name, {})
 
     def allocate_responses(self, pod_uid: str, container_name: str) -> list[bytes]:
+        """Return the serialized responses that device plugins gave to the Allocate calls for this container."""
         return [
             each.allocate_response
             for each in self.container_allocations(pod_uid, container_name).values()
@@ -143,6 +153,9 @@ class DeviceManager:
         ]
 
     def on_node_reboot(self) -> None:
+        """Discard the saved Allocate responses, so that plugins are called again. Containers keep their device
+        IDs.
+        """
         for resources in (resources for pod in self.pod_devices.values() for resources in pod.values()):
             resources.update(
                 {resource: replace(each, allocate_response=None) for resource, each in resources.items()}

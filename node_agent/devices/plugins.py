@@ -37,7 +37,9 @@ DISCONNECT_GRACE_PERIOD_S: Final = 300.0
 
 @dataclass
 class PluginResource:
-    """The plugin and devices behind one resource."""
+    """The state of one extended resource that a device plugin advertises: its devices and the connection to the
+    plugin.
+    """
 
     devices: dict[str, Device] = field(default_factory=dict)
     """The devices by ID, as the plugin last reported them."""
@@ -71,6 +73,7 @@ class DevicePlugins:
         self.resources.setdefault(resource, PluginResource(disconnected_at=self._clock.monotonic()))
 
     def has_expired(self, resource: str) -> bool:
+        """Return whether the resource's plugin has been disconnected for longer than `DISCONNECT_GRACE_PERIOD_S`."""
         source = self.resources[resource]
         return source.client is None and self._clock.monotonic() - source.disconnected_at > DISCONNECT_GRACE_PERIOD_S
 

@@ -20,6 +20,10 @@ CHECKPOINT_KIND: Final = "claims"
 
 @dataclass
 class ClaimRecord:
+    """The checkpoint entry for one ResourceClaim: its DRA drivers, the pods on this node that use it, and its
+    devices.
+    """
+
     namespace: str
     name: str
     uid: str

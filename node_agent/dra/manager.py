@@ -62,6 +62,7 @@ class DraManager(ClaimPreparer):
         metrics.claims_in_use = self._in_use
 
     async def prepare(self, pod: JsonObject) -> None:
+        """Have the DRA drivers prepare the devices of the pod's ResourceClaims. Raises ClaimError on failure."""
         if not claims.has_claims(pod):
             return
         with self._attempt(meta.uid(pod), "Prepare"):
@@ -159,6 +160,7 @@ class DraManager(ClaimPreparer):
         return bool(self._checkpoint.records_for_pod(pod_uid))
 
     def pod_uids(self) -> list[str]:
+        """Return the UIDs of the pods that have ResourceClaims in the checkpoint."""
         return list({uid: None for record in self._checkpoint.records.values() for uid in record.pod_uids})
 
     def _in_use(self) -> Counter[tuple[str]]:
@@ -186,6 +188,7 @@ class DraManager(ClaimPreparer):
         return list(dict.fromkeys(name for device in devices for name in device.cdi_ids))
 
     def add_health(self, pod: JsonObject, status: JsonObject) -> None:
+        """Add the health of DRA devices to each container's `allocatedResourcesStatus` in the pod status `status`."""
         if not meta.spec(pod).get("resourceClaims"):
             return
         containers = {container["name"]: container for container in meta.spec(pod).get("containers") or ()}

@@ -17,7 +17,12 @@ _RANDOM_PREFIXES: Final = {1: (b"\xc6\x12", 4), 28: (b"\x20\x01\x0d\xb8", 16)}
 
 
 def falsify(packet: bytes, header_bytes: int, injection: Injection, rng: Rng) -> bytes:
-    """Return an IP packet with a false DNS response, or unchanged if it has no response that the fault selects."""
+    """Return `packet` with its DNS response replaced by SERVFAIL or a random address, as the injected DNS fault
+    specifies.
+
+    `header_bytes` is the length of the IP header. A packet that is not a DNS response for a name that the fault
+    selects is returned unchanged.
+    """
     is_ipv6 = packet[0] >> 4 == 6
     message = packet[header_bytes + _UDP_HEADER_BYTES :]
     if packet[6 if is_ipv6 else 9] != socket.IPPROTO_UDP or packet[header_bytes : header_bytes + 2] != b"\0\x35":

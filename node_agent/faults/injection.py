@@ -32,6 +32,8 @@ class Injection(Struct, frozen=True):
 
 
 class Injector(Protocol):
+    """Applies the effects of PodFaults, such as pauses, stress and network faults, to this node's pods."""
+
     async def apply(self, injections: list[Injection]) -> dict[str, str]:
         """Make exactly these injections active, and return an error message for each that failed, by ID.
 

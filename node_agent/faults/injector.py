@@ -29,7 +29,11 @@ Cgroups = tuple[str, ...]
 
 
 class Pauses:
-    """The frozen containers. Each is written to the journal before it is frozen."""
+    """Freezes containers for PodFaults that pause them.
+
+    Each container is recorded in a journal file before it is frozen, so that the next injector process can thaw it
+    after a crash.
+    """
 
     def __init__(self, journal: Path) -> None:
         self._journal = journal
@@ -39,6 +43,9 @@ class Pauses:
         journal.touch()
 
     def apply(self, injections: list[Injection]) -> dict[str, str]:
+        """Freeze the containers of these injections and thaw all others. Return an error message for each failure, by
+        injection ID.
+        """
         wanted, errors = {each.cgroups for each in injections}, {}
         for cgroups in self._frozen - wanted:
             freezer.thaw(cgroups)
@@ -57,6 +64,10 @@ class Pauses:
 
 
 class FaultInjector:
+    """The core of the fault injector process, which pauses containers, runs stress workers and disturbs packets for
+    PodFaults.
+    """
+
     def __init__(self, host: Host, journal: Path) -> None:
         self._clock = host.clock
         self._pauses = Pauses(journal)
@@ -75,7 +86,11 @@ class FaultInjector:
         }
 
     def serve(self, requests: int, responses: int) -> None:
-        """Relay packets and answer requests until the kubelet disconnects."""
+        """Apply network faults to packets, and answer the kubelet's requests, until the kubelet disconnects.
+
+        `requests` and `responses` are file descriptors. Each request is a line of JSON that lists the injections to
+        make active, and its response holds their errors.
+        """
         pending = b""
         while True:
             deadlines = [each.deadline_s for each in self._active if each.deadline_s is not None]

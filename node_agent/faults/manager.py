@@ -39,7 +39,9 @@ Key = tuple[str, str]
 
 @dataclass
 class _Plan:
-    """What one sync wants, and what came of it."""
+    """The fault effects that one sync of the PodFaults decides to apply on this node, and the resulting state of each
+    pod.
+    """
 
     injections: dict[Key, list[Injection]] = field(default_factory=dict)
     held: dict[str, set[str]] = field(default_factory=dict)
@@ -75,7 +77,7 @@ class PodFaultManager:
         informer.add_handler(added=self._seen, updated=self._updated, deleted=self._deleted)
 
     def pod_changed(self) -> None:
-        """Trigger a sync if any fault is active here."""
+        """Schedule a sync of the PodFaults because a pod has changed, unless no fault is active on this node."""
         if self._is_busy:
             self._wake.set()
 
@@ -177,7 +179,10 @@ class PodFaultManager:
         plan.results[meta.uid(fault), worker.uid] = result
 
     async def run_reporter(self) -> None:
-        """Write each sync's results until cancelled. This is a separate task, as the API server may be down."""
+        """Write this node's results to the status of each PodFault after every sync, until cancelled.
+
+        This is a separate task so that faults are still applied while the API server is down.
+        """
         while True:
             await self._report.wait()
             self._report.clear()
