@@ -50,7 +50,7 @@ def test_node_crash_and_unrecordable_sources_are_recorded(layout: Layout, config
         recorder = Recorder(layout, {node.name: node}, lambda: configs[-1])  # type: ignore[dict-item]
         running = asyncio.create_task(recorder.run())
         await asyncio.sleep(0)
-        for is_crashed, node.pid, node.exit in ((True, 0, "signal SIGKILL"), (False, 1 << 24, "signal SIGKILL")):
+        for is_crashed, node.pid, node.last_exit in ((True, 0, "signal SIGKILL"), (False, 1 << 24, "signal SIGKILL")):
             configs.append(config.with_node(replace(config.get_node("node-1"), crashed=is_crashed)))
             recorder.record_unit_changes()
         running.cancel()
