@@ -40,7 +40,10 @@ class ScanReport:
 
 
 class StatusRenderer:
-    """Renders the status, and remembers when each part last changed for its lastTransitionTime."""
+    """Builds the node autoscaler's status ConfigMap from the outcome of a scan.
+
+    It remembers when the health, scale-up and scale-down statuses last changed, to report their lastTransitionTime.
+    """
 
     def __init__(self) -> None:
         self._changed: dict[str, tuple[str, float]] = {}

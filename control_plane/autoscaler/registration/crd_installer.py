@@ -68,7 +68,11 @@ async def restore_deleted_crds(client: Client, wanted: Sequence[JsonObject]) -> 
 
 
 async def create_or_patch(client: Client, resource: tuple[str, str, str], wanted: JsonObject) -> None:
-    """Create the object or patch its spec or webhooks, unless another project owns it. Raises ApiError on failure."""
+    """Create the CRD or webhook configuration `wanted`, or patch the `spec` or `webhooks` of the existing one.
+
+    An existing object with the controller-gen annotation was installed by another project and is left unchanged.
+    Raises ApiError on failure.
+    """
     api = client.resource(*resource)
     try:
         found = await api.get(meta.name(wanted))

@@ -78,7 +78,10 @@ class UnservedKindReporter(Controller[Config]):
                     due_s[kind] = now_s + (SERVED_POLL_INTERVAL_S if await self._is_served(kind) else 0.0)
 
     async def _is_served(self, kind: MonitoredKind) -> bool:
-        """Report the kind's unhandled objects, and return whether another controller handles any of them."""
+        """Return whether another controller handles any object of this kind.
+
+        As a side effect, objects that have no status conditions are reported as not served.
+        """
         try:
             found = await self.reader(kind.resource).list()
             for item in found.items:

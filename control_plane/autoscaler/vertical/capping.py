@@ -116,7 +116,11 @@ def cap_recommendations(
 def _entry(
     container: _Container, found: Mapping[str, Mapping[str, int]], recommended: JsonObject, autoscaler: JsonObject
 ) -> JsonObject:
-    """Build a container recommendation, keeping the notation of the value that each amount came from."""
+    """Build one containerRecommendations entry from the capped amounts in `found`.
+
+    An amount that equals the original recommendation, a policy bound or one of the container's own quantities is
+    written the same way as that value.
+    """
     policy = get_container_policy(meta.spec(autoscaler), container.name)
     sources = [policy.get("minAllowed"), policy.get("maxAllowed"), *container.texts]
 
@@ -133,7 +137,11 @@ def _entry(
 def _cap_request(
     container: _Container, resource: str, amount: int, alone: LimitRangeBounds, policy: JsonObject
 ) -> int:
-    """Cap one request. The policy overrides the LimitRange, and with RequestsOnly the limit overrides both."""
+    """Clamp a container's recommended request `amount` to the LimitRange bounds in `alone`, then to the VPA's
+    `policy`.
+
+    With `controlledValues: RequestsOnly`, the result is finally capped at the container's limit.
+    """
     least, most = alone.minimums.get(resource, 0), alone.maximums.get(resource, 0)
     if least:
         amount = max(amount, least, container.request_for(resource, least) or 0)
@@ -154,7 +162,11 @@ def _cap_pod_total(
     resource: str,
     together: LimitRangeBounds,
 ) -> None:
-    """Scale all requests of one resource by the same factor, in place, to bring the pod's totals within bounds."""
+    """Scale the containers' `recommended` requests of one resource, in place, so that the pod's totals fit a
+    LimitRange.
+
+    `together` holds the LimitRange bounds for a whole pod. All requests are scaled by the same factor.
+    """
     least, most = together.minimums.get(resource, 0), together.maximums.get(resource, 0)
     requested = {
         name: recommended[name].get(resource, 0) if name in recommended else container.requests.get(resource, 0)

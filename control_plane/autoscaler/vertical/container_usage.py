@@ -74,7 +74,9 @@ class AggregateUsage:
 
     @property
     def confidence(self) -> float:
-        """The amount of history in days, assuming one sample per minute."""
+        """The amount of usage history in days: the time that the samples span, or less if there is under one per
+        minute.
+        """
         return min((self.last_sample_s - self.first_sample_s) / 86_400, self.sample_count / SAMPLES_PER_DAY)
 
     def add_cpu(self, cores: float, requested_cores: float, at_s: float) -> None:
@@ -105,6 +107,11 @@ class ContainerSampler:
         return True
 
     def add_memory(self, aggregate: AggregateUsage, used_bytes: float, at_s: float, *, oom: bool = False) -> bool:
+        """Add a memory sample to `aggregate`, which keeps only the container's peak in each aggregation interval.
+
+        Return False, and ignore the sample, if it is invalid or older than the last one. `oom` marks a sample derived
+        from an OOM kill, which may be older.
+        """
         if not 0 <= used_bytes < math.inf or (at_s < self.memory_at_s and not oom):
             return False
         self.memory_at_s = at_s

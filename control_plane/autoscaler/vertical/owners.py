@@ -37,7 +37,10 @@ def _key(reference: JsonObject) -> ControllerKey:
 
 
 class OwnerCache:
-    """Follows owner references, remembering each controller briefly because its pods all ask about it."""
+    """Finds a pod's topmost controller by following owner references.
+
+    Each controller is cached briefly, because all its pods need the same lookup.
+    """
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._client, self._clock = client, clock
@@ -62,7 +65,10 @@ class OwnerCache:
             )
 
     async def count_desired_replicas(self, pod: JsonObject) -> int | None:
-        """Return the replicas of the pod's own controller, if it has that field. Raises TargetLookupError."""
+        """Return `spec.replicas` of the pod's direct controller, or None if there is no such controller or field.
+
+        Raises TargetLookupError if the controller cannot be read.
+        """
         reference = meta.controller_of(pod)
         owner = await self._read(meta.namespace(pod), reference) if reference else None
         replicas = meta.spec(owner or {}).get("replicas")
@@ -80,7 +86,11 @@ class OwnerCache:
         raise TargetLookupError("The owner references form a cycle")
 
     async def _read(self, namespace: str, reference: JsonObject) -> JsonObject | None:
-        """Return a well-known controller, the scale of another kind, or None if that has no scale."""
+        """Return the owner references and `spec.replicas` of the controller that `reference` names, using the cache.
+
+        A well-known kind, such as Deployment, is read directly. Any other kind is read through its scale subresource,
+        and the result is None if that is not found.
+        """
         (kind, name), now_s = _key(reference), self._clock.monotonic()
         version = API_VERSION_BY_KIND.get(kind, str(reference.get("apiVersion")))
         key = (namespace, version, kind, name, str(reference.get("uid")))

@@ -26,7 +26,11 @@ def parse_amount(resource: str, text: object) -> int:
 
 
 def format_amount(resource: str, amount: int, *like: object) -> str:
-    """Format an amount, reusing an equal value from `like`, or else the notation of the first (such as 200Mi)."""
+    """Format an amount in millicores or bytes as a Kubernetes quantity.
+
+    If one of the quantities in `like` equals the amount, its text is returned. Otherwise memory gets a binary suffix,
+    as in 200Mi, if the first of them has one.
+    """
     texts = [text for text in like if text is not None]
     for text in texts:
         if parse_amount(resource, text) == amount:
@@ -73,7 +77,11 @@ class Recommendation:
 def compute_recommendation(
     aggregate: AggregateUsage, containers: int, settings: RecommendationSettings = RecommendationSettings()
 ) -> Recommendation:
-    """Compute the recommendation for one of a pod's `containers` containers. `aggregate` must not be empty."""
+    """Compute a container's recommended requests, with lower and upper bounds, from its usage history.
+
+    `aggregate` must not be empty. `containers` is the number of containers in the pod, among which the per-pod
+    minimums are divided.
+    """
     confidence = max(aggregate.confidence, 1e-9)
     share = 1.0 / max(1, containers)
     least = (settings.pod_min_cpu_milli * share, settings.pod_min_memory_mib * (1 << 20) * share)

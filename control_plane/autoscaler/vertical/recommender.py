@@ -182,7 +182,11 @@ class Recommender(Controller[Config]):
             await self._save(autoscaler, name)
 
     def _observe(self, key: str, pods: list[JsonObject], measured: dict[str, JsonObject]) -> str:
-        """Add the pods' metrics and OOM kills to the model. Return the first problem with their metrics, or ""."""
+        """Record the pods' metrics and OOM kills in the usage history of the VPA `key`.
+
+        `measured` holds the PodMetrics by pod key. Return a message about the first unusable PodMetrics, or "" if
+        there is none.
+        """
         problem = ""
         now_s = self.host.clock.now()
         for pod in pods:

@@ -41,10 +41,11 @@ class InPlaceAction(Enum):
 def choose_in_place_action(
     pod: JsonObject, now_s: float, *, disruptable: bool, never_evict: bool = False
 ) -> InPlaceAction:
-    """Choose the next action for an in-place update (upstream `CanInPlaceUpdate`).
+    """Decide whether to resize a pod in place now, wait, or evict it (upstream `CanInPlaceUpdate`).
 
-    `disruptable` means that the workload can spare the pod for a while. `never_evict` is the InPlace mode, which
-    waits indefinitely; there EVICT means that the resize is infeasible.
+    `disruptable` means that the workload can spare the pod for a while. `never_evict` is set in the VPA's InPlace
+    mode, which waits indefinitely for a resize. In that mode, a result of EVICT means only that the resize is
+    infeasible.
     """
     pending, progress = conditions.get(pod, RESIZE_PENDING), conditions.get(pod, RESIZE_IN_PROGRESS)
     if meta.status(pod).get("phase") == "Pending" or not disruptable:
@@ -135,7 +136,12 @@ def compute_update_priority(pod: JsonObject, recommendations: Sequence[JsonObjec
 def meets_eviction_requirements(
     pod: JsonObject, recommendations: Sequence[JsonObject], requirements: Sequence[JsonObject]
 ) -> bool:
-    """Return whether some container meets every evictionRequirement, each for at least one of its resources."""
+    """Return whether the VPA's `evictionRequirements` allow the pod to be evicted.
+
+    They do if one container meets all of them, or lacks a recommendation or a request. A container meets a
+    requirement if its recommendation differs from its request in the required direction for at least one of the
+    listed resources.
+    """
     by_name = {item["containerName"]: item.get("target") or {} for item in recommendations}
 
     def holds(requirement: JsonObject, requests: JsonObject, target: JsonObject) -> bool:

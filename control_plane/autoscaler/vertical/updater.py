@@ -132,9 +132,11 @@ class Updater(Controller[Config]):
         await write_conditions(self.writer(VERTICAL_POD_AUTOSCALERS), autoscaler, change)
 
     async def _update_vpa_pods(self, autoscaler: JsonObject, evicted: set[str]) -> tuple[str, str] | None:
-        """Update one VPA's pods, and return a (reason, message) if updates are on hold.
+        """Resize or evict the pods of one VPA whose requests are far from the recommendation.
 
-        `evicted` holds the UIDs of pods that older VPAs control. They are skipped, and this VPA's pods are added.
+        Return the (reason, message) for the UpdatesHeld condition if updates are on hold, and otherwise None.
+        `evicted` holds the UIDs of pods that older VPAs control. Those pods are skipped, and this VPA's pods are
+        added to the set.
         """
         try:
             selector = await fetch_target_selector(self._client, autoscaler)
@@ -155,7 +157,12 @@ class Updater(Controller[Config]):
         return None
 
     async def _update_replicas(self, autoscaler: JsonObject, pods: list[JsonObject]) -> tuple[str, str] | None:
-        """Update the pods of one ReplicaSet, Job or other direct owner, which has its own disruption limits."""
+        """Resize or evict the pods of one direct owner, such as a ReplicaSet or Job, within that owner's disruption
+        limits.
+
+        Return a (reason, message) if updates are on hold because new pods would not get the recommendation, and
+        otherwise None.
+        """
         mode = get_update_mode(autoscaler)
         chosen = self._choose(autoscaler, pods)
         if not chosen:
@@ -184,7 +191,10 @@ class Updater(Controller[Config]):
         return None
 
     def _may_fit(self, pod: JsonObject, recommended: dict[tuple[str, str], int]) -> bool:
-        """Return whether a resize is worth trying: none has failed, or some recommendation has dropped since."""
+        """Return whether an in-place resize of the pod is worth trying.
+
+        It is, unless an earlier resize was infeasible and none of the `recommended` amounts has decreased since then.
+        """
         before = self._infeasible.get(meta.uid(pod))
         return before is None or any(recommended.get(key, amount) < amount for key, amount in before.items())
 

@@ -46,9 +46,10 @@ class UsageModel:
         return self.aggregates[key]
 
     def apply_memory_config(self, autoscaler: str, rules: MemoryConfigLookup, now_s: float) -> None:
-        """Apply these settings to a VPA, and drop containers that have had no sample for their whole window.
+        """Set a VPA's memory aggregation settings, which `rules` returns for each container name.
 
-        Raises ValueError if the settings are invalid.
+        A container's usage history is dropped if its last sample is older than its aggregation window. Raises
+        ValueError if the settings are invalid.
         """
         self._rules[autoscaler] = rules
         for key, found in list(self.aggregates.items()):

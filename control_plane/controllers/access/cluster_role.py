@@ -17,6 +17,7 @@ AGGREGATING_INDEX = "aggregating"
 
 
 def index_aggregated_roles(role: JsonObject) -> list[str]:
+    """Index every ClusterRole that has an aggregationRule under the key "", so that one lookup lists them all."""
     return [""] if role.get("aggregationRule") else []
 
 

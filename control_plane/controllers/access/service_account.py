@@ -111,7 +111,11 @@ class TokenController(Controller):
         return None
 
     async def _live_account(self, key: str) -> JsonObject | None:
-        """Return the ServiceAccount, or None. Confirm a cache miss with the API server, since it deletes a Secret."""
+        """Return the ServiceAccount with this key, or None if it does not exist.
+
+        A cache miss is confirmed with the API server, because the caller deletes the token Secret of a missing
+        account.
+        """
         found = self._accounts.get(key)
         if found is not None:
             return found

@@ -112,7 +112,10 @@ class ExperimentController(Controller):
         )
 
     def _select(self, experiment: JsonObject, *, is_running: bool) -> list[JsonObject]:
-        """Return the first records, or none if selection fails. It is tried again only if the experiment changes."""
+        """Select the pods or containers that a chaos experiment affects, and return a status record for each.
+
+        Return an empty list if selection fails. Selection is tried again only if the experiment changes.
+        """
         if api.is_one_shot(experiment) and meta.status(experiment):
             return []  # A kill that found no pod must not strike much later, such as after a restart.
         try:
@@ -125,7 +128,11 @@ class ExperimentController(Controller):
     async def _inject(
         self, key: str, experiment: JsonObject, faults: Sequence[JsonObject], left_s: float | None
     ) -> tuple[list[JsonObject], str]:
-        """Create the missing PodFaults. Return all that exist, and why one could not be created, if so."""
+        """Create the PodFaults that a chaos experiment needs and that are not yet among `faults`.
+
+        Return all of the experiment's PodFaults, and an error message if one could not be created, or else "".
+        `left_s` is the experiment's remaining duration.
+        """
         existing = {meta.name(fault): fault for fault in faults}
         pending = records.records_of(experiment)
         if api.is_one_shot(experiment):
@@ -182,7 +189,7 @@ class ExperimentController(Controller):
 
 
 def _phase_reason(experiment: JsonObject, now_s: float) -> str:
-    """Return `Started` if the experiment should be running, or else why it should not."""
+    """Return `Started` if the chaos experiment should be running, or else `Deleted`, `TimeUp` or `Paused`."""
     left_s = api.seconds_left(experiment, now_s)
     if meta.is_deleting(experiment):
         return "Deleted"
@@ -192,7 +199,11 @@ def _phase_reason(experiment: JsonObject, now_s: float) -> str:
 
 
 def _is_interrupted(experiment: JsonObject, found: Sequence[JsonObject], faults: Sequence[JsonObject]) -> bool:
-    """Return whether a running experiment's faults are being healed, which must finish before it injects again."""
+    """Return whether a running experiment's PodFaults are being deleted, or have disappeared after being injected.
+
+    The affected pods must then recover before the experiment injects its faults again. `found` holds the experiment's
+    per-target status records.
+    """
     if api.is_one_shot(experiment):
         return False
     was_injected = any(each["phase"] not in (NOT_INJECTED, records.INJECTING) for each in found)

@@ -83,7 +83,11 @@ class ScheduleController(Controller):
                 self.wrote(key, resource, patched)
 
     def _is_blocked(self, schedule: JsonObject, experiments: Sequence[JsonObject], now_s: float) -> bool:
-        """Return whether a run must wait for an earlier one. It then starts as soon as that has finished."""
+        """Return whether the Schedule's concurrencyPolicy makes its next experiment wait for one that is still
+        running.
+
+        If so, record a warning Event. The next experiment starts as soon as the running one has finished.
+        """
         running = next((each for each in experiments if not records.is_finished(each, now_s)), None)
         if running is None or meta.spec(schedule)["concurrencyPolicy"] == "Allow":
             return False
@@ -92,7 +96,11 @@ class ScheduleController(Controller):
         return True
 
     async def _spawn(self, key: str, schedule: JsonObject) -> list[JsonObject]:
-        """Create the next experiment, whose name follows from the last run so that a retry creates no second one."""
+        """Create the Schedule's next experiment and return it in a list, which is empty if the experiment already
+        exists.
+
+        Its name is derived from the time of the last run, so that a retry cannot create a duplicate.
+        """
         kind, run = meta.spec(schedule)["type"], f"{meta.uid(schedule)} {meta.status(schedule).get('time')}"
         metadata = {
             "name": f"{meta.name(schedule)}-{hashlib.sha256(run.encode()).hexdigest()[:8]}",

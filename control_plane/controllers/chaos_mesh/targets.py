@@ -52,7 +52,10 @@ def _matching_pods(each: JsonObject, own_namespace: str, pods: Informer, nodes: 
 
 
 def _can_affect(experiment: JsonObject, pod: JsonObject) -> bool:
-    """Return whether a pod runs or will run. A fault that strikes once cannot wait for a pod to be scheduled."""
+    """Return whether the experiment can target the pod, which must be neither finished nor terminating.
+
+    A one-shot experiment, such as a pod kill, also requires that the pod is already scheduled.
+    """
     is_over = meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed")
     return not is_over and bool(meta.spec(pod).get("nodeName") or not api.is_one_shot(experiment))
 

@@ -40,7 +40,7 @@ async def slow_start_batch(count: int, create: Callable[[], Awaitable[None]]) ->
 
 
 async def run_in_batches(objects: Sequence[JsonObject], act: ObjectWriter, size: int) -> list[Exception | None]:
-    """Call `act` on the objects, `size` at a time, and return the results in order."""
+    """Call `act` on each object, `size` calls at a time, and return each call's result in order: an error or None."""
     results: list[Exception | None] = []
     for start in range(0, len(objects), size):
         results += await asyncio.gather(*(act(obj) for obj in objects[start : start + size]))

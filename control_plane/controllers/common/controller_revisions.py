@@ -73,6 +73,7 @@ def next_revision_number(revisions: Sequence[JsonObject]) -> int:
 
 
 def owner_template_hash(owner: JsonObject, collisions: int) -> str:
+    """Return the hash of a StatefulSet's or DaemonSet's pod template. `collisions` is its status.collisionCount."""
     return generate.template_hash(meta.spec(owner).get("template") or {}, collisions)
 
 
@@ -129,10 +130,10 @@ class RevisionWriter:
     async def ensure_current_revision(
         self, owner: JsonObject, revisions: Sequence[JsonObject], collisions: int
     ) -> tuple[JsonObject, list[JsonObject], int]:
-        """Find or create the revision of the current template. Return it, all revisions and the collision count.
+        """Find or create the ControllerRevision that holds the owner's current pod template.
 
-        A reused revision is renumbered to be the newest, so the history shows the order in which templates were used.
-        Raises ApiError if a request fails.
+        Return (that revision, all revisions, the new status.collisionCount). A reused revision is renumbered to be
+        the newest, so the history shows the order in which templates were used. Raises ApiError if a request fails.
         """
         ordered = sort_revisions(revisions)
         equal = [each for each in ordered if holds_current_template(owner, each)]

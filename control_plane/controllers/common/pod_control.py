@@ -16,10 +16,10 @@ from argosy.objects.types import JsonObject
 
 
 class PodControl:
-    """Creates and deletes pods.
+    """Creates and deletes a workload's pods, and records an Event for each.
 
-    Callers set the expectations. This class lowers them after a failed delete, or a create in a terminating
-    namespace, because no watch event will follow.
+    Callers first record in `Expectations` the watch events that they will wait for. This class cancels such an
+    expectation after a failed delete, or a create in a terminating namespace, because no watch event will follow.
     """
 
     def __init__(self, pods: Resource, expectations: Expectations, events: EventRecorder) -> None:

@@ -166,7 +166,7 @@ class DaemonSetController(Controller):
         )
 
     def _plan_finished_pod_deletions(self, daemon_set: JsonObject, plan: daemon_plan.DaemonSetPlan) -> float | None:
-        """Add succeeded pods and failed pods past their backoff to `plan.delete`.
+        """Add the succeeded pods, and the failed pods whose backoff has expired, to `plan.pods_to_delete`.
 
         Return the seconds until the next backoff expires, or None if no pod is waiting.
         """

@@ -100,10 +100,10 @@ def _manage_node(
 
 
 def _surplus_pods(daemon_set: JsonObject, running: Sequence[JsonObject], hash_: str, now: float) -> list[JsonObject]:
-    """Return a node's surplus pods during a surge.
+    """Return the DaemonSet pods to delete from one node during a rolling update with maxSurge.
 
-    The node keeps its oldest updated pod, and also its oldest old pod while that is ready and the new one is
-    unavailable.
+    The node keeps its oldest up-to-date pod. It also keeps its oldest outdated pod, until that pod is no longer ready
+    or the up-to-date one is available.
     """
     if len(running) < 2:
         return []
@@ -182,9 +182,10 @@ def _plan_surge(
 def _old_pods_on_ineligible_nodes(
     daemon_set: JsonObject, wanted: Sequence[str], left: Sequence[str], pods: PodsByNode, hash_: str, now: float
 ) -> list[JsonObject]:
-    """Return the old pods to delete from the nodes in `left`, which get no replacement.
+    """Return the outdated DaemonSet pods to delete from the nodes in `left`, which are not eligible for a new pod.
 
-    Available pods are deleted only as long as the desired number of available pods remains.
+    `wanted` names the eligible nodes. Available pods are deleted only as long as at least that many available pods
+    remain.
     """
     serving = 0
     to_delete: list[JsonObject] = []

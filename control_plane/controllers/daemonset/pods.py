@@ -28,6 +28,8 @@ _HOST_NETWORK: Final = "node.kubernetes.io/network-unavailable"
 
 @dataclass(frozen=True)
 class NodeEligibility:
+    """Whether a DaemonSet's pod should be started on a node, and whether an existing one may stay there."""
+
     should_run: bool
     should_keep_running: bool
     """Whether a pod that is already on the node may keep running."""
@@ -136,6 +138,7 @@ def _seniority(pod: JsonObject) -> tuple[bool, str, str]:
 
 
 def is_updated(pod: JsonObject, hash_: str) -> bool:
+    """Return whether the pod belongs to the DaemonSet revision whose template hash is `hash_`."""
     return meta.labels(pod).get(REVISION_LABEL) == hash_
 
 

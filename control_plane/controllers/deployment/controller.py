@@ -146,7 +146,10 @@ class DeploymentController(Controller):
         )
 
     async def _rescale(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
-        """Resize the ReplicaSets without advancing a rollout, after a change of spec.replicas or while paused."""
+        """Resize the ReplicaSets without advancing a rollout, after a change of spec.replicas or while paused.
+
+        Return the seconds until the Deployment must be reconciled again, or None.
+        """
         new, old = replica_sets.split_new_and_old(deployment, sets)
         if new is not None:
             deployment, new = await self._sync_new_set(deployment, new, old)
@@ -222,7 +225,10 @@ class DeploymentController(Controller):
     async def _sync_new_set(
         self, deployment: JsonObject, new: JsonObject, old: list[JsonObject]
     ) -> tuple[JsonObject, JsonObject]:
-        """Sync the new ReplicaSet's revision, annotations and minReadySeconds, and the Deployment's revision."""
+        """Update the revision, annotations and minReadySeconds of the ReplicaSet that has the current template.
+
+        Copy its revision to the Deployment's annotations, and return the updated (Deployment, ReplicaSet).
+        """
         newest = max((replica_sets.revision_number(each) for each in old), default=0) + 1
         annotations = replica_sets.new_set_annotations(deployment, new, newest)
         change: JsonObject = {}
@@ -296,10 +302,11 @@ class DeploymentController(Controller):
     async def _resolve_collision(
         self, deployment: JsonObject, replica_set: JsonObject
     ) -> tuple[JsonObject, JsonObject] | None:
-        """Handle a ReplicaSet name that is already taken.
+        """Handle a failure to create `replica_set` because its name is already taken.
 
-        Return the existing ReplicaSet if it is ours and the cache was just stale. Otherwise the hash collided:
-        increment collisionCount and return None.
+        Return (Deployment, existing ReplicaSet) if the Deployment owns that ReplicaSet and it has the same template,
+        which means that the cache was stale. Otherwise the template hash collided: increment collisionCount and
+        return None.
         """
         found = await self.reader(REPLICA_SETS).get(meta.name(replica_set), namespace=meta.namespace(replica_set))
         owner = meta.controller_of(found)

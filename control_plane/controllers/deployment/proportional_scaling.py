@@ -85,8 +85,11 @@ def _scale_proportionally(deployment: JsonObject, alive: Sequence[JsonObject]) -
 
 
 def _share(deployment: JsonObject, replica_set: JsonObject, remaining: int) -> int:
-    """Return how much of `remaining` goes to this ReplicaSet, based on its share of the Deployment before the
-    change.
+    """Return how many replicas to add to this ReplicaSet, or a negative number to remove, when the Deployment is
+    scaled.
+
+    The change is proportional to the ReplicaSet's previous share of the Deployment. It is limited to `remaining`, the
+    part of the total change that is not yet assigned.
     """
     size, target = desired_replicas(replica_set), desired_replicas(deployment)
     if not size or not remaining:

@@ -92,6 +92,9 @@ def split_new_and_old(
 
 
 def replica_annotations(deployment: JsonObject) -> dict[str, str]:
+    """Return the desired-replicas and max-replicas annotations, which record the Deployment's size on its
+    ReplicaSets.
+    """
     target = desired_replicas(deployment)
     return {
         DESIRED_REPLICAS_ANNOTATION: str(target),

@@ -31,6 +31,9 @@ def is_pod_done(pod: JsonObject) -> bool:
 
 
 def build_claim_from_template(pod: JsonObject, entry: str, template: JsonObject) -> JsonObject:
+    """Build the ResourceClaim for the pod's `spec.resourceClaims` entry named `entry`, from a
+    ResourceClaimTemplate.
+    """
     name, given = meta.name(pod), meta.spec(template)
     prefix = f"{name}-{entry}-"
     if len(prefix) > MAX_PREFIX_CHARS:

@@ -188,7 +188,12 @@ class DisruptionController(Controller):
         return scales, unmanaged
 
     async def _owner_scale(self, owner: JsonObject, space: str) -> tuple[str, int | None]:
-        """Return the UID and desired replicas of the controller that sets the scale. Raises ScaleError if unknown."""
+        """Return (UID, desired replicas) of the workload that a pod's `owner` reference leads to in the namespace
+        `space`.
+
+        For a ReplicaSet that has a controller, such as a Deployment, that controller is used. The count is None if
+        the workload does not exist. Raises ScaleError if its scale cannot be determined.
+        """
         group = str(owner.get("apiVersion", "")).rpartition("/")[0]
         informer = self._owners.get((group, str(owner.get("kind"))))
         if informer is None:
@@ -255,7 +260,12 @@ def expected_and_desired_pods(
 def pending_disruptions(
     disrupted_pods: Mapping[str, str], pods: Sequence[JsonObject], now: float
 ) -> tuple[dict[str, str], float | None]:
-    """Return the evicted pods whose deletion has not been seen yet, and the seconds until the first entry expires."""
+    """Return the entries of a PDB's `status.disruptedPods` to keep, and the seconds until the first expires (or
+    None).
+
+    An entry maps a pod's name to its eviction time. It is kept until the pod is seen to be deleted, or until it times
+    out.
+    """
     result: dict[str, str] = {}
     again: list[float] = []
     for pod in pods:

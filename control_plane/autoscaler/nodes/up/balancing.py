@@ -79,7 +79,12 @@ def are_shapes_similar(one: NodeShape, other: NodeShape, settings: NodeAutoscale
 
 
 def _are_close(one: Mapping[str, int], other: Mapping[str, int], ratio: float, **ratios: float) -> bool:
-    """Return whether all amounts are within the ratio. A missing one is 0, as templates omit `hugepages-2Mi: 0`."""
+    """Return whether two sets of resource amounts differ, for every resource, by at most `ratio` of the larger
+    amount.
+
+    `ratios` overrides `ratio` for the resources that it names. A missing resource counts as 0, because node templates
+    omit entries such as `hugepages-2Mi: 0`.
+    """
     pairs = ((name, one.get(name, 0), other.get(name, 0)) for name in {*one, *other})
     return all(abs(a - b) <= max(a, b, 0) * ratios.get(name, ratio) for name, a, b in pairs)
 

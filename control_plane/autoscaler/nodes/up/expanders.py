@@ -44,8 +44,9 @@ def lowest_cost_options(costs: Sequence[tuple[ExpansionOption, float]]) -> list[
 async def choose_option(
     options: Sequence[ExpansionOption], names: Sequence[str], async_expanders: Mapping[str, Expander], rng: Rng
 ) -> ExpansionOption:
-    """Apply the named expanders in order and pick one option. `async_expanders` has the expanders that are not in
-    `EXPANDER_COST_FUNCTIONS`.
+    """Choose one scale-up option by applying the expanders in `names` in order, and break remaining ties at random.
+
+    A name is looked up in `EXPANDER_COST_FUNCTIONS` first, and otherwise in `async_expanders`.
     """
     for name in names:
         if len(options) == 1:

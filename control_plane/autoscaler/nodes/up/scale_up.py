@@ -43,6 +43,7 @@ class ScaleUpCandidate:
 
     @property
     def group_headroom(self) -> int:
+        """The number of nodes that the group can add before it reaches its maximum size."""
         return self.group.max_size - self.group.target_size
 
 
@@ -67,6 +68,9 @@ class ScaleUpPlan:
     """The UIDs of the pods that at least one group would help."""
 
     def format_reasons(self, uid: str) -> str:
+        """Return why the pod with this UID triggers no scale-up, as comma-separated reasons, each preceded by its
+        count.
+        """
         counts = self.reasons.get(uid, Counter())
         return ", ".join(f"{count} {text}" for text, count in sorted(counts.items()))
 
@@ -84,7 +88,10 @@ def is_unschedulable(pod: JsonObject) -> bool:
 def select_scale_up_pods(
     pods: Iterable[JsonObject], now_s: float, created_s: Mapping[str, float], settings: NodeAutoscalerConfig
 ) -> list[PodInfo]:
-    """Return the pods that may trigger a scale-up, in a stable order. `creation_time_s` has creation times by UID."""
+    """Return the unschedulable pods that may trigger a scale-up, highest priority first.
+
+    `created_s` maps pod UIDs to creation times, which are used to skip pods that are too new.
+    """
     schedulers = settings.allowed_scheduler_names
     found = [
         PodInfo.from_pod(pod)
@@ -159,7 +166,11 @@ def _similar(
     simulation: ClusterSimulation,
     settings: NodeAutoscalerConfig,
 ) -> dict[str, list[ScaleUpCandidate]]:
-    """Return, for each group, the other groups with similar nodes that fit every pod that its own nodes fit."""
+    """Map each node group's name to the other groups that could share its scale-up.
+
+    Another group qualifies if its nodes are similar and fit every one of `pods` that this group's nodes fit. The
+    result is empty without `--balance-similar-node-groups`.
+    """
     if not settings.balance_similar_node_groups:
         return {}
     kinds = list({pod_equivalence_key(info): info for info in pods}.values())
@@ -194,7 +205,11 @@ def estimate_expansion(
     max_nodes: int,
     result: ScaleUpPlan,
 ) -> ExpansionOption | None:
-    """Estimate how many nodes like `template` the pods need, up to `max_nodes`. Return None if no pod fits one."""
+    """Estimate how many new nodes like `template` the pods need, up to `max_nodes`. Return None if no pod fits such a
+    node.
+
+    `result` is updated with the pods that this group can help, and with the reasons why the others do not fit.
+    """
     node = node_from_template(template, _name(group, 0))
     room = resources.node_allocatable(node)
     names: dict[str, None] = {}
