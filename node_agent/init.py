@@ -110,7 +110,10 @@ class Init:
         self._reap()
 
     def _start_due(self, now: float) -> bool:
-        """Start the stopped services that are due. Return whether any is blocked by its `hold` or `after` file."""
+        """Start each service that is not running and whose start time has come.
+
+        Return whether any had to wait, because its `hold` file exists or its `after` file does not exist yet.
+        """
         waiting = False
         for service in self.services:
             if service.pid or service.due_s > now:

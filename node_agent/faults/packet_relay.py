@@ -23,6 +23,8 @@ from argosy.node_agent.faults.shaping import Packet, Shaper, peer_matcher
 
 
 class PacketRelay:
+    """Applies network and DNS faults to the packets in a netfilter queue, by delaying, dropping or changing them."""
+
     def __init__(self, host: Host) -> None:
         self._host = host
         self._queue: PacketQueue | None = None
@@ -38,10 +40,15 @@ class PacketRelay:
         self._order = itertools.count()
 
     def descriptors(self) -> list[int]:
+        """Return the file descriptors to poll for queued packets. The list is empty until the netfilter queue has
+        been opened.
+        """
         return [self._queue.fileno()] if self._queue else []
 
     def next_due(self) -> list[float]:
-        """Return when the next held packet is due, as a list that is empty if none is held."""
+        """Return a list with the time at which the next delayed packet must be released, or an empty list if none is
+        delayed.
+        """
         return [self._held[0][0]] if self._held else []
 
     def apply(self, injections: list[Injection]) -> dict[str, str]:

@@ -40,6 +40,10 @@ def running_containers(fault: JsonObject, worker: PodWorker) -> list[ContainerSt
 
 @dataclass(frozen=True)
 class Planner:
+    """Works out the injections, the concrete effects on containers or addresses, that a PodFault needs for one
+    pod.
+    """
+
     settings: PodSettings
     pod_cgroup_dirs: Callable[[str], list[str]]
     has_other_cni: bool

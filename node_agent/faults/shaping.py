@@ -23,7 +23,11 @@ MAX_CORRELATION: Final = 0.99
 
 @dataclass
 class Packet:
-    """An IP packet and its fate so far. Several faults may change it in turn."""
+    """An IP packet and what network faults have decided for it: when to release it, and whether to drop or duplicate
+    it.
+
+    Several faults may change it in turn.
+    """
 
     data: bytes
     due_s: float

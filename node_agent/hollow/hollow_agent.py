@@ -94,7 +94,9 @@ class HollowVolumes:
 
 class HollowFiles:
     def __init__(self, allocations: dict[str, JsonObject]) -> None:
-        """Store allocations in `allocations`, which outlives the kubelet as a disk would."""
+        """Keep the pods' resource allocation checkpoints in the dict `allocations`, which outlives the kubelet as a
+        disk would.
+        """
         self._allocations = allocations
 
     def load_allocation(self, uid: str) -> JsonObject | None:
@@ -104,6 +106,7 @@ class HollowFiles:
         self._allocations[uid] = content
 
     def create_directories(self, pod: JsonObject) -> str:
+        """Return the path that the pod's log directory would have, without creating anything."""
         return f"/var/log/pods/{meta.namespace(pod)}_{meta.name(pod)}_{meta.uid(pod)}"
 
     def container_mounts(
@@ -115,6 +118,7 @@ class HollowFiles:
         return meta.annotations(pod).get(FAKE_ANNOTATION_PREFIX + "termination-message", "")
 
     def last_attempt(self, pod: JsonObject, container_name: str) -> int:
+        """Return -1, which means that no earlier run of the container left a log."""
         return -1
 
     def link_log(self, pod: JsonObject, container_name: str, container_id: str, log_path: str) -> None:
@@ -124,6 +128,7 @@ class HollowFiles:
         return 0
 
     def id_range(self, uid: str) -> IdRange:
+        """Return the same fixed range of user namespace IDs for every pod."""
         return IdRange(USER_IDS_PER_POD, USER_IDS_PER_POD)
 
     def node_dns(self) -> DnsConfig:
@@ -172,6 +177,8 @@ class HollowCgroups:
 
 
 class HollowFacts:
+    """The made-up capacity, system information and eviction signals of a hollow (simulated) node."""
+
     def __init__(self, cpus: float, memory_bytes: int) -> None:
         self._capacity = Capacity(cpus, memory_bytes, 100 << 30)
         self.levels: dict[str, SignalLevel] = {}
@@ -206,6 +213,7 @@ class HollowNetwork:
         """Do nothing, since there is no tunnel."""
 
     def leases(self) -> Mapping[str, str]:
+        """Return the sandbox ID that holds each pod IP address in the fake runtime."""
         return self._runtime.ip_leases
 
     def release(self, addresses: Iterable[str]) -> None:

@@ -128,6 +128,7 @@ class HollowServer:
 
 
 def simulated_usage(agent: NodeAgent, clock: Clock) -> UsageSnapshot:
+    """Return a usage snapshot that lists a hollow node's running pods and containers, all with zero usage."""
     pods = []
     for uid, worker in agent.pods.workers.items():
         state, group = worker.observer.last_state, f"/kubepods/pod{uid}"
@@ -143,7 +144,12 @@ def simulated_usage(agent: NodeAgent, clock: Clock) -> UsageSnapshot:
 def build_kubelet_lookup(
     first: str, nodes: Mapping[int, tuple[str, Callable[[], NodeAgent | None]]]
 ) -> KubeletLookup:
-    """Return a lookup of nodes by address. The keys of `nodes` are offsets from the address `first`."""
+    """Return a function that maps a hollow node's IP address to its name and its kubelet, or None in place of a
+    missing kubelet.
+
+    The keys of `nodes` are offsets from the address `first`. Each value is a node's name and a function that returns
+    its current kubelet.
+    """
     begin = int(ipaddress.ip_address(first))
 
     def find(address: str) -> tuple[str, NodeAgent | None]:

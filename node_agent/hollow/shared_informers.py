@@ -83,8 +83,10 @@ class InformerView:
 
 
 class SharedInformer:
-    """An informer shared by many per-node views. `value` returns the key of the view that an object belongs to, which
-    must never change.
+    """One informer whose events are routed to per-node views, so that many hollow nodes can share a watch.
+
+    `value` returns the key that selects an object's views, such as a pod's node name. An object's key must never
+    change.
     """
 
     def __init__(self, informer: Informer, value: Callable[[JsonObject], str]) -> None:
@@ -95,6 +97,7 @@ class SharedInformer:
         informer.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
 
     def add_view(self, value: str, part: InformerView) -> None:
+        """Start delivering the events of the objects whose key is `value` to the view `part`."""
         self._parts.setdefault(value, {})[part] = None
 
     def remove_view(self, value: str, part: InformerView) -> None:

@@ -114,7 +114,11 @@ def _lines(short: str, kind: str, about: str, values: Iterable[tuple[str, Sample
 def _labelled(
     usages: UsageSnapshot,
 ) -> tuple[list[tuple[str, CgroupUsage]], list[tuple[str, InterfaceStats]], list[tuple[str, float]]]:
-    """Return the cgroups, interfaces and start times, each with its labels rendered once for all metrics."""
+    """Return three lists of (rendered Prometheus labels, value): cgroup usage, interface traffic and container start
+    times.
+
+    The labels are rendered here once, for all metrics to share.
+    """
     node = _labels(id_=usages.node_cgroup_path)
     groups = [(node, usages.node)] if usages.node is not None else []
     networks = [(f'{node},interface="{name}"', traffic) for name, traffic in usages.interfaces.items()]

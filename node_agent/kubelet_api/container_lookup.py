@@ -57,6 +57,8 @@ class LookupFailure(Exception):
 
 @dataclass(frozen=True)
 class ContainerRef:
+    """A container that a kubelet API request refers to: its ID, its log file, and whether it is running."""
+
     id: str
     log_path: str
     running: bool

@@ -146,7 +146,10 @@ class StatsProvider:
         return build_summary(facts, found, nano_cores, await self._storage())
 
     async def _rates(self) -> tuple[UsageSnapshot, Mapping[str, int]]:
-        """Return the current usage, and each cgroup's nanocores since a baseline that is at least a second old."""
+        """Return the current usage, and each cgroup's average CPU usage in nanocores since an earlier measurement.
+
+        If the earlier measurement is less than a second old, wait until it is.
+        """
         if self._last is None or self._clock.now() - self._last[0] > MAX_BASELINE_AGE_S:
             self._last = _cpu_times(await self._usage.read())
         at, before = self._last

@@ -43,6 +43,8 @@ class StorageStats:
 
 @dataclass(frozen=True)
 class NodeIdentity:
+    """The node's name, memory size and start time, for the stats summary."""
+
     name: str
     memory_bytes: int
     started_at: float
@@ -128,7 +130,9 @@ def _network(interfaces: Mapping[str, InterfaceStats], time: str) -> JsonObject:
 
 
 def _part(space: FilesystemStats, used_bytes: int | None) -> FilesystemStats:
-    """Return the stats of something that uses `used_bytes` of a shared filesystem."""
+    """Return a copy of a filesystem's stats for one volume, layer or log on it, with `used_bytes` as the usage and no
+    inode count.
+    """
     return replace(space, used_bytes=used_bytes, inodes_used=None)
 
 

@@ -30,7 +30,9 @@ class DiskIoStats:
 
 @dataclass(frozen=True)
 class CgroupDetails:
-    """A cgroup's limits, throttling and other details, which cost more to read than all the rest."""
+    """A cgroup's limits, throttling, OOM kills and disk I/O, which cost more to read than its basic CPU and memory
+    usage.
+    """
 
     user_ns: int
     system_ns: int

@@ -158,7 +158,11 @@ class NodeCgroups:
         return len(self.pids(pod_uid))
 
     def update_qos_weights(self, burstable_milli: int) -> None:
-        """Set the CPU weights of the QoS cgroups. BestEffort gets the minimum."""
+        """Set the CPU weights of the QoS cgroups.
+
+        Burstable's follows from `burstable_milli`, the total millicores that its pods request. BestEffort gets the
+        minimum.
+        """
         mount = self._mounts.get("unified" if self.is_v2 else "cpu")
         if mount is None:
             return

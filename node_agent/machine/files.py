@@ -54,6 +54,7 @@ class NodeFiles:
         self._resolv_conf = resolv_conf
 
     def create_directories(self, pod: JsonObject) -> str:
+        """Create the pod's state directory and log directory, and return the path of the log directory."""
         self._ended.pop(meta.uid(pod), None)  # A static pod may return with the same UID.
         os.makedirs(self._pods, mode=0o750, exist_ok=True)
         os.makedirs(os.path.join(self._pods, meta.uid(pod)), mode=0o750, exist_ok=True)
@@ -64,6 +65,11 @@ class NodeFiles:
     def container_mounts(
         self, pod: JsonObject, container: JsonObject, attempt: int, pod_ips: Sequence[str]
     ) -> list[Mount]:
+        """Create a container's termination log and the pod's hosts file, and return the mounts for them.
+
+        `attempt` counts the container's restarts. The hosts file is left out for a pod that has no IP and is not on
+        the host network.
+        """
         name = container["name"]
         log_folder = self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod))
         os.makedirs(os.path.join(log_folder, name), mode=0o755, exist_ok=True)
@@ -103,6 +109,9 @@ class NodeFiles:
         return text
 
     def last_attempt(self, pod: JsonObject, container_name: str) -> int:
+        """Return the highest attempt (restart) number for which the container has a log file, or -1 if it has
+        none.
+        """
         directory = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
         numbers = [int(name[:-4]) for name in _names(directory) if name.endswith(".log") and name[:-4].isdigit()]
         return max(numbers, default=-1)
@@ -122,6 +131,9 @@ class NodeFiles:
         return total
 
     def load_allocation(self, uid: str) -> JsonObject | None:
+        """Return the checkpoint of the resources allocated to the pod with this UID, or None if it is missing or
+        unreadable.
+        """
         try:
             with open(self._allocation_file(uid), encoding="utf-8") as file:
                 content = json.load(file)
@@ -143,6 +155,9 @@ class NodeFiles:
         return os.path.join(self._pods, uid, "allocation.json")
 
     def id_range(self, uid: str) -> IdRange:
+        """Return the host user and group IDs for the user namespace of the pod with this UID, allocating them if
+        needed.
+        """
         return self._ids.get_or_allocate(uid)
 
     def node_dns(self) -> DnsConfig:

@@ -53,6 +53,10 @@ class BootTracker(Protocol):
 
 @dataclass(frozen=True)
 class Machine:
+    """Everything that the kubelet uses on its machine, such as the runtime, files and cgroups. A hollow node passes
+    fakes.
+    """
+
     runtime: Runtime
     volumes_factory: VolumesFactory
     files: PodFiles

@@ -52,7 +52,10 @@ class NetworkProblemReporter:
 
 
 def forwarding_problems(families: Sequence[str]) -> list[str]:
-    """Report forwarding that was turned off. It is not turned on again: the administrator may have had a reason."""
+    """Return a problem message for each of the IP `families` whose forwarding sysctl is off.
+
+    Forwarding is not turned on again, because the administrator may have had a reason.
+    """
     problems = []
     for family in families:
         name = FORWARDING_SYSCTLS[family]

@@ -42,7 +42,7 @@ class HostPortRestorer:
         self._sync_needed = asyncio.Event()
 
     def on_ruleset_change(self, change: RulesetChange) -> None:
-        """Schedule a check if the change may concern a mapping."""
+        """Schedule a check of the hostPort rules if this netfilter change may have affected them."""
         is_shared = change == UNKNOWN_CHANGE or (
             change.table == "nat" and change.chain in BUILT_IN_CHAINS and bool(self._known)
         )
@@ -117,7 +117,9 @@ class HostPortRestorer:
 
 
 def _mappings(rules: RulesByChain) -> dict[str, tuple[str, str]]:
-    """Return the sandbox and the chain of each rule that leads to a pod of our network."""
+    """Return (sandbox ID, target chain) for each hostPort DNAT rule of Argosy's pod network, keyed by the rule's
+    text.
+    """
     return {
         line: (found[1], found[2]) for line in rules.get(HOSTPORT_DNAT_CHAIN, ()) if (found := _MAPPING.search(line))
     }

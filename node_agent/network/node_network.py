@@ -54,6 +54,7 @@ class CniNetwork:
         return tunnel_mtu(mtu or DEFAULT_MTU, version, carries_ipv6=any(":" in cidr for cidr in pod_cidrs))
 
     def leases(self) -> dict[str, str]:
+        """Return the sandbox ID that holds each pod IP address, according to the host-local IPAM plugin."""
         return cni.read_ip_leases(self._config.cni_data_dir)
 
     def release(self, addresses: Iterable[str]) -> None:

@@ -22,13 +22,16 @@ class RuleLossDetector:
         self._next_s = 0.0
 
     def report(self, *, is_certain: bool) -> None:
-        """Record that rules were removed, or only that they may have been."""
+        """Record that another program removed netfilter rules, and wake `wait`. If `is_certain` is False, it is only
+        a suspicion.
+        """
         self._is_certain = self._is_certain or is_certain
         self._reported.set()
 
     async def wait(self, timeout_s: float, is_intact: Callable[[], Awaitable[bool]]) -> bool:
-        """Wait for a report or the timeout, and return whether rules are missing. Unless a report was certain, call
-        `is_intact` to check.
+        """Wait until `report` is called or `timeout_s` passes, and return whether any netfilter rules are missing.
+
+        Unless the loss was reported as certain, `is_intact` is called to find out.
         """
         loop = asyncio.get_running_loop()
         with contextlib.suppress(TimeoutError):

@@ -39,10 +39,11 @@ class NodeRoutes:
         is_machine: bool = False,
         on_failure: Callable[[str], None] = lambda _: None,
     ) -> None:
-        """Set up the watches. `on_failure` is called with the reason when routes are incomplete.
+        """Watch the Nodes, to keep `routes` up to date. `on_failure` is called with the reason when routes are
+        incomplete.
 
-        On a single machine, the LAN's router connects the control plane to pods. On several (`is_machine`), each
-        control plane is a tunnel endpoint.
+        Set `is_machine` if the cluster spans several machines. Each control plane is then a tunnel endpoint that
+        needs a route too. On a single machine, the LAN's router connects the control plane to pods.
         """
         self._own_name = node_name
         self._routes = routes

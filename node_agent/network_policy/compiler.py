@@ -103,6 +103,9 @@ class PolicyCompiler:
             self._all_stale()
 
     def set_built_in_peer(self, name: str, found: BuiltInComponent | None) -> None:
+        """Add or update a cluster component that is not a pod but that NetworkPolicies can select. None removes
+        it.
+        """
         if found == self._built_in.get(name):
             return
         if found is None:
@@ -163,7 +166,9 @@ class PolicyCompiler:
         return found
 
     def _built_in_matches(self, rule: Rule, direction: Direction, pod: Pod) -> list[AllowRule]:
-        """Return the rule's matches for built-in peers, which are not pods."""
+        """Return the allow rules that a NetworkPolicy rule gives `pod` for traffic with cluster components that are
+        not pods.
+        """
         result: list[AllowRule] = []
         for item in self._built_in.values():
             labels = self._namespaces.get(item.identity.namespace)
@@ -182,7 +187,9 @@ class PolicyCompiler:
         return result
 
     def _use_sets(self) -> None:
-        """Create the sets that the chains refer to, and drop all others."""
+        """Compute the address sets that the compiled nftables chains refer to, and drop the sets that are no longer
+        used.
+        """
         used: dict[SetDefinition, None] = {}
         for chain in dict.fromkeys(chain for chains in self._chains.values() for chain in chains.values()):
             used.update(dict.fromkeys(referenced_sets(chain)))
@@ -202,7 +209,7 @@ class PolicyCompiler:
         return [members.namespace] if members.namespaces is None else list(self._namespaces)
 
     def _enter(self, members: SetDefinition, key: str, pod: Pod | None) -> None:
-        """Update a pod's elements in a set."""
+        """Update the entries that one pod contributes to the address set `members`. A `pod` of None removes them."""
         found = self._elements(members, pod) if pod is not None else NO_ELEMENTS
         if found == self._members[members].get(key, NO_ELEMENTS):
             return
@@ -228,7 +235,10 @@ class PolicyCompiler:
 
 
 def compile_rule(rule: Rule, direction: Direction, pod: Pod) -> list[AllowRule]:
-    """Return a rule's matches for one pod. Named ports refer to the destination pod's ports."""
+    """Expand one ingress or egress rule of a NetworkPolicy into allow rules for `pod`, by peer and protocol.
+
+    Named ports refer to the destination pod's ports.
+    """
     peers: Iterable[PodPeer | IpBlock | None] = (None,) if rule.peers is None else rule.peers
     if rule.ports is None:
         return [AllowRule(peer) for peer in peers]

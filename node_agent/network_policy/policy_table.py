@@ -53,7 +53,9 @@ def render_empty_table() -> list[str]:
 
 
 def render_unknown_ip_rules() -> list[str]:
-    """Return the rules that drop traffic of addresses on the bridge that are not known yet."""
+    """Return the nftables rules that drop traffic to and from addresses on the pod bridge that belong to no known pod
+    yet.
+    """
     rules = [f'iifname "{POD_BRIDGE}" {ip} saddr != @known-{number} drop' for number, ip, _ in IP_FAMILIES]
     return rules + [f'oifname "{POD_BRIDGE}" {ip} daddr != @known-{number} drop' for number, ip, _ in IP_FAMILIES]
 
@@ -66,7 +68,9 @@ def nft_set_name(members: SetDefinition, family: int) -> str:
 
 
 def render_allow_rule(match: AllowRule, direction: Direction) -> list[str]:
-    """Return a match's rules, one per IP family where it depends on addresses."""
+    """Return the nftables rules that let the traffic of `match` pass: one per IP family if it depends on addresses,
+    else one.
+    """
     if match.peer is None and match.named_port is None:
         return [" ".join([*_ports(match), "return"])]
     rules: list[str] = []
@@ -230,6 +234,9 @@ class PolicyTable:
         self._held = held
 
     async def is_intact(self) -> bool:
+        """Return whether the policy table's forward chain is still in the kernel, since another program may have
+        flushed it.
+        """
         try:
             found = await run([*self._nft, "list", "chain", *NFT_TABLE.split(), "forward"])
         except CommandError:

@@ -101,7 +101,9 @@ class MachineInfoProvider(Protocol):
 
 @dataclass(frozen=True)
 class NodeState:
-    """The node's current state."""
+    """The changing inputs to the Node's status: readiness, pressure, images, and the health of the runtime and the
+    network.
+    """
 
     now: float
     ready: bool

@@ -44,6 +44,7 @@ class Threshold:
     """How long the threshold must be met before a pod is evicted; 0 for a hard threshold."""
 
     def value(self, level: SignalLevel) -> int:
+        """Return the threshold as an absolute amount, converting a percentage by means of the capacity in `level`."""
         return int(level.capacity * self.percent / 100) if self.percent else self.amount
 
 

@@ -81,7 +81,7 @@ class NodeStatusManager:
         recorder: EventRecorder,
         sources: StatusSources,
     ) -> None:
-        """Create the registration. `informer` watches only this Node."""
+        """Create the manager of this node's Node object and lease. `informer` watches only this Node."""
         self._config = config
         self._host = host
         self._nodes = client.nodes
@@ -281,9 +281,10 @@ class NodeStatusManager:
         )
 
     def _newest(self) -> JsonObject | None:
-        """Return the newer of the cached Node and our last write's result.
+        """Return the newer of the informer's Node and the Node that the last write returned, or None if there is
+        neither.
 
-        The informer may predate that write. Building on it would revert the write, and so on back and forth forever.
+        The informer may not have seen that write yet, and a status built on its copy would undo the write.
         """
         found = [node for node in (self._last_write_result, self.cached_node()) if node is not None]
         return max(found, key=lambda node: int(meta.resource_version(node) or 0), default=None)

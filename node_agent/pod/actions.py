@@ -27,8 +27,10 @@ class ContainerToKill:
 
 @dataclass(frozen=True)
 class PodActions:
-    """The actions that `PodRunner` must take now. `containers_to_reset` always comes alone; the rest is computed
-    afterwards.
+    """The sandbox and container changes that one sync of a pod must make now.
+
+    If `containers_to_reset` is set, no other field is. The remaining actions are computed once those containers are
+    removed.
     """
 
     kill_pod: bool = False
@@ -120,6 +122,9 @@ def _may_restart(pod: JsonObject) -> bool:
 
 
 def compute_actions(pod: JsonObject, pod_state: PodState, health: ContainerHealth) -> PodActions:
+    """Return which sandbox and containers to create, start or kill so that the pod's runtime state matches its
+    spec.
+    """
     spec = meta.spec(pod)
     inits: list[JsonObject] = spec.get("initContainers") or []
     mains: list[JsonObject] = spec.get("containers") or []
@@ -192,7 +197,9 @@ def _actions_for_new_sandbox(
 
 
 def _before(pod: JsonObject, container: JsonObject, pod_state: PodState) -> ContainerStatus | None:
-    """Return the container's exit in an earlier sandbox if its policy forbids a restart, else None."""
+    """Return the container's last status, even from an earlier sandbox, if it has exited and must not restart.
+    Otherwise return None.
+    """
     status = pod_state.latest_container(container["name"])
     if status is not None and status.state is ContainerState.EXITED and not should_restart(pod, container, status):
         return status
@@ -222,7 +229,11 @@ def _kill_reason(
 
 
 def _init_step(pod: JsonObject, pod_state: PodState, health: ContainerHealth, inits: list[JsonObject]) -> PodActions:
-    """Return the next init step. Each init container must complete first, or, if it is a sidecar, start."""
+    """Return the init containers and sidecars to start or kill next, and whether the pod's initialization is
+    complete.
+
+    Each one waits until the previous init container has completed, or the previous sidecar has started.
+    """
     begun = is_initialized(pod, pod_state)
     kill: list[ContainerToKill] = []
     start: list[JsonObject] = []

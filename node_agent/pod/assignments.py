@@ -50,7 +50,10 @@ class ResourceAssigner:
         return {}
 
     def allocatable_overrides(self) -> dict[str, str]:
-        """Return allocatable overrides, so that a stale Node status cannot reject a pod that `assign` accepted."""
+        """Return allocatable amounts, by resource, that admission must use in place of those in the Node's status.
+
+        This keeps a stale status from rejecting a pod that `assign` has accepted.
+        """
         return {}
 
     async def assign(self, pod: JsonObject) -> tuple[str, str] | None:
@@ -61,13 +64,16 @@ class ResourceAssigner:
         return None
 
     def release(self, pod_uid: str) -> None:
-        """Release the resources of a pod that was rejected after all."""
+        """Release what `assign` gave to a pod that a later admission check rejected."""
 
     def release_ended_pods(self) -> None:
         """Release the resources of any pods that have ended."""
 
     def infeasible_resize_reason(self, pod: JsonObject, granted: JsonObject) -> str:
-        """Return why the pod's requested resize is infeasible, or "" if it is feasible."""
+        """Return why the pod's requested resize is infeasible, or "" if it is feasible.
+
+        `granted` is the same pod with the resources that are currently allocated to it.
+        """
         return ""
 
     def adjust_pod_limits(self, pod_uid: str, limits: PodCgroupLimits) -> PodCgroupLimits:

@@ -36,9 +36,11 @@ class Backoff:
         return max(0.0, failed_at + entry.delay_s - now)
 
     def record_failure(self, key: str, at: float, *, failed_at: float | None = None) -> None:
-        """Record a failure. The delay doubles, or starts over if there was no recent failure.
+        """Record a failure of `key` at the time `at`. Its delay doubles, or starts over if there was no recent
+        failure.
 
-        Pass `failed_at` if the failure is recorded only after its delay, which must not count as time without one.
+        If the failure is recorded only after its delay has been waited out, pass its real time as `failed_at`. The
+        wait then does not count as time without failures.
         """
         entry = self._entries.get(key)
         if entry is None or self._expired(entry, at if failed_at is None else failed_at):
