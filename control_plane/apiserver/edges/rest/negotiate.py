@@ -22,6 +22,10 @@ _ANY = ("*/*", "application/*", JSON_MEDIA_TYPE)
 
 
 class ResponseForm(Enum):
+    """What a response contains: the plain object, or the conversion that the Accept header's `as=` names, such as
+    Table.
+    """
+
     PLAIN = ""
     TABLE = "Table"
     PARTIAL = "PartialObjectMetadata"
@@ -33,6 +37,10 @@ class ResponseForm(Enum):
 
 @dataclass(frozen=True)
 class ResponseFormat:
+    """The result of content negotiation: a response's form (such as Table), that form's API version, and the media
+    type.
+    """
+
     form: ResponseForm = ResponseForm.PLAIN
     version: str = ""
     """The API version of the form: v1, v1beta1, v2 or v2beta1."""

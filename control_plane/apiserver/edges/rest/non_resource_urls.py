@@ -70,9 +70,13 @@ class NonResourceHandler:
         self._config = config
 
     def is_public(self, path: str) -> bool:
+        """Return whether the path is served without an authorization check."""
         return path in ALWAYS_ALLOWED_PATHS
 
     def is_known_path(self, path: str) -> bool:
+        """Return whether the path starts with a discovery, version, health, OpenAPI or metrics segment, such as
+        `/apis`.
+        """
         first = path.strip("/").partition("/")[0]
         return first in ("api", "apis", "version", "healthz", "livez", "readyz", "openapi", "metrics")
 

@@ -36,6 +36,9 @@ class LazyOpenApi:
         self._generation = -1
 
     def current_documents(self) -> CombinedOpenApi:
+        """Return the OpenAPI documents of the kinds served now, rebuilding those of custom resources if they
+        changed.
+        """
         if self._builtin is None:
             self._builtin = OpenApiDocuments(self._kinds, self._catalog)
         if self._combined is None or self._generation != self._resources.generation:
@@ -68,6 +71,7 @@ class CombinedOpenApi:
             )
 
     def v3_root(self) -> bytes:
+        """Return the JSON of /openapi/v3, the index of the documents of all group versions."""
         if self._custom is None:
             return self._builtin.v3_root()
         paths = orjson.loads(self._builtin.v3_root())["paths"] | orjson.loads(self._custom.v3_root())["paths"]

@@ -55,7 +55,10 @@ def list_parts(result: ListResult, metadata_version: str) -> Iterator[bytes]:
 
 
 def cached_list_parts(result: ListResult) -> Iterable[bytes] | None:
-    """Return the parts of a list of whole objects if every item's protobuf is already cached, or else None."""
+    """Return a list's protobuf body as byte strings to be joined, using only the items' cached protobuf.
+
+    Return None if an item has no cached protobuf, or if the list was not requested in the storage version.
+    """
     served, items = result.resource, list(map(_STORED, result.entries))
     if not served.is_storage_version or not all(items):
         return None

@@ -190,7 +190,10 @@ async def _parts(
     *,
     plain: bool,
 ) -> Iterable[bytes]:
-    """Return the body of a list larger than `long_lists.MAX_IMMEDIATE_BYTES` as parts to be joined."""
+    """Return the response body of a list larger than `long_lists.MAX_IMMEDIATE_BYTES`, as byte strings to be joined.
+
+    `plain` means that the client wants whole objects, not a Table or only metadata.
+    """
     is_long = long_lists.list_size_bytes(result) > long_lists.MAX_SINGLE_CHUNK_BYTES
     if response_format.media_type == PROTOBUF:
         if not plain:
@@ -226,7 +229,9 @@ def _lazy_parts(make: Callable[[], Iterable[bytes]]) -> Iterator[bytes]:
 
 
 async def _encode_protobuf(result: ObjectResult | ListResult, write: Callable[[], T]) -> T:
-    """Run the protobuf encoder `write`, in a thread for a large result, whose objects may not be cached yet."""
+    """Call `write`, which encodes `result` as protobuf, and return its value. A large result is encoded in a
+    thread.
+    """
     return await offload.run_offloaded(
         len(result.raw) if isinstance(result, ObjectResult) else long_lists.list_size_bytes(result), write
     )
@@ -264,7 +269,11 @@ def _rows(http: web.BaseRequest, request: ApiRequest, result: ListResult, clock:
 
 
 def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> JsonObject:
-    """Return the Table for a subresource's kind: name and age, plus the replica counts for a Scale."""
+    """Return a one-row Table for the object that a subresource returns, such as a Scale.
+
+    The columns are name and age, plus the replica counts for a Scale. `include` is the `includeObject` parameter, and
+    `version` is the Table's meta.k8s.io version.
+    """
     from argosy.objects import durations
 
     columns = [("Name", "string", "name"), ("Age", "string", "")]

@@ -23,6 +23,10 @@ _Key = tuple[str, str, str, str, str]
 
 
 class CachedRoute(NamedTuple):
+    """The result of parsing a request's method, URL and headers, which is reused when the same request is
+    repeated.
+    """
+
     template: ApiRequest
     """The template from `requests.build_request`. Only copies of it go through the pipeline."""
     response_format: ResponseFormat
@@ -31,6 +35,7 @@ class CachedRoute(NamedTuple):
     """True if objects are returned unconverted, in compact JSON or protobuf."""
 
     def build_request(self, http: web.BaseRequest, user: User) -> ApiRequest:
+        """Return a new ApiRequest for `user`, copied from this route's template, that reads its body from `http`."""
         first = self.template
         return ApiRequest(
             user,
@@ -62,9 +67,10 @@ class RouteCache:
         return self._known.get(_key(http))
 
     def add(self, http: web.BaseRequest, request: ApiRequest, limit_s: float | None) -> CachedRoute:
-        """Negotiate the response format, and cache and return the route.
+        """Cache and return the parsed form of an HTTP request, including its negotiated response format.
 
-        Raises ApiError 400 or 406 if negotiation fails.
+        `request` is the ApiRequest parsed from `http`, and `limit_s` is its timeout. Raises ApiError 400 or 406 if
+        negotiation fails.
         """
         wanted, key = rendering.negotiate_response_format(http, request), _key(http)
         route = CachedRoute(request, wanted, limit_s, rendering.is_plain_format(http, wanted))

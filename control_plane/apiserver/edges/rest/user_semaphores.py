@@ -8,7 +8,7 @@ from weakref import WeakValueDictionary
 
 class PerUserSemaphores:
     def __init__(self, limit: int) -> None:
-        """Allow each caller `limit` concurrent holders of its semaphore."""
+        """Set the number of requests of one user that may hold that user's semaphore at once."""
         self._limit = limit
         self._semaphores: WeakValueDictionary[str, asyncio.Semaphore] = WeakValueDictionary()
         """Each caller's semaphore, kept only while a request holds it or waits for it."""

@@ -32,6 +32,9 @@ class AggregatedGrpcHandler:
         return self._calls.find_api(target.group, target.version)
 
     async def get_raw(self, message: Any, user: User, record: AuditRecord | None) -> bytes:
+        """GET `message.path` from an aggregated API, and return the response as a serialized `Object` gRPC
+        message.
+        """
         raw, warnings = await self._calls.get_raw(message.path, user, record)
         return pb.Object(json=raw, warnings=warnings).SerializeToString()
 
@@ -48,6 +51,9 @@ class AggregatedGrpcHandler:
         options: ListOptions | None = None,
         write: WriteOptions | None = None,
     ) -> bytes:
+        """Send a request for one object to an aggregated API, and return the response as a serialized `Object` gRPC
+        message.
+        """
         raw, warnings = await self._calls.request(
             verb, remote, target, user, record=record, body=body, patch=patch, options=options, write=write
         )
@@ -56,6 +62,7 @@ class AggregatedGrpcHandler:
     async def list(
         self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None
     ) -> bytes:
+        """List objects from an aggregated API, and return them as a serialized `ObjectList` gRPC message."""
         if options.limit_bytes:
             raw, warnings = await self._calls.list_page(remote, target, user, options, record)
         else:
@@ -81,6 +88,7 @@ class AggregatedGrpcHandler:
     async def watch(
         self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None
     ) -> AsyncIterator[bytes]:
+        """Watch an aggregated API, and yield each event as a serialized `WatchEvents` gRPC message."""
         async for event in self._calls.watch(remote, target, user, options, record):
             kind = _EVENTS.get(str(event.get("type")))
             if kind is None:

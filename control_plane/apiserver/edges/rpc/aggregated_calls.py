@@ -93,7 +93,11 @@ class GrpcToRestProxy:
         options: ListOptions | None = None,
         write: WriteOptions | None = None,
     ) -> tuple[bytes, list[str]]:
-        """Make a call for one object or list and return (response JSON, warnings). Raises ApiError if it fails."""
+        """Authorize a gRPC call, send it to an aggregated server as a REST request, and return (response JSON,
+        warnings).
+
+        `target` names the resource, namespace and object. Raises ApiError if the call is denied or fails.
+        """
         action = self._authorize(verb, target, user, record)
         query = _list_query(options) + _write_query(write, patch)
         path = _path(remote, target, named=verb != "create" or bool(target.subresource))
@@ -267,6 +271,7 @@ def _json(body: bytes) -> Any:
 
 
 def target_attributes(user: User, verb: str, target: Any) -> AuthzAttributes:
+    """Return the authorization attributes for `verb` on the resource or object that a gRPC `Target` message names."""
     return AuthzAttributes(
         user, verb, target.group, target.resource, target.subresource, target.namespace, target.name
     )

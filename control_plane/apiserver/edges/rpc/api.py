@@ -92,9 +92,10 @@ _PATCHES: Final = {
 
 
 class GrpcApi:
-    """The gRPC services of either the HTTPS port, which follows REST's defaults, or the components' own listeners.
+    """The gRPC API on one listener: either the HTTPS port, or a separate port for the cluster's components.
 
-    `default_user` is the user for callers without credentials, and is only for embedded servers.
+    On the HTTPS port (`on_https_port`), authentication and field validation have REST's defaults. `default_user` is
+    the user for callers without credentials, and is only for embedded servers.
     """
 
     def __init__(
@@ -155,7 +156,11 @@ class GrpcApi:
         return methods.merge(self._health.methods()).merge(ReflectionService(pb.DESCRIPTOR).methods())
 
     def send_raw_requests_to(self, connect: ConnectToRest) -> None:
-        """Serve every path through the REST server. Without one, GetRaw serves only discovery and aggregated APIs."""
+        """Make the gRPC methods Raw and GetRaw forward requests to the REST server, to which `connect` opens a
+        connection.
+
+        Until this is called, GetRaw serves only discovery and aggregated APIs.
+        """
         self._raw = RawRequests(self.callers, connect)
 
     def _route_get_raw(self, own_handler: Unary) -> Unary:
@@ -394,7 +399,10 @@ class GrpcApi:
                     yield events
 
     def _stream(self, name: str) -> AuditedStreamHandler:
-        """Return the handler for Log or Exec, which imports its dependencies on the first call."""
+        """Return the handler of the streaming gRPC method `name`, which is Log or Exec.
+
+        The handler imports the kubelet client only when it is first called.
+        """
 
         async def handle(
             requests: AsyncIterator[bytes], call: Call, record: AuditRecord | None = None

@@ -81,6 +81,7 @@ class GrpcAuditor:
     def wrap_handlers(
         self, unary: Mapping[str, AuditedUnaryHandler], streams: Mapping[str, AuditedStreamHandler]
     ) -> Methods:
+        """Return the gRPC method table for these handlers, each wrapped so that its calls are audited."""
         return Methods(
             {name: self._unary(handler) for name, handler in unary.items()},
             {name: self._stream(handler) for name, handler in streams.items()},
@@ -174,6 +175,7 @@ class _RecordCompleter:
 
 
 async def prepend(first: bytes, requests: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+    """Yield `first` and then the rest of a request stream, to put back a message that was already read."""
     yield first
     async for request in requests:
         yield request

@@ -28,10 +28,11 @@ class _UserInfo(msgspec.Struct, forbid_unknown_fields=True):
 
 
 class Callers:
-    """Identifies the callers on one listener.
+    """Determines the user of each gRPC call on one listener, by authentication and impersonation.
 
     `default_user` is the user for callers without credentials, and is only for embedded servers. With `token_wins`, a
-    token takes precedence over the client certificate, which suits a listener that requires one from everybody.
+    token takes precedence over the client certificate, which suits a listener on which every client must present a
+    certificate.
     """
 
     def __init__(self, parts: ServerComponents, default_user: User | None, *, token_wins: bool) -> None:
@@ -42,7 +43,10 @@ class Callers:
         self._token_wins = token_wins
 
     def connection_user(self, call: Call) -> User | None:
-        """Return the user that the connection identifies, or None if the call's token decides."""
+        """Return the user of the call's client certificate, or else the listener's default user, which may be None.
+
+        Also return None if the call has a token and tokens take precedence on this listener.
+        """
         if self._token_wins and call.metadata.get("authorization"):
             return None
         if not call.peer_certificate:

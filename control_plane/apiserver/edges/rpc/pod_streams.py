@@ -66,9 +66,10 @@ class GrpcPodStreams:
     async def exec(
         self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None = None
     ) -> AsyncIterator[bytes]:
-        """Run a command and yield its output frames, ending with its Status on channel 3.
+        """Run a command in a container for a gRPC Exec call, and yield its output as serialized ExecFrame messages.
 
-        Raises ApiError if the command cannot be started.
+        The last frame holds the command's Status on channel 3, the error channel. Raises ApiError if the command
+        cannot be started.
         """
         try:
             running = await self._begin(requests, user, record)

@@ -1,7 +1,7 @@
-"""Serves Raw, and GetRaw for most paths, by sending the request to this process's own REST server.
+"""Serves the gRPC methods Raw and GetRaw, which request any URL path, by calling this process's own REST server.
 
-The REST server authenticates, impersonates, authorizes, seats and audits the request, so every path behaves exactly
-as it does over HTTPS.
+The REST server applies authentication, impersonation, authorization, API Priority and Fairness, and auditing, so
+every path behaves exactly as it does over HTTPS. GetRaw serves a few paths without this module.
 """
 
 from __future__ import annotations
@@ -41,12 +41,18 @@ _LOCAL: Final = http1.Target("localhost", 443)
 
 
 class RawRequests:
+    """Forwards the gRPC methods Raw and GetRaw to this process's own REST server."""
+
     def __init__(self, callers: Callers, connect: ConnectToRest) -> None:
         self._callers = callers
         self._connect = connect
 
     async def get(self, path: str, call: Call) -> bytes:
-        """Serve GetRaw. Raises RpcError unless the response is successful."""
+        """Serve a gRPC GetRaw call: GET `path` from the REST server and return the body in a serialized `Object`
+        message.
+
+        Raises RpcError unless the response is successful.
+        """
         try:
             reject_watch(path)
             async with asyncio.timeout(REQUEST_TIMEOUT_S), self._send(pb.RawRequest(path=path), call) as response:
@@ -61,7 +67,11 @@ class RawRequests:
         return pb.Object(json=body, warnings=warnings_of(response)).SerializeToString()
 
     async def stream(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        """Serve Raw: yield the status and headers, then the body as it arrives."""
+        """Serve a gRPC Raw call: forward its HTTP request to the REST server and yield serialized `RawResponse`
+        messages.
+
+        The first has the status and headers, and the others have the body as it arrives.
+        """
         try:
             async with self._send(parse_request(pb.RawRequest, await anext(requests, b"")), call) as response:
                 headers = [

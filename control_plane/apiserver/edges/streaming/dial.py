@@ -44,7 +44,11 @@ class KubeletDialer:
         return context
 
     def dial_target(self, node: JsonObject, host: str, port: int) -> Target:
-        """Return the dial target for a node. Raises OSError or ssl.SSLError if the TLS files cannot be loaded."""
+        """Return the address and TLS settings for connecting to a node's kubelet, including the check of its
+        identity.
+
+        Raises OSError or ssl.SSLError if the TLS files cannot be loaded.
+        """
         return Target(host, port, self.tls_context, build_certificate_verifier(node, host))
 
     async def send(self, node: JsonObject, method: str, path: str, headers: HeaderList = ()) -> Response:

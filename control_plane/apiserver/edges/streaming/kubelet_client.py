@@ -92,6 +92,9 @@ async def upgrade_connection(
 
 
 def spdy_headers(protocols: Sequence[str]) -> HeaderList:
+    """Return the HTTP headers that request an upgrade to SPDY/3.1 and offer these remote command protocol
+    versions.
+    """
     upgrade_headers = [("Connection", "Upgrade"), ("Upgrade", "SPDY/3.1")]
     return upgrade_headers + [(remotecommand.PROTOCOL_VERSION_HEADER, name) for name in protocols]
 

@@ -54,6 +54,7 @@ def kubelet_path(kind: str, pod: JsonObject, container: str = "") -> str:
 
 
 def require_node(pod: JsonObject) -> None:
+    """Raise ApiError 400 if the pod is not assigned to a node."""
     if not (pod.get("spec") or {}).get("nodeName"):
         raise status.bad_request(f"pod {pod['metadata']['name']} does not have a host assigned")
 
@@ -115,6 +116,10 @@ def parse_exec_options(pod: JsonObject, query: QueryParameters, *, command: bool
 
 
 def validate_exec_options(pod: JsonObject, options: ExecOptions, *, command: bool) -> ExecOptions:
+    """Validate the options of exec (if `command`) or attach, and return them with the container name filled in.
+
+    Raises ApiError 400 if they are invalid or the pod has no node.
+    """
     if not (options.stdin or options.stdout or options.stderr):
         raise status.bad_request("you must specify at least 1 of stdin, stdout, stderr")
     if command and not options.command:

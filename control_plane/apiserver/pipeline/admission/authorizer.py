@@ -44,7 +44,10 @@ def build_authorizer_variable(
 
 
 def _with_name(value: Json, key: str, text: str) -> Json:
-    """Return a copy of a check with one more attribute. Raises ValueError for an empty path or resource."""
+    """Return a copy of an authorization check that a CEL expression is building, with attribute `key` set to `text`.
+
+    Raises ValueError for an empty path or resource.
+    """
     if key in ("path", "resource") and not text.strip():
         raise ValueError(f"{key} must not be empty")
     return {**to_python(value), key: text}

@@ -48,6 +48,9 @@ class PluginReinvocationState:
             self.to_reinvoke = dict(self.eligible)
 
     def end_pass(self, obj: JsonObject | None) -> None:
+        """Remember the object as this pass of mutating admission left it, to detect later changes by other
+        plugins.
+        """
         self.last_output = meta.copy_object(obj) if obj is not None else None
 
 
@@ -65,6 +68,8 @@ class ReinvocationState:
 
 @dataclass(slots=True)
 class AdmissionAttributes:
+    """The request as admission plugins see it: the operation, the user, and the new and old objects."""
+
     operation: AdmissionOperation
     request: ApiRequest
     obj: JsonObject | None
@@ -82,7 +87,10 @@ class AdmissionAttributes:
 
     @property
     def reinvocation(self) -> ReinvocationState:
-        """The reinvocation state. It is created lazily because most requests match no webhook or policy."""
+        """The state that decides whether mutating admission runs a second time for this request (reinvocationPolicy).
+
+        It is created lazily because most requests match no webhook or policy.
+        """
         if self._reinvocation is None:
             self._reinvocation = ReinvocationState()
         return self._reinvocation
@@ -121,6 +129,7 @@ class AdmissionAttributes:
         return errors.forbidden(served.group, served.plural, self.name, detail)
 
     def is_resource(self, group: str, plural: str, subresource: str = "") -> bool:
+        """Return whether the request is for exactly this API group, resource and subresource."""
         kind = self.kind
         return kind.group == group and kind.plural == plural and self.subresource == subresource
 
@@ -142,7 +151,10 @@ class AdmissionPlugin:
 
 
 class FieldValidationPlugin(AdmissionPlugin):
-    """A plugin for field validation that needs something a kind does not have, such as a CEL compiler."""
+    """The base of admission plugins that validate an object's fields with the help of server components.
+
+    It is for checks that a kind's own validation function cannot do, such as compiling CEL expressions.
+    """
 
     async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
         """Return the object's field errors.
@@ -171,7 +183,10 @@ class AdmissionChain:
     def _select_plugins(
         self, resource: GroupResource | None
     ) -> tuple[tuple[AdmissionPlugin, ...], tuple[AdmissionPlugin, ...]]:
-        """Return the mutating and the validating plugins for a resource. None selects only the general plugins."""
+        """Return (mutating plugins, validating plugins) for a resource.
+
+        If `resource` is None, only the plugins that handle every resource are returned.
+        """
         found = [one for one in self.plugins if one.handled_resources is None or resource in one.handled_resources]
         return (
             tuple(one for one in found if type(one).mutate is not AdmissionPlugin.mutate),
@@ -217,7 +232,9 @@ class AdmissionChain:
     async def build_invalid_error(
         self, attributes: AdmissionAttributes, failures: list[FieldError]
     ) -> errors.ApiError:
-        """Return the 422 error for an invalid object, combining `failures` with the errors of FieldRules plugins."""
+        """Return the 422 error for an invalid object, listing `failures` and the errors of every
+        FieldValidationPlugin.
+        """
         for plugin in self._plugins_for(attributes)[1]:
             if isinstance(plugin, FieldValidationPlugin):
                 failures = failures + await plugin.field_errors(attributes)
@@ -225,9 +242,10 @@ class AdmissionChain:
         return errors.invalid(kind.group, kind.kind, meta.name(attributes.obj or {}), failures)
 
     async def admit(self, attributes: AdmissionAttributes) -> None:
-        """Run both phases back to back, for requests such as bindings, evictions and connections.
+        """Run the mutating and then the validating plugins, with nothing in between.
 
-        These do not submit a stored object. Raises ApiError if a plugin rejects the request.
+        This is for requests that do not submit an object to be stored, such as bindings, evictions and connections.
+        Raises ApiError if a plugin rejects the request.
         """
         await self.mutate(attributes)
         await self.validate(attributes)

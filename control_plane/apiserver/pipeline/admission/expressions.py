@@ -108,10 +108,11 @@ class CelTypeChecker:
         patch: str = "",
         composed: bool = False,
     ) -> None:
-        """Set up the type environment.
+        """Declare the CEL variables and types that the expressions may use.
 
-        `obj` and `params_type` are the schemas of `object` and `params`, if known. `patch` is the single mutation
-        expression to be checked. With `composed`, `variables` is declared even before any are added.
+        `params` declares the `params` variable. `obj` and `params_type` are the schemas of `object` and `params`, if
+        known. `patch` is the single mutation expression to be checked. With `composed`, `variables` is declared even
+        before any are added.
         """
         types = CelTypeBuilder()
         object_type = "dyn" if obj is None else types.cel_type_name(obj)
@@ -147,9 +148,10 @@ class CelTypeChecker:
             self._environments.clear()
 
     def check_expression(self, text: str, allowed_types: Sequence[str], *, allow_authorizer: bool = True) -> None:
-        """Raise CelError unless the expression compiles to one of the `allowed_types` types. Empty accepts any type.
+        """Raise CelError unless the expression compiles and its result type is in `allowed_types`.
 
-        The expression may use `authorizer` only if `allow_authorizer` is true.
+        If `allowed_types` is empty, any type is accepted. The expression may use `authorizer` only if
+        `allow_authorizer` is true.
         """
         found = self._compile(text, self._variables, allow_authorizer=allow_authorizer).type
         if not allowed_types or found in allowed_types:
@@ -225,10 +227,10 @@ class ExpressionCompiler:
     def compile(
         self, text: str, variables: VariableExpressions | None = None, *, is_mutation: bool = False
     ) -> Expression:
-        """Return the compiled expression with its variables bound. Raises CelError if it does not compile.
+        """Compile a CEL expression together with the policy `variables` that it uses. Raises CelError if that fails.
 
-        `is_mutation` marks a mutation expression, which is evaluated with the plain values instead of the result of
-        `data`.
+        Set `is_mutation` for the expression of a mutating policy. Such an expression is evaluated with plain Python
+        values, whereas others take the result of `to_cel_input`.
         """
         whole = bind_variables(text, variables or {})
         whole = patch_types.embed_type_names(whole) if is_mutation else whole
@@ -268,7 +270,10 @@ class ExpressionCompiler:
 
 
 def _compile_metered(environment: Environment, text: str) -> Expression:
-    """Compile with a cost charge before each call of a built-in string function. Raises CelError if invalid."""
+    """Compile a CEL expression so that its calls of built-in string functions count against the runtime cost budget.
+
+    Raises CelError if the expression is invalid.
+    """
 
     def replaced(match: re.Match[str]) -> str:
         name = match[0][1:].strip() if match[0].startswith(".") else ""

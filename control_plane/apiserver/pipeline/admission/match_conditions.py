@@ -42,4 +42,5 @@ def all_conditions_match(conditions: Iterable[JsonObject], evaluate: Callable[[s
 
 
 def evaluation_error(text: str, error: CelError) -> CelError:
+    """Return a CelError that quotes the expression `text` together with the error from evaluating it."""
     return CelError(f"expression '{text}' resulted in error: {error}")

@@ -65,9 +65,9 @@ def rules_could_match(rules: Iterable[JsonObject], resources: set[tuple[str, str
 def find_matching_version(
     rules: Iterable[JsonObject], policy: str | None, attributes: AdmissionAttributes, resources: ResourceRegistry
 ) -> ServedResource | None:
-    """Return the version in which a rule matches the request, or None.
+    """Return the requested resource in the API version for which one of `rules` matches, or None if none does.
 
-    Equivalent versions are also tried unless the matchPolicy is Exact.
+    `policy` is the matchPolicy. Unless it is Exact, the other versions that serve the same objects are tried too.
     """
     rules = tuple(rules)
     served = attributes.request.resource

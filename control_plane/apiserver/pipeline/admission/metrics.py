@@ -62,7 +62,10 @@ class AdmissionMetrics:
             self._failed_open[name, step] += 1
 
     def observe_policy_failure(self, policy: str, binding: str, message: str, action: str, seconds: float) -> None:
-        """Record a policy expression that was false or failed with `message`. Passing ones are not counted."""
+        """Record the metrics of a validating policy's expression that was false or could not be evaluated.
+
+        `message` is the failure's text, which determines the error type label. Expressions that pass are not counted.
+        """
         if message.startswith("compilation"):
             error_type = "compile_error"
         elif message.startswith("validation failed due to running out of cost budget"):

@@ -48,6 +48,8 @@ _ATTRIBUTE: Final = re.compile(
 
 @dataclass(frozen=True)
 class LinkRewriter:
+    """Rewrites URLs that point at a proxied server so that they lead back through the proxy subresource."""
+
     prefix: str
     """The path of the proxy subresource, without a trailing slash."""
     backend: str
@@ -56,6 +58,9 @@ class LinkRewriter:
     """The Host header of the client's request."""
 
     def rewrite_url(self, url: str) -> str:
+        """Return the URL with the proxy subresource's path in front, or unchanged if it is relative or for another
+        host.
+        """
         try:
             parts = urlsplit(url)
         except ValueError:

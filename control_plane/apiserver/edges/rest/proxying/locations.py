@@ -24,6 +24,8 @@ DEFAULT_PORTS: Final = {"http": 80, "https": 443}
 
 @dataclass(frozen=True)
 class ProxyBackend:
+    """The scheme, host and port of the pod, Service endpoint or node to which a proxy request is forwarded."""
+
     scheme: str
     host: str
     port: int

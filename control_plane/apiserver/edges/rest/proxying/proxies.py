@@ -106,7 +106,10 @@ class ProxySubresourceHandler:
 
 
 def _split_path(raw_path: str, path: ApiPath) -> tuple[str, str]:
-    """Split a raw path into the part up to `proxy` and the rest, which keeps its leading slash."""
+    """Split a proxy request's raw URL path into (the part through `/proxy`, the path for the backend).
+
+    The second part keeps its leading slash, and is empty if nothing follows `proxy`.
+    """
     count = 7 if path.namespace else 5
     parts = raw_path.lstrip("/").split("/", count)
     return "/" + "/".join(parts[:count]), "/" + parts[count] if len(parts) > count else ""

@@ -15,7 +15,10 @@ from argosy.objects import errors, meta
 
 
 class ChaosMeshAdmission(AdmissionPlugin):
-    """The plugin that lets a user affect pods only in namespaces where that user may create the same kind."""
+    """The plugin that defaults, validates and authorizes Chaos Mesh objects.
+
+    An object may select pods only in namespaces where its author is allowed to create objects of the same kind.
+    """
 
     name = "ChaosMesh"
     handled_resources = frozenset(

@@ -139,9 +139,11 @@ class DraAdmission(FieldValidationPlugin):
     async def _admin_access(
         self, attributes: AdmissionAttributes, items: Sequence[JsonObject], path: str, old: JsonObject | None = None
     ) -> list[FieldError]:
-        """Return an error if admin access is newly requested in a namespace that is not labelled to allow it.
+        """Return an error if one of `items` newly asks for DRA admin access in a namespace that is not labelled to
+        allow it.
 
-        Admin access covers devices that other claims are using. Raises ApiError 404 if the namespace does not exist.
+        Admin access lets a ResourceClaim use devices that other claims are using. `path` is the field path of
+        `items`, and `old` is the claim before an update. Raises ApiError 404 if the namespace does not exist.
         """
         index = next((index for index, item in enumerate(items) if item.get("adminAccess")), None)
         if index is None or any(

@@ -99,7 +99,7 @@ def _apply_defaults(container: JsonObject, item: JsonObject, field: str) -> list
 
 
 def _total(pod: JsonObject, part: str) -> dict[str, str]:
-    """Return the pod's total requests or limits at its peak usage."""
+    """Return the pod's peak total of each resource. `part` is `requests` or `limits`."""
     return {key: str(value) for key, value in quota.pod_peak_usage(pod, part).items()}
 
 

@@ -58,7 +58,10 @@ class NodePodRestrictions:
             raise attributes.forbidden_error(f'node "{node}" can not create pods that reference {found}')
 
     def _owner(self, node: str, attributes: AdmissionAttributes, owners: list[JsonObject]) -> None:
-        """Require the Node as a mirror pod's only owner, so that the pod is garbage collected with it alone."""
+        """Raise ApiError 403 unless a mirror pod's only owner reference is a controller reference to its Node.
+
+        The pod is then garbage collected when that Node is deleted. Raises ApiError 404 if the Node does not exist.
+        """
         if len(owners) > 1:
             raise attributes.forbidden_error(
                 f'node "{node}" can only create pods with a single owner reference set to itself'

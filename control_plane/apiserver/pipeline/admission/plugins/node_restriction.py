@@ -143,7 +143,10 @@ def _check_resource_slice(node: str, attributes: AdmissionAttributes) -> None:
 
 
 def _check_pod_fault(node: str, attributes: AdmissionAttributes) -> None:
-    """Allow a node to change only its own report, because the rest of the status decides which pods are hit."""
+    """Raise ApiError 403 if a node changes anything in a pod fault's status besides its own entry in `status.nodes`.
+
+    The rest of the status decides into which pods the fault is injected.
+    """
 
     def without_own_report(fault: JsonObject) -> JsonObject:
         status = meta.status(fault)

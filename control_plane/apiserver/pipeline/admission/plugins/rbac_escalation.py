@@ -26,9 +26,10 @@ _BINDINGS: Final = ("rolebindings", "clusterrolebindings")
 
 
 class RbacEscalationAdmission(AdmissionPlugin):
-    """The plugin that requires the granted permissions, or `escalate` or `bind`, to change a role or binding.
+    """The plugin that keeps users from granting RBAC permissions that they do not have.
 
-    Label changes are checked too, because labels determine which ClusterRoles aggregate a role's rules.
+    A user who writes a role or binding must hold every permission that it grants, or have the `escalate` or `bind`
+    verb. Label changes are checked too, because labels determine which ClusterRoles aggregate a role's rules.
     """
 
     name = "RBACEscalation"

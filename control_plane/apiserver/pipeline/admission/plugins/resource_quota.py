@@ -63,9 +63,9 @@ class ResourceQuotaAdmission(AdmissionPlugin):
     def _usage_deltas(
         self, attributes: AdmissionAttributes, entries: Iterable[CacheEntry]
     ) -> list[tuple[CacheEntry, Usage]]:
-        """Return the quotas that track the object, each with the change in the usage that it tracks.
+        """Return (quota, change in usage) for each ResourceQuota in `entries` that tracks the request's object.
 
-        If the object newly matches a quota's scopes, its entire usage counts.
+        If the object newly matches a quota's scopes, its entire usage counts as the change.
         """
         group, plural, now_s = attributes.kind.group, attributes.kind.plural, self._clock.now()
         obj, old = attributes.obj, attributes.old

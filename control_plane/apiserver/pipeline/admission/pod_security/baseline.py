@@ -70,7 +70,7 @@ USER_NAMESPACE_SINCE_MINOR: Final = 35
 
 
 def forbidden_profile_types(profile: JsonObject | None, allowed: Collection[str]) -> list[str]:
-    """Return a list with the profile's type if the profile is set and its type is not allowed, otherwise []."""
+    """Return `[type]` if a seccomp or AppArmor profile is set and its type is not in `allowed`, and [] otherwise."""
     kind = "" if profile is None else str(profile.get("type") or "")
     return [] if profile is None or kind in allowed else [kind]
 
@@ -98,6 +98,7 @@ def check_app_armor(pod: PodToCheck) -> Violation | None:
 
 
 def forbidden_capabilities(container: JsonObject, allowed: Collection[str]) -> list[str]:
+    """Return the Linux capabilities that the container adds and that are not in `allowed`."""
     added = (security_context(container).get("capabilities") or {}).get("add") or ()
     return [name for name in added if name not in allowed]
 

@@ -11,7 +11,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True, slots=True)
 class Violation:
-    """A violated check, in upstream's wording."""
+    """A failed Pod Security check, with a short reason and details in upstream's wording."""
 
     reason: str
     detail: str
@@ -32,6 +32,7 @@ class PodToCheck:
 
     @classmethod
     def from_pod(cls, pod: JsonObject, minor: int) -> PodToCheck:
+        """Prepare a pod or pod template for checking against the Pod Security Standards of Kubernetes 1.`minor`."""
         spec = meta.spec(pod)
         fields = ("initContainers", "containers", "ephemeralContainers")
         containers = [container for field in fields for container in spec.get(field) or ()]
@@ -52,6 +53,7 @@ ForbiddenValueFinder = Callable[[JsonObject], Iterable[str]]
 
 
 def security_context(holder: JsonObject) -> JsonObject:
+    """Return the securityContext of a pod spec or container, or {} if it has none."""
     return holder.get("securityContext") or {}
 
 
@@ -68,7 +70,11 @@ def find_in_containers(pod: PodToCheck, find_forbidden: ForbiddenValueFinder) ->
 
 
 def find_in_security_contexts(pod: PodToCheck, find_forbidden: ForbiddenValueFinder) -> tuple[str, list[str]]:
-    """Return a phrase naming the offending security contexts (`pod and container "c"`), and the forbidden values."""
+    """Apply `find_forbidden` to the pod's and its containers' security contexts, and return (where, forbidden
+    values).
+
+    `where` is a phrase for the violation's message, such as `pod and container "c"`.
+    """
     own = set(find_forbidden(security_context(pod.spec)))
     names, found = find_in_containers(pod, lambda container: find_forbidden(security_context(container)))
     who = ["pod"] if own else []
@@ -82,10 +88,12 @@ def join_quoted(names: Iterable[str]) -> str:
 
 
 def pluralize(noun: str, things: Sequence[str]) -> str:
+    """Return `noun` with an "s" appended, unless `things` has exactly one item."""
     return noun if len(things) == 1 else f"{noun}s"
 
 
 def noun_with_names(noun: str, names: Sequence[str]) -> str:
+    """Return a phrase such as `containers "a", "b"`."""
     return f"{pluralize(noun, names)} {join_quoted(names)}"
 
 

@@ -45,6 +45,10 @@ class LevelVersion:
 
 @dataclass(frozen=True, slots=True)
 class NamespacePolicy:
+    """The Pod Security standards that a namespace's labels select for enforce, audit and warn, and any label
+    errors.
+    """
+
     enforce: LevelVersion = LevelVersion()
     """Pods that violate this standard are rejected."""
     audit: LevelVersion = LevelVersion()
@@ -99,6 +103,10 @@ PodSecurityCheck = Callable[[PodToCheck], Violation | None]
 
 @dataclass(frozen=True, slots=True)
 class VersionedCheck:
+    """A Pod Security check, with the Kubernetes release that introduced it and the baseline check that it
+    replaces.
+    """
+
     check: PodSecurityCheck
     since_minor: int = 0
     """The minor release that introduced the check."""

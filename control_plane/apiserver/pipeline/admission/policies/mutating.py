@@ -129,7 +129,11 @@ def _apply_patch(versioned: JsonObject, operations: list[JsonObject]) -> JsonObj
 
 
 def _atomics(value: Any, wanted: SchemaType, leaf: bool, path: tuple[str, ...]) -> list[str]:
-    """Return the paths of atomic lists and maps in an apply configuration. Merging would drop their other entries."""
+    """Return the paths of the atomic lists and maps in `value`, a part of an apply configuration at `path`.
+
+    Merging them would drop their other entries. `wanted` is the schema type of `value`, and `leaf` means that `value`
+    itself is atomic.
+    """
     found = [format_path(path)] if leaf and isinstance(value, dict | list) and path else []
     if isinstance(value, dict) and wanted.shape in (TypeKind.STRUCT, TypeKind.MAP):
         for key, item in value.items():
@@ -154,7 +158,10 @@ def _failure_text(invocation: PolicyInvocation, fault: str) -> str:
 
 
 def _denial_error(attributes: AdmissionAttributes, faults: list[tuple[str, str]]) -> ApiError:
-    """Build the error for failed policies, with the first failure as its message and all of them as causes."""
+    """Return the 403 error for failed mutating policies, given each failure as (message, reason) in `faults`.
+
+    The first failure provides the error's message and reason, and all of them are listed as causes.
+    """
     served = attributes.request.resource
     status = errors.forbidden(served.group, served.plural, attributes.name, "").status
     status |= {"message": faults[0][0], "reason": faults[0][1]}

@@ -23,6 +23,8 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class PolicyFailure:
+    """A failed validation or an evaluation error of an admission policy."""
+
     message: str
     reason: str = ""
     validation_index: int = 0
@@ -34,7 +36,11 @@ class PolicyFailure:
 
 
 class PolicyEvaluation:
-    """One evaluation of a policy. `size` is the number of values in `data`, which is charged as cost."""
+    """Evaluates one admission policy's CEL expressions against one request.
+
+    `data` holds the CEL variables. `size` is the number of values in them, which counts against the cost budget for
+    each expression.
+    """
 
     def __init__(
         self, expressions: ExpressionCompiler, policy: AdmissionPolicy, data: BoundVariables, size: int
@@ -86,7 +92,9 @@ class PolicyEvaluation:
             raise evaluation_error(text, self._explain(text, error)) from None
 
     def _explain(self, text: str, error: CelError) -> CelError:
-        """Return the error, naming the variable that caused it if there is one."""
+        """Return the error from evaluating the expression `text`, extended to name the policy variable that caused
+        it, if any.
+        """
         variables = self._policy.variables
         for name in referenced_variables(text, variables):
             self._budget.spend(self._cost)
@@ -131,7 +139,11 @@ class PolicyEvaluation:
         return str(validation.get("message") or "").strip() or f"failed expression: {expression}"
 
     def _annotations(self) -> Iterator[PolicyFailure]:
-        """Collect the audit annotations and yield their evaluation failures, even if there is no audit log."""
+        """Evaluate the policy's auditAnnotations into `self.annotations`, and yield a failure for each that cannot be
+        evaluated.
+
+        This runs even if there is no audit log. Nothing is yielded if the failurePolicy is Ignore.
+        """
         account = CostTracker(POLICY_COST_BUDGET)
         for annotation in self._policy.spec.get("auditAnnotations") or ():
             try:

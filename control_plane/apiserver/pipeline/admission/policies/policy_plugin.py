@@ -29,7 +29,10 @@ log = logs.get("apiserver.pipeline.admission.policies.policy_plugin")
 
 @dataclass(frozen=True)
 class PolicyInvocation:
-    """One policy to evaluate with one binding and parameter, or a configuration error in `fault`."""
+    """An admission policy to evaluate with one binding and one parameter object.
+
+    If the policy or binding is misconfigured, `config_error` says why.
+    """
 
     policy: AdmissionPolicy
     binding: PolicyBinding | None

@@ -37,7 +37,11 @@ class MatchResources:
     def matching_version(
         self, attributes: AdmissionAttributes, namespace: Mapping[str, str] | None, resources: ResourceRegistry
     ) -> ServedResource | None:
-        """Return the version in which the request matches, or None. `namespace` is its namespace's labels."""
+        """Return the requested resource in the API version for which these rules and selectors match, or None if they
+        do not.
+
+        `namespace` holds the labels of the request's namespace, and is None for a cluster-scoped request.
+        """
         if namespace is not None and not self.namespace_selector.matches(namespace):
             return None
         if not matching.object_selector_matches(self.object_selector, attributes):
@@ -58,6 +62,8 @@ class MatchResources:
 
 @dataclass(frozen=True)
 class PolicyBinding:
+    """The binding of a validating or mutating admission policy, with its matchResources parsed."""
+
     name: str
     spec: JsonObject
     match_resources: MatchResources | None
@@ -65,6 +71,10 @@ class PolicyBinding:
 
 @dataclass(frozen=True)
 class AdmissionPolicy:
+    """A validating or mutating admission policy, with its parsed match constraints, its variables and its
+    bindings.
+    """
+
     name: str
     spec: JsonObject
     match_constraints: MatchResources
@@ -73,6 +83,7 @@ class AdmissionPolicy:
 
     @property
     def rules(self) -> Sequence[JsonObject]:
+        """The resourceRules of the policy's matchConstraints."""
         return self.match_constraints.spec.get("resourceRules") or ()
 
     @property
