@@ -23,9 +23,10 @@ _DELETE: Final = re.compile(r"(?<![a-z])delete(?![a-z])", re.IGNORECASE)
 
 
 def read_scenario(path: str) -> tuple[list[Action], list[Action]]:
-    """Return what must be applied before the operator starts, and the scenario's actions. Raises UserError.
+    """Read a scenario and return (setup actions to apply before the operator starts, the remaining actions).
 
-    The first are the leading files that only install things, and the first version of every CRD.
+    The setup consists of the installation objects at the start, such as namespaces and RBAC, and the first version of
+    every CRD. Raises UserError.
     """
     setup: list[Action] = []
     actions: list[Action] = []

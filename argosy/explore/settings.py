@@ -31,6 +31,10 @@ class Action(Struct):
 
 
 class Settings(Struct, kw_only=True):
+    """The settings of one `argosy explore`: the scenario, the operator's command, the faults to try and the time
+    limits.
+    """
+
     actions: list[Action]
     setup: list[Action] = []
     operator: str = ""

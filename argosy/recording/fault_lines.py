@@ -17,7 +17,11 @@ PREFIX: Final = f"/registry/{GROUP}/"
 
 
 def derive(t: float, old: JsonObject | None, new: JsonObject | None, *, is_change: bool) -> Iterator[RecordingLine]:
-    """Yield the lines for one version of a fault object. Without `is_change`, what it did earlier is left out."""
+    """Yield the recording's `fault` lines for an ApiFault or PodFault that went from `old` to `new` at time `t`.
+
+    The lines say that the fault began, fired or was healed. `is_change` is False when `new` is only a snapshot, whose
+    past firings are then left out.
+    """
     fault = new or old
     if fault is None:
         return
@@ -43,7 +47,9 @@ def _is_active(fault: JsonObject | None) -> bool:
 
 
 def _strikes(old: JsonObject, new: JsonObject) -> Iterator[str]:
-    """Describe the momentary things that a fault did between two versions."""
+    """Yield a description of each time that a fault fired between versions `old` and `new`, such as an API request
+    that it hit.
+    """
     if new["kind"] == "PodFault":
         is_one_shot = pod_faults.effect_name(new) in pod_faults.ONE_SHOT
         if is_one_shot and pod_faults.took_effect(new) and not pod_faults.took_effect(old):

@@ -27,7 +27,7 @@ _PART_CONTENTS: Final = {recording_dir.LOGS_PART: "logs", recording_dir.MACHINE_
 
 
 class _PartMerger:
-    """Merges all parts in time order."""
+    """Merges the lines that each process wrote to a recording's directory into one stream in time order."""
 
     def __init__(self, path: str, settings: RecordingSettings | None = None) -> None:
         """Open the recording. Raises RecordingError or OSError if it is missing or unreadable."""
@@ -51,7 +51,10 @@ class _PartMerger:
         """The last line of each process and fault. Every segment repeats these, so duplicates are dropped."""
 
     def take_until(self, until_s: float, extra_lines: Iterable[RecordingLine] = ()) -> Iterator[RecordingLine]:
-        """Return the new lines up to `until_s`, merged with `extra_lines`. Raises OSError if reading fails."""
+        """Read and return the recording's lines up to time `until_s` that were not returned before.
+
+        `extra_lines` are merged in by time. Raises OSError if reading fails.
+        """
         for part, line in self._segments.read_new_lines():
             self._add(part, line)
         objects = self._revisions.take_until(until_s)
@@ -85,7 +88,11 @@ class _PartMerger:
         self._last_write_s[part] = line.get("t") or self._last_write_s[part]
 
     def _resume(self, part: str, segment: RecordingLine) -> None:
-        """Handle a break in one of the supervisor's parts, adding a `gap` line if something was lost."""
+        """Handle a segment file from the supervisor that does not continue the previous one.
+
+        If data was lost in between, add a `gap` line to the recording. `part` names the stream of lines, and
+        `segment` is the file's header line.
+        """
         if segment["lost"] or segment["failed"]:
             cause = (
                 ("they were deleted to stay within the size limit")

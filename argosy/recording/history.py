@@ -72,6 +72,7 @@ class History:
         return self._by_key.get(key, [])
 
     def lines_between(self, after_s: float, until_s: float) -> list[RecordingLine]:
+        """Return the recording's lines that are later than `after_s` and no later than `until_s`."""
         return self.lines[
             bisect.bisect(self.lines, after_s, key=_TIME) : bisect.bisect(self.lines, until_s, key=_TIME)
         ]

@@ -19,6 +19,11 @@ MAX_EARLIER_LOG_LINES: Final = 20
 
 
 class LineConverter:
+    """Converts the raw lines that processes recorded into the form stored in a recording file.
+
+    It redacts credentials, replaces etcd keys with resource keys, and stores updates as merge patches.
+    """
+
     def __init__(self, start_s: float) -> None:
         self.last_s = round(start_s, 6)
         self._redactor = redaction.RecordingRedactor()

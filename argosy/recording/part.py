@@ -62,7 +62,9 @@ class PartWriter:
         return self.is_recording and self._file is None
 
     def reload_settings(self) -> bool:
-        """Flush, then apply the directory's current settings. Return whether that starts a recording."""
+        """Flush buffered lines and reread the recording directory's settings file. Return True if a new recording has
+        begun.
+        """
         self.flush()
         try:
             found = recording_dir.read_active_settings(self.directory)
@@ -93,7 +95,7 @@ class PartWriter:
             self._begin_segment(continues=False)
 
     def restart_from_state(self) -> None:
-        """Start a new segment from the current state, because some changes were missed."""
+        """Start a new segment file with a full snapshot of the current state. Call this after changes were missed."""
         self._write_buffer()
         self._begin_segment(continues=False)
 
@@ -117,7 +119,11 @@ class PartWriter:
             self._fail(error)
 
     def _begin_segment(self, *, continues: bool) -> None:
-        """Start a segment. It gets its final name, and older ones are deleted, only once its state is written."""
+        """Start a new segment file, beginning with a header and a snapshot of the current state.
+
+        The file gets its final name, and old segments are deleted, only after the snapshot is written. `continues`
+        says that no line was missed since the previous segment.
+        """
         assert self._settings is not None
         self._close_file()
         header = {"type": "segment", "t": self.clock.now(), "of": self._settings.begun_s, "continues": continues}

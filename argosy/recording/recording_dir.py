@@ -31,6 +31,10 @@ _SEGMENT: Final = re.compile(r"(.+)\.(\d+)\.jsonl")
 
 @dataclass(frozen=True)
 class RecordingSettings:
+    """The contents of a recording directory's settings file: the cluster, the start and end times, and the size
+    limit.
+    """
+
     cluster: str
     begun_s: float
     """The start time in Unix seconds, which also identifies the recording."""
@@ -43,6 +47,9 @@ class RecordingSettings:
     version: int = FORMAT_VERSION
 
     def part_limit_bytes(self, part: str) -> int:
+        """Return the share of the recording's size limit that the writer named `part`, such as one API server, may
+        use.
+        """
         of_api_server = (1 - sum(_SHARES.values())) / self.api_servers
         return int(self.limit_bytes * _SHARES.get(part, of_api_server))
 
@@ -82,7 +89,10 @@ def write_settings(directory: str, new: RecordingSettings) -> None:
 
 
 def list_segments(directory: str) -> dict[str, list[int]]:
-    """Return each part's segment numbers, oldest first. Raises OSError if the directory cannot be listed."""
+    """Return the numbers of the segment files in a recording's directory, oldest first, by the name of their writer.
+
+    Raises OSError if the directory cannot be listed.
+    """
     found: dict[str, list[int]] = {}
     for name in sorted(os.listdir(directory)):
         if match := _SEGMENT.fullmatch(name):
@@ -91,4 +101,5 @@ def list_segments(directory: str) -> dict[str, list[int]]:
 
 
 def segment_path(directory: str, part: str, number: int) -> str:
+    """Return the path of segment file `number` of the writer named `part`."""
     return f"{directory}/{part}.{number}.jsonl"

@@ -24,7 +24,9 @@ RevisionPosition = tuple[int, int]
 
 @dataclass
 class _Run:
-    """One server's uninterrupted record: its state at `revision` and every change up to `reached`."""
+    """A stretch that one API server recorded without a gap: all objects at etcd `revision`, then every change up to
+    `reached`.
+    """
 
     t: float
     revision: int
@@ -56,9 +58,14 @@ class RevisionMerger:
         """The time of the first state, once it has been taken."""
 
     def begin_segment(self, part: str, *, continues: bool) -> None:
+        """Note that the API server named `part` began a new segment file.
+
+        If the file `continues` the previous one without a gap, the snapshot at its start is skipped.
+        """
         (self._continuing.add if continues else self._continuing.discard)(part)
 
     def add(self, part: str, line: RecordingLine) -> None:
+        """Queue the next line that the API server named `part` recorded."""
         match line["type"]:
             case "state" if part not in self._continuing:
                 if part in self._current and line["rev"] < self._current[part].reached:
@@ -92,7 +99,11 @@ class RevisionMerger:
         return bisect.bisect(self._resets_s, t), revision
 
     def _order(self, item: RecordingLine | _Run) -> tuple[RevisionPosition, bool, float]:
-        """Return the sort key. A state follows the changes of its revision; a change's earliest sighting wins."""
+        """Return the key that sorts changes and snapshots by etcd revision.
+
+        A snapshot sorts after the changes of the same revision. If several API servers recorded a change, the
+        earliest copy sorts first.
+        """
         if isinstance(item, _Run):
             return self._position_at(item.t, item.revision), True, item.t
         return self._position_at(item["t"], item["rev"]), False, item["t"]
@@ -121,7 +132,11 @@ class RevisionMerger:
         }
 
     def _resume(self, run: _Run) -> Iterator[RecordingLine]:
-        """Yield the first state in full, and a later one as a gap and differences unless another server covers it."""
+        """Yield the lines for the snapshot of objects with which an API server started or resumed recording.
+
+        The first snapshot is yielded in full. A later one becomes a `gap` line and the objects that differ, or
+        nothing if another API server recorded the time in between.
+        """
         objects, run.objects = run.objects, []
         at = self._position_at(run.t, run.revision)
         if self._position is not None and (at <= self._position or self._is_covered(run)):
@@ -148,6 +163,7 @@ class RevisionMerger:
 
 
 def object_gap_line(since_s: float, until_s: float) -> RecordingLine:
+    """Build a `gap` line, which says that no API server recorded object changes between the two times."""
     text = "no API server was recording, so changes and their authors are missing for this period"
     return {"type": "gap", "t": until_s, "since": since_s, "what": "objects", "text": text}
 

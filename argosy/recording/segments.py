@@ -16,7 +16,7 @@ _LAZY: Final = msgspec.json.Decoder(dict[str, msgspec.Raw])
 
 @dataclass
 class _ReadPosition:
-    """The read position in one part."""
+    """How far one writer's segment files have been read: the file's number and the offset in it."""
 
     number: int = 0
     offset_bytes: int = 0

@@ -91,7 +91,7 @@ class LineRedactor:
         return "".join(parts)
 
     def _without_key_data(self, line: str, start: int, end: int) -> str:
-        """Return `line[start:end]` without the words that are lines of a key."""
+        """Return `line[start:end]` with the words that look like base64 lines of a PEM private key redacted."""
         column, self._key_column, has_pem_line = self._key_column, None, False
 
         def replace(match: re.Match[str]) -> str:
@@ -141,7 +141,10 @@ def redact_text(text: str) -> str:
 
 
 def redact_key_tail(line: str, following: str) -> str:
-    """Redact the last word of `line` if a key's END marker follows: the rest of that key may have been cut off."""
+    """Redact the random-looking words in `line` if the `following` line has the END marker of a PEM private key.
+
+    This catches the end of a key whose BEGIN marker was cut off, for example by log rotation.
+    """
     marker = _MARKER.search(following) if "-----END" in following else None
     if marker is None or marker[1] != "END" or "PRIVATE KEY" not in marker[2]:
         return line

@@ -33,7 +33,10 @@ __tracebackhide__ = should_hide_traceback
 
 
 def _ask_run(path: str, action: str, **fields: object) -> None:
-    """Send a request to the run and wait until it is done. Raises CommandFailed if the run refuses it."""
+    """Send a request to the `argosy explore` process that runs this test, and wait until it is done.
+
+    `path` is that process's Unix socket. Raises CommandFailed if it answers with an error.
+    """
     with socket.socket(socket.AF_UNIX) as link, link.makefile("rb") as responses:
         link.connect(path)
         link.sendall(orjson.dumps({"action": action, **fields}) + b"\n")
@@ -42,7 +45,11 @@ def _ask_run(path: str, action: str, **fields: object) -> None:
 
 
 class ExploredProgram(Spawned):
-    """Stands for a program that the run has started. Its own process only passes on that program's output."""
+    """A stand-in for a program that a test spawned under `--argosy-explore`.
+
+    The explorer runs the real program, so that it can crash and restart it. This object's own process only tails the
+    program's log.
+    """
 
     def __init__(self, link: str, command: Sequence[str], environment: dict[str, str], account: str) -> None:
         descriptor, self._log = tempfile.mkstemp(suffix=".log")
@@ -62,7 +69,11 @@ class ExploredProgram(Spawned):
 
 
 class ExploredCluster(Cluster):
-    """The cluster of a run. Its calls first wait until the run lets the test go on, so that they do not time out."""
+    """The `cluster` fixture of a test that runs under `--argosy-explore`, backed by the explorer's private cluster.
+
+    After each API or kubectl call, it blocks until the explorer lets the test go on, so that later calls do not time
+    out while the operator recovers.
+    """
 
     def __init__(self, link: str, kubectl_binary: str) -> None:
         super().__init__("explore-run", Path(os.environ["KUBECONFIG"]), kubectl_binary)

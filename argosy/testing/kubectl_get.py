@@ -62,7 +62,9 @@ class GetQuery:
 
 @dataclass(frozen=True)
 class WatchPoint:
-    """The request and resourceVersion behind one part of a result, from which changes can be watched."""
+    """A get or list request and the resourceVersion that it returned, from which a watch can wait for the next
+    change.
+    """
 
     resource: Resource
     name: str
@@ -76,6 +78,8 @@ class WatchPoint:
 
 @dataclass(frozen=True)
 class GetResult:
+    """The result of a `kubectl get` query, with the resourceVersions from which to watch it for changes."""
+
     object: JsonObject
     """A single object or a List."""
     watch_points: tuple[WatchPoint, ...]

@@ -26,6 +26,8 @@ __tracebackhide__ = should_hide_traceback
 
 
 class RecordedStep(NamedTuple):
+    """One cluster operation that a test performed, with its times and its error message if it failed."""
+
     started_s: float
     ended_s: float
     verb: str
@@ -65,7 +67,9 @@ def record_as_step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Call
 
 
 def step_lines(parent: str) -> Iterator[JsonObject]:
-    """Yield the steps as lines of a recording."""
+    """Yield recording lines for the start and end of each cluster operation of the current test, nested under step ID
+    `parent`.
+    """
     for number, item in enumerate(list(recorded_steps), start=1):
         words = [str(item.description)] if item.description else map(_format_argument, item.arguments)
         name = " ".join([item.verb, *words])[:MAX_STEP_NAME_CHARS]

@@ -48,6 +48,8 @@ ACTION_PARAMETERS: Final = {
 
 
 class Action(NamedTuple):
+    """A command that the web UI offers as a button, with the kinds of object that it applies to."""
+
     button: str
     """The button's label. Actions with the same label share a dialog."""
     title: str

@@ -30,7 +30,7 @@ browsers reload.
 
 
 class TimelineFeed:
-    """A thread-safe list of the timeline parts that browsers fetch."""
+    """A thread-safe list of chunks of timeline data, which browsers fetch in order as the recording grows."""
 
     def __init__(self) -> None:
         self._changed = threading.Condition()
@@ -47,8 +47,10 @@ class TimelineFeed:
         return feed
 
     def wait_for_parts(self, start: int, timeout_s: float) -> JsonObject:
-        """Return the timeline parts from number `start` on, waiting up to `timeout_s` for one. If the result's "anew"
-        key is true, the browser must reload.
+        """Return the chunks of timeline data from number `start` on, waiting up to `timeout_s` if there is none yet.
+
+        In the result, "parts" holds the chunks and "next" the number to ask for next. "anew" is true if the browser
+        must reload, and "trouble" says why updates have stopped, if they have.
         """
         with self._changed:
             self._changed.wait_for(lambda: self._stop_reason or self._first + len(self._parts) > start, timeout_s)
@@ -96,7 +98,11 @@ class TimelineFeed:
             pause_s = max(MIN_POLL_INTERVAL_S, IDLE_TO_WORK_RATIO * (clock.monotonic() - began_s))
 
     def _add(self, part: JsonObject, *, is_first: bool = False) -> int:
-        """Append a part and return the bytes that count towards `MAX_UPDATE_BYTES`."""
+        """Append a chunk of timeline data and wake the waiting requests. With `is_first`, it replaces all earlier
+        chunks.
+
+        Return its encoded size in bytes, or 0 for the first chunk, which does not count towards `MAX_UPDATE_BYTES`.
+        """
         encoded = file.encode_line(part)
         with self._changed:
             if is_first:

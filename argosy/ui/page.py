@@ -32,6 +32,9 @@ def render_empty_page() -> str:
 
 
 def content_security_policy(*, is_served: bool = False) -> str:
+    """Return the page's Content Security Policy. With `is_served`, the page may also make requests to its own
+    server.
+    """
     rules = [
         "default-src 'none'",
         f"script-src '{_digest('page.js')}'",

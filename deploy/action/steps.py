@@ -88,6 +88,7 @@ def up_flags() -> list[str]:
 
 
 def cluster_flags() -> list[str]:
+    """Return the `--name` and optional `--kubeconfig` flags that select the cluster given in the action's inputs."""
     file = get_input("kubeconfig")
     return [f"--name={get_input('cluster_name')}", *([f"--kubeconfig={file}"] if file else [])]
 

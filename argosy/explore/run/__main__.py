@@ -110,7 +110,10 @@ def _serve(link: socket.socket, root: str, runs: set[int]) -> None:
 
 
 def _reap(root: str, runs: set[int]) -> bool:
-    """Clean up after the runs that have ended, and return whether any are left."""
+    """Reap the child processes in `runs` that have exited, and return whether any are still running.
+
+    For each that has exited, kill the processes that it left behind and delete its directory under `root`.
+    """
     for pid in [pid for pid in runs if os.waitpid(pid, os.WNOHANG)[0]]:
         runs.remove(pid)
         _kill_children(runs)
@@ -119,7 +122,10 @@ def _reap(root: str, runs: set[int]) -> bool:
 
 
 def _kill_children(spared: set[int]) -> None:
-    """Kill this process's other children, and then theirs, which it inherits as a subreaper."""
+    """Kill every child of this process whose PID is not in `spared`, with all its descendants.
+
+    This process is a subreaper, so orphaned descendants become its children and are killed in turn.
+    """
     while True:
         pids = map(int, filter(str.isdecimal, os.listdir("/proc")))
         found = [pid for pid in pids if pid not in spared and children.read_parent_pid(pid) == os.getpid()]

@@ -24,7 +24,10 @@ MAX_PAUSES: Final = 1000
 
 
 class Activity:
-    """Clocks that `tick` advances, and that activity resets."""
+    """Measures how long the operator and the cluster have gone without requests, writes or object changes.
+
+    `tick` advances these timers, and resets each one when the matching activity is seen.
+    """
 
     def __init__(self, tracer: Tracer, objects: ClusterObjects, operators: Sequence[Program]) -> None:
         self._tracer, self._objects, self._operators = tracer, objects, operators
@@ -43,9 +46,11 @@ class Activity:
         self._was_unfinished = False
 
     def reset(self) -> None:
+        """Restart the inactivity timers from zero. The total `elapsed_s` is kept."""
         self.quiet_s = self.unchanged_s = self.unwritten_s = 0.0
 
     async def next_tick(self) -> None:
+        """Wait until the inactivity timers have been updated once more."""
         await self._ticked.wait()
 
     async def tick(self) -> None:

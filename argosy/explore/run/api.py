@@ -22,7 +22,7 @@ KIND_ATTEMPTS: Final = 500
 
 
 class Api:
-    """An administrator's client."""
+    """An API client with administrator rights that calls the in-process API server's request pipeline directly."""
 
     def __init__(self, pipeline: RequestPipeline, user: str = OWN_USER) -> None:
         self._pipeline = pipeline
@@ -51,7 +51,10 @@ class Api:
         return [entry.obj for entry in served.cache.entries()] if served else ()
 
     async def wait_for_definitions(self) -> None:
-        """Wait until every CRD is served. A CRD that cannot be is left for its first use to report."""
+        """Wait a limited time until the API server serves every CRD.
+
+        A timeout is not an error here: the first request for that resource reports it.
+        """
         for _ in range(KIND_ATTEMPTS):
             specs = map(meta.spec, self.list_cached("apiextensions.k8s.io", "customresourcedefinitions"))
             resources = self._pipeline.context.resources

@@ -23,7 +23,9 @@ DRAIN_TICKS: Final = 4
 
 
 class Injection:
-    """The fault of one run. Without a point, it does nothing."""
+    """Injects and ends the single fault of one scenario run. If `point` is None, the run has no fault and this does
+    nothing.
+    """
 
     def __init__(self, world: World, point: Point | None) -> None:
         self._world, self._point = world, point
@@ -39,12 +41,12 @@ class Injection:
 
     @property
     def is_disturbed(self) -> bool:
-        """Whether the fault has struck or ended during the current step."""
+        """Whether the injected fault fired or ended during the current scenario step."""
         return self._disturbed_step == self._world.tracer.step
 
     @property
     def is_crashing(self) -> bool:
-        """Whether the operator is cut off and about to be killed."""
+        """Whether a `crash` fault has fired, and the operator has not yet been killed and restarted."""
         return self._point is not None and self._point.fault == "crash" and self.fired_s > 0 and not self._has_crashed
 
     @property
@@ -55,7 +57,7 @@ class Injection:
         return RECOVERY_QUIET_S if self.is_disturbed else BRIEF_QUIET_S
 
     async def before_step(self, index: int) -> None:
-        """Arm the fault if it begins with this step."""
+        """Inject the fault if it is planned to begin with scenario step `index`. Call this before each step."""
         point = self._point
         if point is None or self._is_armed or index < point.step or point.fault == "stale-restart":
             return
@@ -67,9 +69,11 @@ class Injection:
         await self._create_faults()
 
     async def after_action(self, index: int, revision: int) -> None:
-        """Let a step take effect while events are held back, and release them after the fault's last step.
+        """Continue or end a fault that hides watch events from the operator, after scenario step `index` has made its
+        write.
 
-        `revision` is that of the scenario's write.
+        Wait until the objects stop changing, then end the fault if this was its last step or a deletion is waiting
+        for a finalizer. `revision` is the etcd revision of the step's write.
         """
         point = self._point
         if point is not None and index == point.step:
@@ -82,7 +86,7 @@ class Injection:
             await self.release()
 
     async def release(self) -> None:
-        """End a fault that holds back events."""
+        """End the injected fault: delete its ApiFaults, and restart the operator if it was killed."""
         self.is_holding = False
         self._disturbed_step = self._world.tracer.step
         await self._delete_faults()
@@ -91,7 +95,11 @@ class Injection:
         self._world.activity.reset()
 
     async def restart_on_stale_view(self, index: int) -> bool:
-        """Restart the operator on an old view if the fault calls for that after this step. Return whether it did."""
+        """Restart the operator and serve it outdated objects, if a `stale-restart` fault is planned after scenario
+        step `index`.
+
+        Return whether the operator was restarted.
+        """
         point, world = self._point, self._world
         if point is None or point.fault != "stale-restart" or index != point.until or self._is_armed:
             return False
@@ -114,7 +122,11 @@ class Injection:
         return True
 
     async def on_tick(self) -> None:
-        """Note whether the fault has fired, and turn a cut-off into a crash and a restart."""
+        """Check whether the injected fault has fired. If it is a `crash` fault that has, kill and restart the
+        operator.
+
+        This is called periodically, and a crash takes several calls because it waits for requests in flight.
+        """
         if self._point is None or not self.faults:
             return
         if not self.fired_s and self._has_fired():

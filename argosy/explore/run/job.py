@@ -16,7 +16,11 @@ MAX_MESSAGE_BYTES: Final = 512 << 20
 
 
 class Job(Struct, kw_only=True):
-    """What one run does. Without `baseline_file` it is a clean run, which waits for silence after each step."""
+    """The instructions for one run of a scenario, sent to the process that performs it.
+
+    Without `baseline_file` there are no expected states yet, so each step ends once the cluster has been quiet for a
+    while.
+    """
 
     settings: Settings
     baseline_file: str = ""
@@ -37,13 +41,16 @@ class Job(Struct, kw_only=True):
 
 
 class Waiting(Struct, tag=True):
-    """Says that a run is idle and uses almost no CPU. `failure` is what it will report if nothing changes."""
+    """A message from a run's process saying that it is only waiting and uses almost no CPU.
+
+    `failure` is what the run will report if nothing changes.
+    """
 
     failure: Failure | None = None
 
 
 class Outcome(Struct, tag=True):
-    """The result of a run, and its last message."""
+    """The result of one run of a scenario, which its process sends to the explorer as its final message."""
 
     failure: Failure | None = None
     error: str = ""

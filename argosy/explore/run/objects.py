@@ -86,10 +86,14 @@ class ClusterObjects:
         return entry is None or meta.uid(entry.obj) != uid or meta.is_deleting(entry.obj)
 
     def begin_step(self) -> None:
+        """Reset the count of changes per field, at the start of a new scenario step."""
         self._field_changes.clear()
 
     def mark_restless_fields(self) -> None:
-        """Stop counting the fields that have changed over and over during this step."""
+        """Mark the fields that changed over and over during this scenario step, such as heartbeats.
+
+        Later changes to them no longer count as activity.
+        """
         often = (field for field, count in self._field_changes.items() if count >= RESTLESS_CHANGES)
         self._trace.restless |= {(ref.resource, path) for ref, path in often if ref in self._trace.written}
 
@@ -97,15 +101,19 @@ class ClusterObjects:
         return [item for objects in self._by_resource.values() for item in objects.items()]
 
     def count_unfinished(self) -> int:
-        """Return how many objects will change without any cause: those that terminate, and pods that start or run a
-        Job.
+        """Count the objects that are about to change by themselves: terminating objects, starting pods and pods that
+        run a Job.
         """
         return sum(
             meta.is_deleting(obj) or (ref.resource == "pods" and _is_starting(obj)) for ref, obj in self.snapshot()
         )
 
     def awaits_finalizer(self, deleted: Collection[Ref]) -> bool:
-        """Return whether one of the `deleted` objects is still terminating, or any object waits for an operator."""
+        """Return whether a deletion is still pending.
+
+        That is so if an object in `deleted` is still terminating, or if any terminating object has a finalizer
+        outside `kubernetes.io`.
+        """
         return any(
             ref in deleted or any("kubernetes.io/" not in name for name in meta.finalizers(obj))
             for ref, obj in self.snapshot()

@@ -18,7 +18,11 @@ from argosy.ui import page
 def save_recording(
     world: World, path: str, point: Point, failure: Failure, fired_s: float, step_times: Sequence[float]
 ) -> str:
-    """Write `path.jsonl.gz` and `path.html`, and return the second name. Raises UserError or OSError."""
+    """Save a failed run's recording as `PATH.jsonl.gz` and `PATH.html`, and return the path of the HTML file.
+
+    `fired_s` is when the fault fired and `step_times` when each step began, in Unix seconds. Raises UserError or
+    OSError.
+    """
     labels = [str(step) for step in world.trace.steps]
     fault = describe_point(point, labels + ["not reached"] * (max(point.step, point.until) + 1))
     extra = [*_describe_steps(labels, step_times), *_describe_fault(fault, failure, fired_s or step_times[-1])]
@@ -42,7 +46,10 @@ def _describe_steps(labels: Sequence[str], times: Sequence[float]) -> Iterator[J
 
 
 def _describe_fault(fault: str, failure: Failure, fired_s: float) -> Iterator[JsonObject]:
-    """Yield the fault, and a step that fails at the same moment, because the page opens at the first failed step."""
+    """Yield the recording lines that show the injected fault.
+
+    They include a failed step at the time of the fault, because the web UI opens at the first failed step.
+    """
     yield {"type": "fault", "t": fired_s, "id": "explore", "state": "begun", "text": fault, "targets": []}
     yield {"type": "fault", "t": fired_s, "id": "explore", "state": "healed", "text": fault}
     details = "\n".join([*failure.list_differences(), *failure.output])

@@ -46,7 +46,11 @@ class _Finished(Exception):
 
 
 async def perform(job: Job, directory: str, report_idle: Callable[[Failure | None], None]) -> Outcome:
-    """Perform a run with its files in `directory`. Its programs are dead when this returns or is cancelled."""
+    """Run the scenario once as `job` describes, on a new control plane in `directory`, and return the outcome.
+
+    `report_idle` is called while the run is only waiting. The operator and scripts are killed before this returns or
+    is cancelled.
+    """
     baseline = None
     if job.baseline_file:
         traces = msgspec.json.decode(await asyncio.to_thread(Path(job.baseline_file).read_bytes), type=list[Trace])
@@ -121,7 +125,10 @@ class _Run:
         return outcome
 
     async def _wait_for_cluster(self) -> None:
-        """Wait for the nodes and the default service account, then move the revision by the job's offset."""
+        """Wait until the nodes are Ready and the default service account exists.
+
+        Then make `revision_offset` pairs of dummy writes, so that resourceVersions differ between runs.
+        """
         api = self._world.api
         async with asyncio.timeout(BOOT_TIMEOUT_S):
             while True:
@@ -143,9 +150,10 @@ class _Run:
             await api.delete(marker)
 
     def _intercept_requests(self) -> None:
-        """Route the operator's and the scenario's requests through this run.
+        """Wrap the API server's request handler, to trace the operator's requests and turn the scenario's writes into
+        steps.
 
-        The method is replaced on this one pipeline, so that other API servers pay nothing for a hook.
+        The method is replaced on this one pipeline object, so that other API servers need no hook.
         """
         world, handle = self._world, self._world.pipeline.handle
 
@@ -206,7 +214,10 @@ class _Run:
                 await self._fail_scenario(detail, [], was_unsettled=self._steps.is_unsettled)
 
     async def _play_program(self, action: Action) -> None:
-        """Run a script or a test, whose writes are steps. A script's end is one too."""
+        """Run a scenario's script or test, treating each of its API writes as one step.
+
+        If a script is the scenario's last action, its exit counts as a final step.
+        """
         steps = self._steps
         steps.splits_writes = True
         await self._run_program(action)
@@ -244,7 +255,11 @@ class _Run:
             await self._fail_scenario(detail, program.last_lines(), was_unsettled=steps.is_unsettled)
 
     async def _fail_scenario(self, detail: str, output: list[str], *, was_unsettled: bool) -> None:
-        """End the run because the scenario failed. That is no finding if it only did not wait for the operator."""
+        """End the run because the scenario's script or test failed.
+
+        If it may have failed only because the operator was still recovering from the fault, the run is inconclusive.
+        Otherwise raise RunFailed.
+        """
         if self._job.point is not None and (was_unsettled or self._steps.saw_unsettled_cluster):
             await self._steps.finish()
             self._is_conclusive = False

@@ -26,7 +26,10 @@ IDLE_AFTER_S: Final = 2.0
 
 
 class Settling:
-    """Decides when a step is over. `report_idle` is told when the run only waits, and what is wrong so far."""
+    """Waits after each scenario step until the operator has finished reacting to it.
+
+    `report_idle` is called while the run is only waiting, with the failure that it would report so far, or None.
+    """
 
     def __init__(
         self, world: World, job: Job, injection: Injection, report_idle: Callable[[Failure | None], None]
@@ -68,7 +71,9 @@ class Settling:
                 self._report_idle(None)
 
     async def wait_for_state(self, baseline: Baseline, index: int) -> None:
-        """Wait until the cluster is as after the clean step `index`. Raises RunFailed if it is not in time."""
+        """Wait until the cluster's objects match those after step `index` of the fault-free runs. Raises RunFailed on
+        timeout.
+        """
         activity = self._world.activity
         deadline_s, fewest = activity.elapsed_s + self._patience_s, 0
         while True:
@@ -95,7 +100,11 @@ class Settling:
                 self._report_idle(failure if differences else None)
 
     async def linger(self, baseline: Baseline, index: int) -> None:
-        """Wait as long as a failing run does, and raise RunFailed with whatever the operator changed meanwhile."""
+        """Wait as long as a failing run would, then raise RunFailed with any differences from the baseline's step
+        `index`.
+
+        A fault-free control run uses this to show which differences appear even without the fault.
+        """
         activity = self._world.activity
         deadline_s = activity.elapsed_s + self._patience_s
         self._report_idle(None)
@@ -113,7 +122,11 @@ class Settling:
         return activity.quiet_s >= window_s or (activity.unchanged_s >= window_s + HOT_LOOP_GAP_S and not is_looping)
 
     def _is_ready(self, baseline: Baseline, index: int) -> bool:
-        """Return whether the operator and the pods are as ready for the next step as in the clean runs."""
+        """Return whether the scenario can go on after step `index`.
+
+        It can once pods have started or terminated and the operator's watches are open as in the fault-free runs, or
+        after a long enough wait.
+        """
         world, expected = self._world, baseline.steps[index]
         unchanged_s = world.activity.unchanged_s
         if world.objects.count_unfinished() > expected.unfinished and unchanged_s < SLOW_CHANGE_S:

@@ -32,7 +32,10 @@ SCENARIO_WAIT_S: Final = 1.0
 
 
 class Steps:
-    """The steps of one run. Its waits run in `tasks`, so that their failures end the run."""
+    """Performs a scenario's steps one at a time, and waits after each for the operator to finish reacting.
+
+    The waits run in the task group `tasks`, so that a failed wait ends the run.
+    """
 
     def __init__(
         self,
@@ -63,6 +66,9 @@ class Steps:
 
     @property
     def is_unsettled(self) -> bool:
+        """Whether the operator may not have caught up with the latest scenario step, or a fault still hides that step
+        from it.
+        """
         return self._injection.is_holding or (self._pending is not None and not self._pending.done())
 
     async def take(self, step: Step, act: Callable[[], Awaitable[None]], *, is_last: bool = False) -> None:
@@ -88,7 +94,9 @@ class Steps:
             await asyncio.wait([self._pending], timeout=timeout_s)
 
     async def finish(self) -> None:
-        """Release any events that are held back, and wait until the latest step has settled."""
+        """End any fault that still hides watch events from the operator, and wait until it has reacted to the last
+        step.
+        """
         await self.wait()
         if self._injection.is_holding:
             self._pending = self.tasks.create_task(self._release_early())
@@ -120,7 +128,11 @@ class Steps:
         return result
 
     def on_tick(self) -> None:
-        """Release the events that are held back if the scenario is waiting for the operator to react to them."""
+        """End a fault that hides watch events from the operator early, if the scenario seems to be waiting for the
+        operator.
+
+        This is called periodically.
+        """
         is_waiting = self._world.activity.elapsed_s - (self._first_read_s or float("inf")) > SCENARIO_WAIT_S
         if is_waiting and self._injection.is_holding and self._pending is not None and self._pending.done():
             self.saw_unsettled_cluster = True

@@ -27,7 +27,9 @@ _VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d')
 
 
 class Tracer:
-    """Fills in a trace from requests, and keeps the figures that tell whether the operator is at work."""
+    """Records the operator's API requests in a `Trace`, and counts its requests and open watches to tell whether it
+    is busy.
+    """
 
     def __init__(self, pipeline: RequestPipeline, trace: Trace, objects: ClusterObjects) -> None:
         self._handle, self._feeder = pipeline.handle, pipeline.context.feeder

@@ -31,6 +31,10 @@ class RunFailed(Exception):
 
 
 class World:
+    """The shared state of one scenario run: its cluster, the operator and script processes, and the trace recorded so
+    far.
+    """
+
     def __init__(self, sandbox: Sandbox, pipeline: RequestPipeline, trace: Trace) -> None:
         self.sandbox, self.pipeline, self.trace = sandbox, pipeline, trace
         self.scenario_kubeconfig = sandbox.write_scenario_kubeconfig()
@@ -64,7 +68,10 @@ class World:
         cwd: str = "",
         log_file: str = "",
     ) -> Program:
-        """Give an operator its identity, without starting it. Raises SetupError if the service account is missing."""
+        """Register an operator process with its own kubeconfig, and return it without starting it.
+
+        Raises SetupError if `service_account` is given but does not exist.
+        """
         wanted = service_account if "/" in service_account else f"default/{service_account}"
         if service_account and wanted not in map(meta.key, self.api.list_cached("", "serviceaccounts")):
             raise SetupError(f"the service account {wanted} does not exist; pass its manifest and RBAC with --setup")

@@ -75,7 +75,10 @@ def find_anomalies(window: HistoryWindow) -> list[LikelyCause]:
 
 
 def _top_causes(*rules: Iterable[LikelyCause]) -> list[LikelyCause]:
-    """Return the top suspects, at most one per object, because writers that fight also write in a loop."""
+    """Return the first few likely causes from each of the ranked lists in `rules`, keeping at most one per object.
+
+    One problem often matches several rules: writers that fight over a field also write in a loop.
+    """
     found: dict[object, LikelyCause] = {}
     for rule in rules:
         for suspect in islice(rule, MAX_CAUSES_PER_RULE):

@@ -29,6 +29,7 @@ DisplayStatus = JsonObject
 
 
 def compute_display_status(track: TrackedObject, obj: JsonObject, tracks: ObjectTracker) -> DisplayStatus:
+    """Return how the web UI shows one version of an object: its color, status text and links to related objects."""
     rule = _custom if track.is_custom else _RULES.get(track.kind, _generic)
     look: DisplayStatus = {"tone": "none", "word": "", **rule(obj, tracks)}
     if meta.is_deleting(obj) and track.kind != "Pod":

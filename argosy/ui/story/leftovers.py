@@ -52,7 +52,7 @@ class Leftovers:
         return self._root(track) in self._roots
 
     def select(self, *, leftover: bool) -> HistoryWindow:
-        """Return the part of the history that belongs to earlier tests, or the part that does not."""
+        """Return the recorded history that belongs to earlier tests if `leftover` is true, or else the rest of it."""
         window = self._window
 
         def entries(found: Iterable[JsonObject]) -> list[JsonObject]:
@@ -85,7 +85,10 @@ class Leftovers:
 
 
 def _is_use(change: ObjectChange) -> bool:
-    """Return whether a test could have made this change. Operators write the status and metadata of any object."""
+    """Return whether a change suggests that the test uses the object: a creation, a deletion or a user's edit.
+
+    Edits of only the status or metadata do not count, because operators make those on any object.
+    """
     if change.op != "changed":
         return change.op in ("created", "deleted")
     return not is_system_user(change.user) and any(

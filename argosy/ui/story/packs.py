@@ -24,8 +24,10 @@ def to_gzip_base64(value: Any) -> str:
 
 
 def compress_changes(changes: Iterable[ObjectChange]) -> tuple[list[str], dict[int, int]]:
-    """Compress the changes into packs, and return them with the index of each object's pack. A pack maps object IDs
-    to the field edits of each change.
+    """Compress object changes into gzipped, base64-encoded bundles ("packs") that the web UI decompresses on demand.
+
+    Return the packs and a map from each object's ID to the index of its pack. A pack maps object IDs to the field
+    edits of each change.
     """
     by_track: dict[int, list[list[Any]]] = defaultdict(list)
     for change in changes:

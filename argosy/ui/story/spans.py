@@ -21,6 +21,10 @@ Span = JsonObject
 
 
 class SpanTracker:
+    """Builds the time spans on the web UI's timeline (test steps, faults, process lifetimes and gaps) from recording
+    lines.
+    """
+
     def __init__(self) -> None:
         self.by_group: dict[str, list[Span]] = {group: [] for group in SPAN_GROUPS}
         self._updated: dict[str, dict[int, Span]] = {group: {} for group in SPAN_GROUPS}
@@ -29,6 +33,7 @@ class SpanTracker:
         self._failures: dict[int, RecordingLine] = {}
 
     def take_updates(self) -> dict[str, list[Span]]:
+        """Return the spans that began or ended since the last call, by group such as `steps` or `faults`."""
         updated, self._updated = self._updated, {group: {} for group in SPAN_GROUPS}
         return {group: list(spans.values()) for group, spans in updated.items()}
 
@@ -49,7 +54,9 @@ class SpanTracker:
             self._end("faults", line.get("id"), t)
 
     def record_process(self, t: float, line: RecordingLine) -> Span | None:
-        """Record a process's start or exit. Return its previous span if this line is a restart."""
+        """Add a process's start or exit to the timeline. For a restart, return the span of its previous lifetime,
+        otherwise None.
+        """
         name = line["name"]
         before = self._latest.get(("processes", name))
         if line["state"] == "running":

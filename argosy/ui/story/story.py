@@ -101,7 +101,11 @@ class TimelineBuilder:
         }
 
     def _time(self, line: RecordingLine) -> float:
-        """Return a line's time in the story. Each change gets a distinct time, so that the UI can show it."""
+        """Return a line's time in seconds since the recording began.
+
+        Each object change gets a slightly later time than the line before it, so that the UI can show every change
+        separately.
+        """
         if line["type"] == "recording":
             self._metadata |= {"began": line["t"], "title": line.get("title") or line.get("cluster", "")}
         least = self._t + MIN_TIME_STEP_S if line["type"] == "change" else self._t
@@ -217,7 +221,10 @@ class TimelineBuilder:
             self._metadata["most_pods"] = max(self._metadata["most_pods"], self._pods_on[display_status["node"]])
 
     def _intern(self, table: str, key: str | bytes, value: object) -> int:
-        """Return a value's index in a table, adding it if new. Looks and texts repeat, so each is sent once."""
+        """Return a value's index in a lookup table that is sent to the browser, adding the value if `key` is new.
+
+        Display statuses and texts repeat often, so each is sent once and then referred to by index.
+        """
         numbers = self._numbers[table]
         if key not in numbers:
             numbers[key] = len(numbers)
@@ -258,5 +265,7 @@ def _is_event(line: RecordingLine) -> bool:
 
 
 def _may_matter(line: RecordingLine) -> bool:
-    """Return whether a line can change which objects are waiting."""
+    """Return whether a recording line could change which objects are unhealthy: it holds an object other than a
+    Lease.
+    """
     return line["type"] in ("object", "change") and not line["key"].startswith("leases.")

@@ -32,6 +32,8 @@ MAX_EVIDENCE: Final = 4
 
 
 class Evidence(NamedTuple):
+    """One timed observation that supports a likely cause, optionally with the ID of the object that it concerns."""
+
     t: float
     text: str
     object: int | None = None
@@ -39,6 +41,10 @@ class Evidence(NamedTuple):
 
 @dataclass(frozen=True)
 class LikelyCause:
+    """A possible explanation of a failure that the web UI shows, with the ID of the object involved and the
+    evidence.
+    """
+
     title: str
     text: str
     object: int | None
@@ -69,6 +75,9 @@ class HistoryWindow:
 
 
 def find_fighting_writers(window: HistoryWindow) -> Iterator[LikelyCause]:
+    """Yield a likely cause for each object on which two writers repeatedly reverted each other's changes to a
+    field.
+    """
     for undone in _reverted_edits(window):
         if len(undone) >= MIN_REPEATS:
             (first, _), (second, edit) = undone[-1]
@@ -80,6 +89,9 @@ def find_fighting_writers(window: HistoryWindow) -> Iterator[LikelyCause]:
 
 
 def find_reverted_edits(window: HistoryWindow) -> Iterator[LikelyCause]:
+    """Yield a likely cause for each object on which a user's edit was reverted, but too rarely to count as a
+    fight.
+    """
     for undone in _reverted_edits(window):
         (first, _), (second, edit) = undone[-1]
         if len(undone) < MIN_REPEATS and not is_system_user(first.user):
@@ -143,6 +155,7 @@ def _name_pattern(change: ObjectChange) -> str:
 
 
 def find_hot_loops(window: HistoryWindow) -> Iterator[LikelyCause]:
+    """Yield a likely cause for each writer that updates the same object many times in quick succession."""
     updates = (change for change in window.changes if change.op == "changed" and not is_system_user(change.user))
     for same in group_by_size(updates, lambda change: (change.track, change.writer)):
         last, lasted_s = same[-1], same[-1].t - same[0].t
@@ -209,6 +222,9 @@ def _fields_with_old_value(value: Any, edit: FieldEdit, field: str = "") -> Iter
 
 
 def find_recent_faults(window: HistoryWindow) -> Iterator[LikelyCause]:
+    """Yield a likely cause for each injected fault that is active at the window's end or ended shortly before, newest
+    first.
+    """
     for fault in reversed(window.faults):
         is_in_force = fault["until"] is None or fault["until"] >= window.t
         if is_in_force or window.t - fault["until"] <= RECENT_FAULT_S:
@@ -239,4 +255,5 @@ def _clue(change: ObjectChange, edit: FieldEdit) -> Evidence:
 
 
 def format_times(count: int) -> str:
+    """Format a count as "once", "twice" or "N times"."""
     return {1: "once", 2: "twice"}.get(count, f"{count} times")

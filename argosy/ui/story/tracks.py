@@ -48,6 +48,8 @@ class TrackedObject:
 
 @dataclass(slots=True)
 class ObjectChange:
+    """One change to an object in a recording, with its time, its author and the edited fields."""
+
     t: float
     track: TrackedObject
     op: ChangeType
@@ -68,6 +70,10 @@ def writer_name(line: RecordingLine) -> str:
 
 
 class ObjectTracker:
+    """Holds the latest version of every object while a recording is replayed, and finds objects by key, name or
+    UID.
+    """
+
     def __init__(self) -> None:
         self.all: list[TrackedObject] = []
         self.by_key: dict[str, TrackedObject] = {}

@@ -23,6 +23,8 @@ MAX_OBJECTS_EXAMINED: Final = 50_000
 
 @dataclass(frozen=True)
 class UnhealthyObject:
+    """An object that `argosy.why` found unhealthy, with the diagnosis and the object that is to blame."""
+
     track: TrackedObject
     culprit: TrackedObject
     """The subject of the first finding: the object itself or something that it depends on."""
@@ -30,7 +32,7 @@ class UnhealthyObject:
 
     @property
     def cause(self) -> str:
-        """The cause as `argosy.why` words it, where "it" means the culprit."""
+        """The diagnosis text from `argosy.why`. A leading "it" in that text refers to the `culprit` object."""
         return self.finding.cause.removesuffix(" (see above)")
 
     @property
@@ -45,10 +47,10 @@ class UnhealthyObject:
 
 
 def choose_sample_times(times: Sequence[float], objects: int) -> set[float]:
-    """Choose which of the change times to examine.
+    """Choose the moments at which to diagnose the cluster, from the `times` at which objects changed.
 
-    Half are evenly spaced by index, to cover bursts. The others are the last in each of equal time intervals, to
-    cover the calm after a burst.
+    The more `objects` there are, the fewer are chosen. Half are evenly spaced by index, to cover bursts. The others
+    are the last in each of equal time intervals, to cover the calm after a burst.
     """
     half = max(3, min(MAX_SAMPLES, MAX_OBJECTS_EXAMINED // max(objects, 1)) // 2)
     if len(times) <= 2 * half:
