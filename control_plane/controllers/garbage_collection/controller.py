@@ -237,9 +237,10 @@ class GarbageCollector(Controller):
         return None
 
     async def _owner_state(self, node: GraphNode, reference: JsonObject) -> str:
-        """Classify an owner reference as solid, dangling or waiting (the owner is in foreground deletion).
+        """Return the state of the owner that one of an object's owner references names.
 
-        Raises ApiError if the owner cannot be read.
+        The result is "dangling" if the owner does not exist, "waiting" if it is in foreground deletion, and "solid"
+        if it exists or cannot be looked up. Raises ApiError if reading the owner fails.
         """
         uid = str(reference.get("uid", ""))
         if uid in self._deleted_uids:
@@ -308,7 +309,10 @@ class GarbageCollector(Controller):
         return self._kinds.get((api_version.rpartition("/")[0], kind))
 
     def _qualify(self, identity: ObjectIdentity) -> ObjectIdentity:
-        """Return the identity with the namespace and API version that owner lookups use."""
+        """Return the object identity in the form used to look up owners.
+
+        That form has the API version found by discovery, and no namespace if the kind is cluster-scoped.
+        """
         kind = self._kind(identity.api_version, identity.kind)
         if kind is None:
             return identity

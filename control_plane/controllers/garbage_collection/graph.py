@@ -102,7 +102,10 @@ class OwnershipGraph:
         return work
 
     def remove(self, uid: str) -> list[str]:
-        """Remove an object that does not exist. Return the keys of its dependents and of owners waiting for it."""
+        """Remove a deleted object from the ownership graph.
+
+        Return the work queue keys of its dependents, and of the owners whose foreground deletion was waiting for it.
+        """
         node = self._nodes.pop(uid, None)
         if node is None:
             return []
@@ -166,13 +169,19 @@ class OwnershipGraph:
         return self._waiting_owner_keys(owner_uid)
 
     def _waiting_owner_keys(self, owner_uid: str) -> list[str]:
-        """Return the owner's key if it is in foreground deletion, because one dependent has stopped blocking it."""
+        """Return a list with the owner's work queue key if the owner is in foreground deletion, or else an empty
+        list.
+
+        Call this when a dependent stops blocking the owner, whose deletion may then be able to finish.
+        """
         owner = self._nodes.get(owner_uid)
         return [DELETE_KEY_PREFIX + owner_uid] if owner is not None and owner.is_deleting_dependents else []
 
 
 def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
-    """Return whether the dependent's references to the owner's UID match the rest of the owner's identity."""
+    """Return whether each of the dependent's references to the owner's UID also has its group, kind, name and
+    namespace.
+    """
     return all(
         _refers_to(ref, owner.identity, dependent.identity.namespace)
         for ref in dependent.owners

@@ -103,7 +103,11 @@ class PodGarbageCollector(Controller):
             await self._delete(pod, "")
 
     async def _delete(self, pod: JsonObject, disruption: str) -> None:
-        """Force-delete the pod without waiting for a kubelet. Mark an unfinished pod as Failed first."""
+        """Force-delete the pod without waiting for a kubelet.
+
+        An unfinished pod is first marked as Failed. If `disruption` is not empty, that pod also gets a
+        DisruptionTarget condition with this message.
+        """
         writer, name, namespace = self.writer(PODS), meta.name(pod), meta.namespace(pod)
         try:
             if not pod_status.is_terminal(pod):

@@ -295,7 +295,11 @@ class JobController(Controller):
     async def _manage_pods(
         self, key: str, view: JobSyncState, counts: PodCounts, backoff: FailureBackoff
     ) -> tuple[float | None, Exception | None]:
-        """Create or delete pods to reach the target. Return the remaining backoff in seconds and the first error."""
+        """Create or delete pods until the Job has the desired number of active pods.
+
+        Return (seconds until the failure backoff allows new pods, first error of a create or delete). Each is None if
+        it does not apply.
+        """
         job, now = view.job, self.host.clock.now()
         wanted = 0 if job_pods.is_suspended(job) else view.desired_active_pods()
         to_remove = job_pods.pods_to_delete(job, view.active, max(0, len(view.active) - wanted), now)[
@@ -349,7 +353,11 @@ class JobController(Controller):
     async def _delete_pods(
         self, key: str, job: JsonObject, pods: Sequence[JsonObject], counts: PodCounts, *, counted: bool
     ) -> Exception | None:
-        """Delete pods and return the first error. Unless `counted`, remove their tracking finalizer first."""
+        """Delete some of the Job's pods and return the first error, or None.
+
+        Unless `counted` is true, each pod's job-tracking finalizer is removed first, so that the pod does not count
+        as a failure.
+        """
         self.expectations.expect(key, deletions=[meta.uid(pod) for pod in pods])
 
         async def delete(pod: JsonObject) -> Exception | None:

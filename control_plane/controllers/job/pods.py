@@ -110,6 +110,9 @@ def index_failure_count(pod: JsonObject) -> int:
 
 
 def total_index_failures(pod: JsonObject) -> int:
+    """Return the number of earlier failures of the pod's completion index, including those that podFailurePolicy
+    ignored.
+    """
     return _count(pod, FAILURE_COUNT_ANNOTATION) + _count(pod, IGNORED_FAILURES_ANNOTATION)
 
 

@@ -127,7 +127,10 @@ def index_backoff(last_failed: JsonObject | None) -> FailureBackoff:
 
 
 def failure_annotations(job: JsonObject, last_failed: JsonObject | None) -> dict[str, str]:
-    """Return the annotations that carry an index's failure counts over to its next pod."""
+    """Return the failure count annotations for an indexed Job's new pod.
+
+    The counts continue from `last_failed`, the last failed pod with the same completion index, if there is one.
+    """
     if last_failed is None:
         return {job_pods.FAILURE_COUNT_ANNOTATION: "0"}
     counts = match_failure_policy(job, last_failed).counts_as_failure

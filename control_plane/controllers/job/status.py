@@ -138,6 +138,9 @@ class JobSyncState:
         return uncounted_uids
 
     def is_tracked(self, pod: JsonObject) -> bool:
+        """Return whether the pod still has the job-tracking finalizer, and this controller has not already removed
+        it.
+        """
         return job_pods.has_tracking_finalizer(pod) and meta.uid(pod) not in self.released_uids
 
     # Deciding whether the Job ends.

@@ -43,9 +43,10 @@ class DataSourceController(Controller):
         raise NotImplementedError
 
     async def protect_source(self, key: str) -> None:
-        """Protect the source from deletion until it has been copied."""
+        """Protect the PVC data source with this key from deletion until its data has been copied."""
 
     def enqueue_pvcs_of_source(self, key: str) -> None:
+        """Enqueue the PVCs whose data source is the PVC or VolumeSnapshot with this key."""
         for claim in self._claims.by_index(self.name, key):
             self.enqueue(claim)
 
@@ -157,7 +158,10 @@ class LocalPathCloneController(DataSourceController):
         return await super().reconcile(key)
 
     def _can_provision(self, clone: JsonObject, key: str) -> bool:
-        """Return whether the clone can be provisioned. If not, it must not block its source's deletion forever."""
+        """Return whether the PVC `clone` is a local-path PVC that can be copied from the source PVC `key`.
+
+        A clone that cannot be provisioned must not block its source's deletion forever.
+        """
         try:
             self.locate_source(key, clone)
         except SourceUnavailableError:
@@ -166,8 +170,9 @@ class LocalPathCloneController(DataSourceController):
 
 
 class DisabledRestoreController(DataSourceController):
-    """Reports on each PVC that restores a snapshot that the snapshots add-on is needed. Runs while the add-on is off.
-    It takes the place of `restores.LocalPathRestoreController`.
+    """Reports that restoring a PVC from a VolumeSnapshot requires the `snapshots` add-on.
+
+    It runs in place of `restores.LocalPathRestoreController` while that add-on is disabled.
     """
 
     name = "local-path-restores"

@@ -176,10 +176,11 @@ async def _delete_all(resource: Resource, namespace: str) -> None:
 
 
 def _recheck_delay_s(items: Sequence[JsonObject], waited_s: float) -> float:
-    """Return the seconds to wait before checking the remaining objects again.
+    """Return the seconds to wait before checking again on the objects that remain in a terminating namespace.
 
-    Wait about half of the longest grace period. Most finalizers finish within a second and some never do, so for
-    those wait as long as has already passed, up to MAX_FINALIZER_WAIT_S.
+    If any has a deletion grace period, wait about half of the longest one. Otherwise, if any has finalizers, wait as
+    long as the time already waited (`waited_s`), up to MAX_FINALIZER_WAIT_S. This backs off because most finalizers
+    finish within a second, but some never do.
     """
     grace_s = max(int(meta.metadata(each).get("deletionGracePeriodSeconds") or 0) for each in items)
     if grace_s:

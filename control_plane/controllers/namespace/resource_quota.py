@@ -109,7 +109,11 @@ class ResourceQuotaController(Controller):
                 delay_s = DISCOVERY_INTERVAL_S
 
     def _object_count_names(self) -> list[str]:
-        """Return the object count names in all quotas, whose resources have to be discovered."""
+        """Return the `spec.hard` keys, from all ResourceQuotas, that limit a number of objects, such as
+        `count/jobs.batch`.
+
+        The API resources that these keys name have to be found through discovery.
+        """
         return [
             name
             for obj in self.informer(RESOURCE_QUOTAS).list()
@@ -170,7 +174,11 @@ class ResourceQuotaController(Controller):
             self._enqueue_namespace_quotas(new)
 
     def _class_changed(self, *states: JsonObject) -> None:
-        """Enqueue the quotas on a DeviceClass's extended resource, because its claims count towards that resource."""
+        """Enqueue the ResourceQuotas that limit a changed DeviceClass's extended resource.
+
+        ResourceClaims for the class count towards that resource. `states` holds the versions of the DeviceClass
+        before and after the change.
+        """
         names = {f"requests.{meta.spec(state).get('extendedResourceName')}" for state in states}
         for found in self.informer(RESOURCE_QUOTAS).list():
             if not names.isdisjoint(meta.spec(found).get("hard") or ()):
@@ -197,7 +205,11 @@ class ResourceQuotaController(Controller):
         return None
 
     def _decrease_delay_s(self, key: str) -> float:
-        """Return the seconds to wait until recently charged objects must either exist or have been rejected."""
+        """Return the seconds to wait before lowering the usage in the status of the ResourceQuota `key`.
+
+        Admission raises the usage before an object is stored. The wait lets such in-flight requests finish, so that a
+        recount does not miss their objects.
+        """
         now = self.host.clock.monotonic()
         since = self._waits_since.setdefault(key, now)
         charged = self._charged_at.get(key, float("-inf"))
@@ -215,7 +227,11 @@ class ResourceQuotaController(Controller):
         return quota.sum_usage(usages, names)
 
     async def _resources_of(self, names: list[str]) -> list[tuple[str, str]]:
-        """Return the (group, plural) of each served resource that the names refer to. Others have zero usage."""
+        """Return the (group, plural) of each API resource that must be listed to compute the usage of the quota keys
+        `names`.
+
+        Resources that the API server does not serve are left out, because their usage is zero.
+        """
         found = [key for key in FULL_OBJECT_RESOURCES if any(quota.counts_toward_quota(name, *key) for name in names)]
         for name in names:
             plural, _, group = name.removeprefix("count/").partition(".")

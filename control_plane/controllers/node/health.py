@@ -176,10 +176,10 @@ def zone_state(statuses: Sequence[str], threshold: float) -> ZoneState:
 
 
 def eviction_rate(state: ZoneState, size: int, rate: float, secondary: float, large_zone_size: int) -> float:
-    """Return how many nodes per second may be tainted for eviction.
+    """Return how many nodes per second may be tainted for eviction in a zone of `size` nodes.
 
-    A partially disrupted zone gets a lower rate, because a network partition is more likely than so many node
-    failures.
+    This is normally `rate`. A partially disrupted zone gets `secondary` if it is larger than `large_zone_size`, and
+    otherwise 0, because a network partition is more likely than so many node failures.
     """
     if state is not ZoneState.PARTIAL:
         return rate

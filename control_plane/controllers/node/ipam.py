@@ -59,7 +59,10 @@ class CidrSet:
         return other
 
     def allocate(self, holder: str, former: Sequence[int] = ()) -> Cidr | None:
-        """Allocate a free subnet, first from `former` and then round-robin. Return None if all are taken."""
+        """Allocate a free subnet to `holder` and return it, or None if all are taken.
+
+        The subnet numbers in `former` are tried first, and then the others in round-robin order.
+        """
         for step in range(-len(former), self._count):
             number = former[step] if step < 0 else (self._next + step) % self._count
             if number not in self._holders:

@@ -90,7 +90,11 @@ class PodFaultController(Controller):
         return None if status["phase"] == FINISHED else left_s
 
     async def _observe(self, fault: JsonObject) -> JsonObject:
-        """Return a fault's new status. Pods are killed only after the choice is stored, so it is made just once."""
+        """Choose a PodFault's target pods and return its new status.
+
+        For a `kill` fault, also delete the chosen pods, but only once the choice is stored in the status, so that
+        pods are never chosen twice.
+        """
         spec, old, effect = meta.spec(fault), meta.status(fault), pod_faults.effect_name(fault)
         entries = old.get("pods") or []
         if effect not in ONE_SHOT or not old.get("startedAt"):
@@ -125,7 +129,10 @@ class PodFaultController(Controller):
         return {**entry, "state": APPLIED}
 
     async def _release(self, fault: JsonObject) -> float | None:
-        """Remove a deleted fault's finalizer once every kubelet has healed its pods."""
+        """Remove a deleted PodFault's finalizer once every kubelet has undone the fault, or after HEAL_TIMEOUT_S.
+
+        Return the seconds left until that timeout while still waiting, and otherwise None.
+        """
         if pod_faults.FINALIZER not in meta.finalizers(fault):
             return None
         left_s = parse_rfc3339(meta.metadata(fault)["deletionTimestamp"]) + HEAL_TIMEOUT_S - self.host.clock.now()

@@ -17,14 +17,18 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class Selection:
+    """Finds the pods and addresses that a PodFault selects, using the pod, Service and EndpointSlice informers."""
+
     pods: Informer
     services: Informer
     slices: Informer
 
     def choose(self, selector: JsonObject, seed: str, chosen: Collection[str] = ()) -> list[JsonObject]:
-        """Return the pods that a target or peer selects, preferring the UIDs in `chosen` if it takes only some.
+        """Return the pods that `selector`, a PodFault's target or one of its peers, selects.
 
-        A terminating pod stays selected until it is gone, but does not count, so that its replacement is chosen.
+        If the selector has a `count` or `percent`, pods whose UIDs are in `chosen` are preferred, and `seed`
+        determines which others are picked. A terminating pod in `chosen` stays selected until it is gone, but does
+        not count towards the limit, so that its replacement is chosen too.
         """
         matching = {meta.uid(pod): pod for pod in self._matching(selector) if _can_run(pod, selector)}
         leaving = [pod for uid, pod in matching.items() if meta.is_deleting(pod) and uid in chosen]

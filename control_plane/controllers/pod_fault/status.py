@@ -17,7 +17,9 @@ def entry_of(pod: JsonObject) -> JsonObject:
 
 
 def with_reports(fault: JsonObject, entries: Sequence[JsonObject]) -> list[JsonObject]:
-    """Return the items of `status.pods`, each with the state that its own node reports, if any."""
+    """Return `entries`, the items of a PodFault's `status.pods`, each merged with its node's report in
+    `status.nodes`.
+    """
     nodes = meta.status(fault).get("nodes") or {}
     reports = {(node, item.get("uid")): item for node, items in nodes.items() for item in items or ()}
     return [{**entry, **reports.get((entry["node"], entry["uid"]), {})} for entry in entries]

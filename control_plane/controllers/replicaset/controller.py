@@ -99,7 +99,12 @@ class ReplicaSetController(Controller):
         return pod_status.seconds_until_next_available(replica_set, (pod for pod, _ in active), self.host.clock.now())
 
     async def _claim(self, replica_set: JsonObject) -> list[Collection[JsonObject]]:
-        """Adopt and release pods, and return the set's pods in groups that are valid until the next await."""
+        """Adopt matching orphan pods, release pods that no longer match, and return the pods that the ReplicaSet
+        owns.
+
+        The pods are returned in groups that count alike in the status. The groups may be live views of a cache, so
+        use them before the next await.
+        """
         selector, groups = pod_selector(replica_set), self._pod_groups.groups_of_owner(replica_set)
         orphans = self._pods.by_index(ORPHAN_INDEX, meta.namespace(replica_set))
         orphans = [pod for pod in orphans if selector.matches(meta.labels(pod)) and pod_status.is_active(pod)]

@@ -37,7 +37,11 @@ def index_by_owner(manager: str, slice_: JsonObject) -> list[str]:
 
 
 def owner_keys(manager: str, versions: Iterable[JsonObject]) -> list[str]:
-    """Return the owner keys of a slice's old and new versions. An owner that loses a slice must replace it."""
+    """Return the `namespace/name` of the Service or Endpoints that owns each of an EndpointSlice's `versions`.
+
+    Versions that the controller `manager` does not manage are skipped. The old version matters because an owner that
+    loses a slice must replace it.
+    """
     return [key for slice_ in versions for key in index_by_owner(manager, slice_)]
 
 

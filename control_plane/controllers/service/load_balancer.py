@@ -236,7 +236,10 @@ class ServiceLbController(Controller):
     # ---- electing the announcing node
 
     async def _elect(self, service: JsonObject, addresses: Sequence[str]) -> float | None:
-        """Elect a node to announce the addresses if there is none, or if the current one is no longer eligible."""
+        """Elect a node to announce the Service's load balancer addresses, unless an eligible node already does.
+
+        Return the seconds until this must be checked again, or None if a node was just elected.
+        """
         present, leaving = load_balancer.assigned_node(service)
         eligible = self._eligible(service)
         if present and not leaving and present in eligible:
@@ -257,10 +260,12 @@ class ServiceLbController(Controller):
         return {"conditions": conditions.with_condition(present, {**condition, "message": node})}
 
     async def _stop_announcing(self, service: JsonObject) -> bool:
-        """Return whether no node announces the Service any more. If one still may, signal it to stop.
+        """Ask the node that announces the Service's load balancer addresses to stop, and return whether it has
+        stopped.
 
-        A node has stopped when its Lease has expired, or when it has renewed the Lease after seeing the signal and
-        the Lease no longer lists the addresses.
+        The request is written to the Service's status. A node has stopped when its Lease has expired, or when it has
+        renewed the Lease after seeing the request and the Lease no longer lists the addresses. Return True if no node
+        is assigned.
         """
         node, leaving = load_balancer.assigned_node(service)
         if not node:

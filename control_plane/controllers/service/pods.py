@@ -44,9 +44,10 @@ def selector_pairs(service: JsonObject) -> list[str]:
 
 
 def index_by_selector(service: JsonObject) -> Iterable[str]:
-    """Index a Service by its whole selector and by each prefix of it, with a trailing comma.
+    """Return a Service's index keys: its selector's comma-joined labels, and each shorter prefix of that list.
 
-    The prefixes let `services_for_pod` find matches without testing all the Services that share one label.
+    A prefix ends in a comma, which distinguishes it from a whole selector. The prefixes let `services_for_pod` find
+    matches without testing all the Services that share one label.
     """
     pairs = selector_pairs(service)
     return [*accumulate(f"{pair}," for pair in pairs[:-1]), ",".join(pairs)] if pairs else []

@@ -90,7 +90,11 @@ def plan_slices(
 
 
 def _keep_desired(slice_: JsonObject, ports: EndpointPorts, unplaced: dict[str, JsonObject]) -> _Draft:
-    """Return a draft with those of the slice's endpoints that are still wanted, and remove them from `unplaced`."""
+    """Return the planned content of an existing EndpointSlice, keeping only its endpoints that are still wanted.
+
+    `unplaced` holds the wanted endpoints that are in no slice yet, by pod UID. The kept endpoints are removed from
+    it.
+    """
     before = slice_.get("endpoints") or []
     endpoints: list[JsonObject] = []
     changed = False

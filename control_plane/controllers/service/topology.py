@@ -202,9 +202,11 @@ def _fits(ratios: Mapping[str, float], endpoints: int) -> bool:
 def add_hints(
     steps: SlicePlan, unchanged: Iterable[JsonObject], wanted: Mapping[str, ZoneAllocation]
 ) -> Counter[str]:
-    """Add hints to the plan and return the number of endpoints per zone.
+    """Add zone hints to the EndpointSlices in the plan `steps`, and return the number of endpoints hinted for each
+    zone.
 
-    Raises HintsUnavailableError, without changing the plan, if a ready endpoint has no zone.
+    A slice in `unchanged` is added to the plan's updates if its hints must change. Raises HintsUnavailableError,
+    without changing the plan, if a ready endpoint has no zone.
     """
     counts: Counter[str] = Counter()
     outdated = []

@@ -27,7 +27,12 @@ class TriggerTimeTracker:
         self._seen: dict[str, tuple[str, dict[str, str]]] = {}
 
     def compute_trigger_time(self, service: JsonObject, pods: Iterable[JsonObject]) -> str:
-        """Record the current timestamps and return the earliest that is new since the last call, or "" if none is."""
+        """Return the time of the earliest change to the Service or its pods since the last call, or "" if there was
+        none.
+
+        The changes considered are the Service's creation and each pod's Ready transition. Their timestamps are
+        remembered for the next call.
+        """
         key = meta.key(service)
         service_before, pods_before = self._seen.get(key, ("", {}))
         times = {meta.name(pod): time for pod in pods if (time := _ready_transition_time(pod))}

@@ -40,7 +40,10 @@ class PodStep:
 
 @dataclass
 class StatefulSetPlan:
-    """The steps of one sync. Phases run in order, a phase's steps may run concurrently, and a failure stops them."""
+    """The pod operations of one StatefulSet sync, grouped into phases.
+
+    Phases run in order, and the operations within a phase may run concurrently. A failure stops the remaining ones.
+    """
 
     phases: list[list[PodStep]] = field(default_factory=list)
     pods_to_update: list[JsonObject] = field(default_factory=list)
@@ -49,6 +52,8 @@ class StatefulSetPlan:
 
 @dataclass(frozen=True)
 class Revisions:
+    """A StatefulSet's two ControllerRevisions: the `current` one, and the `update` one that it is rolling out."""
+
     current: JsonObject
     update: JsonObject
 
@@ -111,11 +116,15 @@ def _new_pod(set_: JsonObject, revisions: Revisions, ordinal: int) -> JsonObject
 
 
 def is_created(pod: JsonObject) -> bool:
+    """Return whether the pod exists in the API server, as opposed to having only been built for a missing ordinal."""
     return bool(meta.uid(pod))
 
 
 def _claims_match(set_: JsonObject, pod: JsonObject, get_pvc: PvcGetter) -> bool:
-    """Return whether the pod's existing PVCs have the right owners. Only a Pending pod gets missing PVCs back."""
+    """Return whether the pod's existing PVCs have the owner references that the PVC retention policy requires.
+
+    Missing PVCs are ignored here, because they are recreated only for a Pending pod.
+    """
     found = (get_pvc(name) for name in stateful_pods.pvc_names(set_, pod))
     return all(claim is None or stateful_pods.updated_pvc_owners(set_, pod, claim) is None for claim in found)
 
@@ -123,7 +132,11 @@ def _claims_match(set_: JsonObject, pod: JsonObject, get_pvc: PvcGetter) -> bool
 def _for_replicas(
     set_: JsonObject, replicas: Sequence[JsonObject], get_pvc: PvcGetter, monotonic: bool, now: float
 ) -> tuple[list[PodStep], bool]:
-    """Return the steps for the desired replicas, and whether the later phases must wait."""
+    """Plan the operations that create, replace or repair the StatefulSet's desired pods.
+
+    Return them, and whether scale-down and rolling updates must wait. `monotonic` is true for OrderedReady, which
+    stops at the first pod that is not available.
+    """
     steps: list[PodStep] = []
     for pod in replicas:
         if pod_status.is_terminal(pod):
@@ -157,10 +170,11 @@ def _for_replicas(
 def _for_condemned(
     set_: JsonObject, replicas: Sequence[JsonObject], condemned: Sequence[JsonObject], monotonic: bool, now: float
 ) -> tuple[list[PodStep], bool]:
-    """Return the steps that delete surplus pods, and whether the later phases must wait.
+    """Plan the deletion of the `condemned` pods, which a StatefulSet scale-down has made surplus.
 
-    Parallel deletes them all at once. OrderedReady deletes the highest ordinal, provided that pod is available or is
-    the first unavailable one.
+    Return the deletions, and whether a rolling update must wait. With Parallel, they are all deleted at once. With
+    OrderedReady (`monotonic`), only the highest ordinal is deleted, provided that pod is available or is the first
+    unavailable one.
     """
     if not monotonic:
         return [PodStep(PodAction.DELETE, pod) for pod in condemned if not meta.is_deleting(pod)], False

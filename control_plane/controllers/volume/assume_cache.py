@@ -57,6 +57,7 @@ class AssumeCache:
         self._written: dict[str, JsonObject] = {}
 
     def assume(self, obj: JsonObject) -> None:
+        """Remember an object that was just written, so that reads return it until the informer cache catches up."""
         self._written[meta.key(obj)] = obj
 
     def get(self, key: str) -> JsonObject | None:

@@ -194,7 +194,10 @@ class AttachDetachController(Controller):
         return min(sync.requeue_delays_s, default=None)
 
     async def _update_volumes_attached(self, sync: _NodeSync, ready: list[str], *, force_request: bool) -> JsonObject:
-        """Write the node's `volumesAttached` and return the resulting node. `force_request` forces a request."""
+        """Set the node's `status.volumesAttached` to the volumes in `ready`, and return the resulting Node.
+
+        The write is skipped if nothing would change, unless `force_request` is set.
+        """
         if self.informer(NODES).get(sync.name) is None:
             return sync.node
         if not force_request and set(ready) == set(attachments.volumes_attached(sync.node)):
@@ -280,7 +283,11 @@ class AttachDetachController(Controller):
             )
 
     def _should_report(self, sync: _NodeSync, unique: str, desired: DesiredVolume, problem: str) -> bool:
-        """Return whether to record an event for the problem. Lasting problems are repeated because events expire."""
+        """Return whether to record an Event now for a volume's attach `problem`, and if so remember that it was
+        reported.
+
+        An unchanged problem is reported again periodically, because Events expire.
+        """
         progress, event_key = self._progress[sync.name][unique], (problem, *map(meta.uid, desired.pods))
         is_due = event_key != progress.last_event or sync.now_s >= progress.last_event_s + ATTACH_TIMEOUT_S
         if is_due:

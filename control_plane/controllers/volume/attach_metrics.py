@@ -28,6 +28,7 @@ class AttachMetrics:
         """The number of forced detaches, by reason."""
 
     def observe_duration(self, operation: str, unique: str, seconds: float) -> None:
+        """Record how long an attach or detach operation took for the volume with the unique name `unique`."""
         self._durations.observe(seconds, operation, _plugin(driver_from_unique_name(unique)))
 
     def metric_families(self) -> Iterator[MetricLines]:

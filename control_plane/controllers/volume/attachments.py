@@ -134,9 +134,10 @@ class AttachmentIndex:
         return unique_volume_name in volumes_in_use(node) and self.is_attachable(unique_volume_name)
 
     def attachments_on_node(self, node: str, extra_names: list[str]) -> dict[str, JsonObject]:
-        """Return the node's VolumeAttachments by unique name, skipping those that others created under custom names.
+        """Return the node's VolumeAttachments by unique volume name (CSI driver and volume handle).
 
-        `extra_names` holds more unique names to look for, whose PVs may have been deleted.
+        Attachments that are not named the way this controller names them are skipped. `extra_names` holds further
+        volumes to look for, whose PVs may have been deleted.
         """
         volumes = (self._volumes.get(_volume_name(each)) for each in self._attachments.by_index(ON_NODE_INDEX, node))
         names = dict.fromkeys([*(pv_unique_name(volume) for volume in volumes if volume is not None), *extra_names])

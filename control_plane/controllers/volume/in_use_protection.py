@@ -34,7 +34,11 @@ def pod_uses_pvc(pod: JsonObject, claim: JsonObject) -> bool:
 
 
 def _has_stopped(pod: JsonObject) -> bool:
-    """Return whether only finalizers keep the pod. One may be waiting for its PVCs, as `foregroundDeletion` does."""
+    """Return whether a deleted pod has finished terminating and now exists only because of its finalizers.
+
+    Such a pod must not keep its PVCs in use, because a finalizer like `foregroundDeletion` may be waiting for them to
+    go.
+    """
     return meta.is_deleting(pod) and meta.metadata(pod).get("deletionGracePeriodSeconds") == 0
 
 

@@ -31,6 +31,9 @@ def require_arguments(item: Directive, minimum: int, maximum: int | None = None)
 
 
 def unsupported_error(item: Directive, supported: str) -> CorefileError:
+    """Build the error for an unsupported directive or option. `supported` lists the alternatives, separated by
+    spaces.
+    """
     return item.error(f"not supported; use one of: {supported.replace(' ', ', ')}")
 
 

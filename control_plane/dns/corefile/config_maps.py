@@ -49,18 +49,16 @@ def default_config_map(domain: str) -> JsonObject:
 
 
 def cluster_only_corefile(domain: str) -> dict[str, str]:
-    """Return a Corefile that serves only cluster names, for a server that starts with an invalid one.
+    """Return a fallback Corefile, keyed by its path, that serves only the cluster's own names.
 
-    It does not forward, so names that were meant for a special resolver, or to be blocked, do not reach the default
-    one.
+    The DNS server uses it if the configured Corefile is invalid at startup. It forwards nothing, so that queries
+    which should be blocked or sent to a special resolver do not leak to the default resolver.
     """
     return {MAIN: _CLUSTER_ONLY.replace("DOMAIN", domain)}
 
 
 def files_by_path(config_maps_by_name: dict[str, JsonObject]) -> dict[str, str]:
-    """Map the keys of the ConfigMaps in `config_maps_by_name` to their text, by the paths they would have in a
-    CoreDNS pod.
-    """
+    """Return the files that the ConfigMaps would provide if mounted in a CoreDNS pod, as a map from path to text."""
     return {
         f"{MOUNT_DIRECTORIES[name]}/{key}": text
         for name, obj in config_maps_by_name.items()
