@@ -55,6 +55,7 @@ def canonicalize_quantities(resources: object) -> None:
 
 
 def is_native_resource(name: str) -> bool:
+    """Return whether a resource name belongs to Kubernetes: it has no domain, or one in kubernetes.io."""
     return "/" not in name or NATIVE_DOMAIN in name
 
 
@@ -92,6 +93,7 @@ def validate_resource_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_container_resource(name: str, path: str) -> list[FieldError]:
+    """Validate a resource name in a container's requests or limits."""
     if name in STANDARD_CONTAINER_RESOURCES:
         return []
     errors = validate_resource_name(name, path)

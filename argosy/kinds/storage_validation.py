@@ -45,6 +45,7 @@ def validate_size(size: object, path: str) -> list[FieldError]:
 
 
 def validate_status_sizes(sizes: JsonObject | None, path: str) -> list[FieldError]:
+    """Validate that every value of a status resource list, such as `capacity`, is a non-negative quantity."""
     return [
         error
         for name, size in sorted((sizes or {}).items())

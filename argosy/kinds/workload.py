@@ -33,11 +33,11 @@ def validate_selector_and_template(
     volumes: Sequence[JsonObject] = (),
     selector_error: str = "invalid label selector",
 ) -> list[FieldError]:
-    """Validate the pod template, and that the selector is present, non-empty and matches the template's labels.
+    """Validate a workload's pod template, and that its selector is set, non-empty and matches the template's labels.
 
-    `owner` and `qualified_kind` are the kind's names in error messages. `volumes` are added to the pods besides the
+    `owner` and `kind_name` are the kind's names in error messages. `volumes` are added to the pods besides the
     template's own. `selector_error` is the error detail for an invalid selector, in which case the template is not
-    validated.
+    fully validated.
     """
     errors: list[FieldError] = []
     selector = spec.get("selector")
@@ -154,7 +154,11 @@ TEMPLATE_COLUMNS = (
 
 
 def make_status_validator(*parts: str) -> ValidateUpdateHook:
-    """Return a status validator that rejects negative counts, and any count in `parts` above status.replicas."""
+    """Return a function that validates the replica counts in a workload's status update.
+
+    No count may be negative. `parts` names the status fields, such as `readyReplicas`, that may not exceed
+    `status.replicas`.
+    """
 
     def validate(new: JsonObject, old: JsonObject) -> list[FieldError]:
         status = new.get("status") or {}

@@ -30,8 +30,10 @@ class Log:
 
     @functools.cached_property
     def _logger(self) -> logging.Logger:
-        """The standard logger, created on first use. `setup` writes to every existing logger, so a forked process
-        would otherwise copy the memory pages of hundreds that it never uses.
+        """The underlying `logging.Logger`, which is created on first use to save memory.
+
+        `setup` modifies every existing logger, so a forked process would otherwise copy the memory pages of hundreds
+        of loggers that it never uses.
         """
         return logging.getLogger(self._name)
 
@@ -68,6 +70,7 @@ class Log:
 
 
 def get(name: str) -> Log:
+    """Return the structured logger with this name, such as `etcd.raft`."""
     return Log(name)
 
 

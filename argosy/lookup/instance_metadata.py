@@ -41,6 +41,8 @@ class InstancePlacement:
 
 @dataclass(frozen=True)
 class InstanceIdentity:
+    """A cloud machine's Node name, provider ID, instance type and location."""
+
     name: str
     """The name of the machine's Node, which the autoscaler also uses for the instance."""
     provider_id: str

@@ -55,7 +55,10 @@ class ServiceLookup:
         return list(dict.fromkeys(self._ready_endpoints(host, port)))
 
     def _ready_endpoints(self, host: str, port: int, aliases: int = 0) -> Iterator[tuple[str, int]]:
-        """Yield the ready addresses and ports for a host, or raise NoReadyEndpoint if there is none."""
+        """Yield each ready (address, port) behind a host name, or raise NoReadyEndpoint if there is none.
+
+        A host that names no Service is yielded unchanged. `aliases` counts the ExternalName Services followed so far.
+        """
         key, pod = self._parse_host(host)
         if not key:
             yield host, port
@@ -107,9 +110,10 @@ def index_by_cluster_ip(service: JsonObject) -> list[str]:
 
 
 def _find_target_port(service: JsonObject | None, item: JsonObject, wanted: int) -> int:
-    """Return the port of an EndpointSlice that the Service's port leads to, or 0 if it has none.
+    """Return the port number in the EndpointSlice `item` that serves the Service port `wanted`, or 0 if none does.
 
-    Raises NoReadyEndpoint if the Service lacks the port. Without the Service, only a slice's single port is certain.
+    Raises NoReadyEndpoint if the Service lacks that TCP port. If `service` is None, return the slice's port if it has
+    exactly one, or else `wanted`.
     """
     targets = {port.get("name") or "": int(port.get("port") or 0) for port in item.get("ports") or ()}
     if service is None:

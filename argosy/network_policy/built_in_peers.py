@@ -51,10 +51,10 @@ IDENTITIES_BY_SLICE: Final[Mapping[str, PodIdentity]] = {
 
 @dataclass(frozen=True)
 class ComponentPort:
-    """One port of a built-in component at one address.
+    """One address and port on which Argosy's built-in DNS server or ingress controller listens.
 
-    Policies apply to the backend address and port behind a Service. `number` is the actual port, and `standard_port`
-    is the port of a typical installation, which a policy may name instead.
+    NetworkPolicies apply to the backend address and port behind a Service. `number` is the actual port, and
+    `standard_port` is the port of a typical installation, which a policy may name instead.
     """
 
     address: str
@@ -66,6 +66,10 @@ class ComponentPort:
 
 @dataclass(frozen=True)
 class BuiltInComponent:
+    """Argosy's built-in DNS server or ingress controller, described so that NetworkPolicies can select it like a
+    pod.
+    """
+
     identity: PodIdentity
     ports: tuple[ComponentPort, ...] = ()
     source_addresses: tuple[str, ...] = ()
@@ -151,4 +155,5 @@ def allowed_source_blocks(
 
 
 def single_address_block(address: str) -> IpBlock:
+    """Return an IpBlock that contains only this IP address."""
     return IpBlock(str(ipaddress.ip_network(address)))

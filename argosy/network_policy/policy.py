@@ -32,6 +32,8 @@ class NamedPort:
 
 @dataclass(frozen=True)
 class Pod:
+    """The parts of a pod that NetworkPolicies depend on."""
+
     key: str
     namespace: str
     labels: Mapping[str, str]
@@ -71,7 +73,11 @@ class PolicyPort:
 
 @dataclass(frozen=True)
 class Rule:
-    """A rule, which allows traffic that matches one of its peers and one of its ports. None matches everything."""
+    """A NetworkPolicy ingress or egress rule, which allows traffic that matches one of its peers and one of its
+    ports.
+
+    If `peers` or `ports` is None, any peer or any port matches.
+    """
 
     peers: tuple[PodPeer | IpBlock, ...] | None
     ports: tuple[PolicyPort, ...] | None

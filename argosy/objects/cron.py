@@ -83,6 +83,8 @@ class IntervalSchedule:
 
 @dataclass(frozen=True)
 class CalendarSchedule:
+    """A five-field cron schedule in a time zone, with the set of matching values for each field."""
+
     minutes: frozenset[int]
     hours: frozenset[int]
     days: frozenset[int]
@@ -137,7 +139,7 @@ class CalendarSchedule:
 
 @dataclass(frozen=True)
 class SecondsSchedule:
-    """A schedule that fires on certain seconds of the minutes of another schedule."""
+    """A cron schedule with a seconds field. It fires at the given `seconds` of each minute that `minutes` selects."""
 
     seconds: frozenset[int]
     minutes: Schedule

@@ -81,7 +81,7 @@ class FieldError:
 
 
 def are_enough(errors: Sequence[FieldError]) -> bool:
-    """Return whether further errors would go unreported, so that validation can stop early."""
+    """Return whether there are more validation errors than a response reports, so that validation can stop early."""
     return len(errors) > MAX_ERRORS
 
 
@@ -105,6 +105,7 @@ def repeated(values: Iterable[Hashable]) -> set[int]:
 
 
 def shorten(text: str, most: int = MAX_TEXT) -> str:
+    """Truncate text to `most` characters, and append `...` if anything was cut."""
     return text if len(text) <= most else text[:most] + "..."
 
 
@@ -282,10 +283,12 @@ def forbidden(group: str, resource: str, name: str, detail: str) -> ApiError:
 
 
 def expired(message: str) -> ApiError:
+    """Return a 410 Expired error, as for a resourceVersion that is too old."""
     return status_error(410, "Expired", message)
 
 
 def too_large(message: str) -> ApiError:
+    """Return a 413 RequestEntityTooLarge error."""
     return status_error(413, "RequestEntityTooLarge", message)
 
 

@@ -112,6 +112,7 @@ def count_common(left: Intervals, right: Intervals) -> int:
 
 
 def first_overlap(left: Intervals, right: Intervals) -> int | None:
+    """Return the lowest Job index that is in both sets, or None if they are disjoint."""
     i, j = 0, 0
     while i < len(left) and j < len(right):
         start = max(left[i][0], right[j][0])

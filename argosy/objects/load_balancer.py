@@ -41,6 +41,7 @@ MAX_POOL_SIZE: Final = 65_536
 
 
 def lease_name(node: str) -> str:
+    """Return the name of the Lease that a node's proxy renews while it holds load balancer addresses."""
     return node + LEASE_SUFFIX
 
 
@@ -74,7 +75,10 @@ def ingress_ips(service: JsonObject) -> tuple[str, ...]:
 
 
 def assigned_node(service: JsonObject) -> tuple[str, bool]:
-    """Return the node that holds or may still hold the address, and whether it must release it."""
+    """Return (node name, must release) for the node that holds or may still hold a Service's load balancer address.
+
+    The name is empty if no node is assigned. The flag is true if that node must give up the address.
+    """
     if condition := conditions.get(service, ANNOUNCED_CONDITION):
         return str(condition.get("message") or ""), condition.get("reason") == RELEASING_REASON
     text = meta.annotations(service).get(ASSIGNED_NODE_ANNOTATION, "")
@@ -87,6 +91,7 @@ def observed_revision(lease: JsonObject) -> int:
 
 
 def held_addresses(lease: JsonObject) -> frozenset[str]:
+    """Return the load balancer addresses that a node's proxy lists in its Lease as held."""
     return frozenset(text for text in meta.annotations(lease).get(HELD_ADDRESSES_ANNOTATION, "").split(",") if text)
 
 

@@ -36,6 +36,8 @@ class QuantityError(ValueError):
 
 
 class Format(Enum):
+    """The suffix style of a quantity: decimal (`1k`), binary (`1Ki`) or exponent (`1e3`)."""
+
     DECIMAL_SI = "DecimalSI"
     BINARY_SI = "BinarySI"
     DECIMAL_EXPONENT = "DecimalExponent"
@@ -47,6 +49,8 @@ def _ceil_div(number: int, divisor: int) -> int:
 
 @dataclass(frozen=True, slots=True)
 class Quantity:
+    """An exact Kubernetes resource quantity, such as `500m` or `2Gi`."""
+
     nano: int
     """The value in units of 1e-9."""
     format: Format = Format.DECIMAL_SI

@@ -77,14 +77,17 @@ def content_name(snapshot: JsonObject) -> str:
 
 
 def snapshot_ref(content: JsonObject) -> JsonObject:
+    """Return a VolumeSnapshotContent's `spec.volumeSnapshotRef`, or an empty dict."""
     return meta.spec(content).get("volumeSnapshotRef") or {}
 
 
 def snapshot_key(content: JsonObject) -> str:
+    """Return the `namespace/name` of the VolumeSnapshot that a VolumeSnapshotContent refers to."""
     return f"{snapshot_ref(content).get('namespace', '')}/{snapshot_ref(content).get('name', '')}"
 
 
 def is_bound_to(content: JsonObject, snapshot: JsonObject) -> bool:
+    """Return whether a VolumeSnapshotContent refers to this VolumeSnapshot by namespace, name and UID."""
     return snapshot_key(content) == meta.key(snapshot) and snapshot_ref(content).get("uid") == meta.uid(snapshot)
 
 

@@ -168,6 +168,7 @@ def bound_pv_name(pvc: JsonObject) -> str:
 
 
 def reference_key(reference: JsonObject) -> str:
+    """Return the `namespace/name` of an ObjectReference, such as a PV's claimRef."""
     return f"{reference.get('namespace', '')}/{reference.get('name', '')}"
 
 
@@ -264,6 +265,7 @@ HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
 
 
 def selected_node(pvc: JsonObject) -> str:
+    """Return the node that the scheduler selected for provisioning a PVC, or an empty string."""
     return meta.annotations(pvc).get(SELECTED_NODE_ANNOTATION, "")
 
 

@@ -61,7 +61,7 @@ class OperatorInformers(InformerFactory):
         return all(informer.has_synced for informer in self._informers.values())
 
     def type_of(self, name: ResourceName) -> ResourceType:
-        """Return a watched resource's description, including what discovery added."""
+        """Return the ResourceType of a watched resource, with its kind and scope filled in from API discovery."""
         return self._types[name.group, name.plural]
 
     def _create(self, source: Source, group: str, namespace: str, labels: str, fields: str) -> Informer:

@@ -16,6 +16,8 @@ from argosy.operators.webhooks.handlers import Webhooks
 
 @dataclass(frozen=True)
 class Declaration:
+    """The controllers, webhooks, permissions and settings that an `Operator` was declared with."""
+
     name: str
     controllers: Sequence[type[Reconciler[Any]] | type[Controller[Any]]]
     namespaces: Sequence[str]
@@ -39,9 +41,10 @@ class Declaration:
         ]
 
     def own_models(self) -> list[type[CustomResource]]:
-        """Return the classes whose CRDs the operator installs.
+        """Return the CustomResource classes whose CRDs the operator installs.
 
-        A class from another API group only describes someone else's resource, whose CRD must not be overwritten.
+        By default, classes outside the operator's own API groups are left out, because they describe other software's
+        resources, whose CRDs must not be overwritten.
         """
         converted = [model for pair in self.webhooks.conversions for model in pair]
         if self.crds is not None:

@@ -22,7 +22,11 @@ log = logs.get("argosy.operator")
 
 
 def server(address: str, unready_reason: Callable[[], str], metrics: Callable[[], list[MetricLines]]) -> StatusServer:
-    """Bind the address and return the server to run. Raises UserError if an address that was asked for is taken."""
+    """Bind `address` and return the server for an operator's /healthz, /readyz and /metrics.
+
+    `unready_reason` returns an empty string once the operator is ready. An empty `address` means a loopback port.
+    Raises UserError if an explicit address cannot be bound.
+    """
 
     async def answer(request: StatusRequest) -> StatusResponse:
         if request.path == "/metrics":

@@ -37,7 +37,7 @@ PAUSE_S: Final = 0.25
 
 @dataclass
 class Cached:
-    """A resource that a reconciler declared, with its cache."""
+    """One resource that a Reconciler reconciles, owns or watches, with its informer and API handle."""
 
     watch: Watch
     type: ResourceType
@@ -101,7 +101,7 @@ def check(reconciler: type[Reconciler[Any]]) -> None:
 
 
 class ReconcileLoop(Controller[Any]):
-    """Runs one Reconciler. `controller_for` creates the subclass that names it."""
+    """The Controller that runs one Reconciler. `controller_for` creates a subclass for each Reconciler class."""
 
     watches = writes = ()
     reconciler_class: ClassVar[type[Reconciler[Any]]]
@@ -141,7 +141,10 @@ class ReconcileLoop(Controller[Any]):
         return Cached(watch, type_, informer, self.client.resource(*own.name[:3]))
 
     def cached(self, resource: ResourceLike, *, owned: bool = False) -> list[Cached]:
-        """Return the caches of a resource. Raises ValueError if the reconciler does not declare it."""
+        """Return the Reconciler's caches of a resource, one for each time that it declares the resource.
+
+        With `owned`, only the entries of `owns` count. Raises ValueError if there is none.
+        """
         if resource not in self._resolved:
             self._resolved[resource] = resolve(resource).name[:3]
         wanted = self._resolved[resource]
@@ -240,7 +243,11 @@ class ReconcileLoop(Controller[Any]):
         return await self._call(obj, finalizing=True)
 
     async def _call(self, obj: JsonObject, *, finalizing: bool) -> float | None:
-        """Run the reconciler's method on a copy of the object, and save what it changed."""
+        """Call the Reconciler's `reconcile` (or `finalize`, if `finalizing`) on a copy of `obj`, and save status
+        changes.
+
+        Remove the finalizer once `finalize` is done. Return the seconds after which to run again, or None.
+        """
         try:
             copy = self.primary.type.copy(obj)
         except ValueError as error:

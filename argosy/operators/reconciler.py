@@ -181,7 +181,11 @@ class Reconciler(Generic[T]):
         return stored
 
     async def _check_takeover(self, cached: Cached, existing: JsonObject, parent: JsonObject, adopt: bool) -> None:
-        """Raise unless `parent` may become the controller of an object that it does not control yet."""
+        """Check that `parent` may become the controller of the object `existing`, which it does not control yet.
+
+        Raises PermanentError if the object belongs to someone else, and ApiError 409 if `parent` has been deleted or
+        replaced.
+        """
         said, controller = f"{cached.type.kind} {meta.key(existing)} already exists", meta.controller_of(existing)
         if controller is None:
             if not adopt and meta.labels(existing).get(MANAGED_BY) != self._loop.operator_name:

@@ -112,7 +112,9 @@ class Runtime:
         return str((response.json().get("serverAddressByClientCIDRs") or [{}])[0].get("serverAddress", ""))
 
     async def _campaign(self) -> None:
-        """Wait until the operator can work, and then run the controllers whenever this replica leads."""
+        """Wait until every watched resource can be listed, and then run the controllers whenever this replica
+        leads.
+        """
         for watch in self._declared.watches():
             await self._wait_for(watch)
         self._waiting_for = ""

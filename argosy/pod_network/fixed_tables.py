@@ -60,6 +60,8 @@ _CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | r
 
 @dataclass(frozen=True)
 class StaticNftTable:
+    """An nftables table with fixed content, which can be compared with the kernel's and rewritten."""
+
     name: str
     """The table's family and name, such as `ip argosy`."""
     definition: str
@@ -91,7 +93,10 @@ class StaticNftTable:
 
 
 def _summarize(definition: str) -> tuple[dict[str, int], int]:
-    """Count the lines of each chain and the sets with elements. nft prints rules in a spelling of its own."""
+    """Return an nftables table's (line count by chain name, number of non-empty sets).
+
+    Tables are compared by these counts, because nft does not print rules exactly as they were written.
+    """
     chains = {name: len(body.strip().splitlines()) for name, body in _CHAIN.findall(definition)}
     return chains, definition.count("elements = ")
 
@@ -103,7 +108,10 @@ def bridge_table(pod_cidrs: Sequence[str], bridge_address: str) -> StaticNftTabl
 
 
 def has_br_netfilter() -> bool:
-    """Return whether br_netfilter does the bridge table's job, as it must on a kernel that has no such tables."""
+    """Return whether br_netfilter is enabled, so that traffic between bridged pods passes through the IP firewall.
+
+    A kernel without nftables bridge tables needs this in place of `bridge_table`.
+    """
     with contextlib.suppress(OSError):
         return Path(BR_NETFILTER_SYSCTL).read_bytes().strip() == b"1"
     return False

@@ -105,4 +105,5 @@ def link_addresses(link: IpJson) -> set[IpAddress]:
 
 
 def route_table(route: IpJson) -> str:
+    """Return the name of the routing table of a route from `ip -json route`, which is `main` by default."""
     return str(route.get("table", "main"))

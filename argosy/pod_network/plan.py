@@ -36,6 +36,8 @@ class Peer:
 
 @dataclass(frozen=True)
 class RoutePlan:
+    """The desired routes to other machines' pods, both direct and through the VXLAN tunnel."""
+
     direct: dict[IpNetwork, IpAddress] = field(default_factory=dict)
     """Maps a pod CIDR to the on-link neighbor that hosts it."""
     tunnelled: dict[IpNetwork, IpAddress] = field(default_factory=dict)
@@ -72,7 +74,10 @@ def peer_from_node(node: JsonObject) -> Peer:
 def plan_routes(
     local_addresses: Sequence[IpAddress], peers: Iterable[Peer], is_on_link: Callable[[IpAddress], bool]
 ) -> RoutePlan:
-    """Plan the routes to the peers. The tunnel runs over the IP family of `own[0]` and carries both families."""
+    """Decide for each peer machine's pod CIDRs whether to route them directly or through the VXLAN tunnel.
+
+    The tunnel runs over the IP family of `local_addresses[0]` and carries both families.
+    """
     direct: dict[IpNetwork, IpAddress] = {}
     tunnelled: dict[IpNetwork, IpAddress] = {}
     far: dict[IpAddress, IpAddress] = {}
@@ -102,7 +107,10 @@ def tunnel_mac(endpoint: IpAddress) -> str:
 
 
 def next_hop(endpoint: IpAddress, version: int) -> IpAddress:
-    """Return the gateway for tunnel routes of this IP version. Its MAC is known, so no host needs to own it."""
+    """Return the gateway address for routes of this IP version through the VXLAN tunnel to `endpoint`.
+
+    No host needs to own the address, because a static neighbor entry gives its MAC address.
+    """
     if version == 4 == endpoint.version:
         return endpoint
     return ipaddress.IPv6Address(bytes.fromhex("fe80" + "00" * 8 + tunnel_mac(endpoint).replace(":", "")))

@@ -30,7 +30,9 @@ class PodRoutes:
     """Maintains a node's routes until `run` is cancelled. The routes stay in place after that."""
 
     def __init__(self, local_addresses: Sequence[str], *, always_tunnel: bool = False) -> None:
-        """`local_addresses` are this machine's addresses, the primary one first."""
+        """Set up route maintenance for a machine with the IPs `local_addresses`, of which the first is the primary
+        one.
+        """
         self._local_addresses = build_peer(local_addresses).addresses
         self._always_tunnel = always_tunnel
         self._tunnel = tunnel.Tunnel(self._local_addresses)
@@ -97,7 +99,10 @@ class PodRoutes:
 
 
 class ControlPlaneRoutes(PodRoutes):
-    """Maintains only tunnel routes, and only while the machine is not also a node, whose routes would suffice."""
+    """Maintains a control plane machine's routes to pods through the VXLAN tunnel, but no direct routes.
+
+    It does nothing while the machine is also a node, because the node's routes are enough.
+    """
 
     def sync_routes(self, peers: Collection[Peer]) -> None:
         if not tunnel.has_link(POD_BRIDGE):

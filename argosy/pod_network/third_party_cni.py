@@ -35,6 +35,7 @@ def is_waiting_for_cni(node: JsonObject) -> bool:
 
 
 def node_missing_features(node: JsonObject) -> list[str]:
+    """Return the kernel features that CNI plugins may need and that a Node's annotation reports as missing."""
     return [
         name
         for name in meta.annotations(node).get(MISSING_FEATURES_ANNOTATION, "").split(",")
@@ -55,5 +56,6 @@ def detect_missing_features(paths: Sequence[str] = ()) -> list[str]:
 
 
 def describe_feature(name: str) -> str:
+    """Describe a kernel feature for a message, with its kernel config option and what it is needed for."""
     option, use = KERNEL_FEATURES[name]
     return f"{name} ({option}), for {use}"

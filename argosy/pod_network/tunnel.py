@@ -82,8 +82,12 @@ def has_link(name: str) -> bool:
 
 
 class Tunnel:
+    """This machine's end of the VXLAN tunnel that carries pod traffic to other machines."""
+
     def __init__(self, local_addresses: Sequence[IpAddress]) -> None:
-        """`local_addresses` holds this machine's addresses. The first is the local tunnel endpoint."""
+        """Set up the tunnel for a machine with the IPs `local_addresses`, of which the first is the local
+        endpoint.
+        """
         self._local_addresses = local_addresses
         self._rules = ""
         """The nftables rules that were last written."""

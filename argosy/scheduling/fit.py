@@ -21,6 +21,7 @@ REASON_TOO_MANY_PODS = "Too many pods"
 
 
 def insufficient_reason(resource: str) -> str:
+    """Return the scheduling failure message for a resource, such as `Insufficient cpu`."""
     return f"Insufficient {resource}"
 
 

@@ -74,6 +74,7 @@ def selected_node_names(selector: JsonObject) -> set[str] | None:
 
 
 def required_selector(pod: JsonObject) -> JsonObject | None:
+    """Return the NodeSelector of a pod's required node affinity, or None if it has none."""
     affinity = ((pod.get("spec") or {}).get("affinity") or {}).get("nodeAffinity") or {}
     found: JsonObject | None = affinity.get(REQUIRED_FIELD)
     return found

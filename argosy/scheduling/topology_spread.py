@@ -19,6 +19,8 @@ DO_NOT_SCHEDULE = "DoNotSchedule"
 
 @dataclass(frozen=True)
 class SpreadConstraint:
+    """One parsed entry of a pod's `topologySpreadConstraints`."""
+
     group: PodGroup
     topology_key: str
     max_skew: int

@@ -71,6 +71,7 @@ def has_access_modes(volume: JsonObject, claim: JsonObject) -> bool:
 
 
 def attributes_class_name(obj: JsonObject) -> str:
+    """Return the `volumeAttributesClassName` of a PV or PVC, or an empty string."""
     return str(meta.spec(obj).get("volumeAttributesClassName") or "")
 
 

@@ -22,6 +22,8 @@ from argosy.wire.rpc import Tls
 
 @dataclass(frozen=True)
 class ClusterAccess:
+    """The addresses and credentials for connecting to a cluster's API servers over gRPC."""
+
     addresses: Sequence[str]
     tls: Tls
     token: str = ""

@@ -26,6 +26,8 @@ MAX_PREFETCHED: Final = 512
 
 
 class LoopThread:
+    """An asyncio event loop in a background thread, in which synchronous code can run coroutines."""
+
     def __init__(self) -> None:
         self._loop = asyncio.new_event_loop()
         self._pid = os.getpid()
@@ -36,6 +38,7 @@ class LoopThread:
 
     @property
     def is_usable(self) -> bool:
+        """Whether the loop can still run coroutines, which it cannot after `stop` or in a forked child."""
         return not self._is_stopped and self._pid == os.getpid()
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:

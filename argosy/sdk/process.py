@@ -123,7 +123,7 @@ class Process:
 async def stream_messages(
     client: RequestSender, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
 ) -> AsyncGenerator[bytes, None]:
-    """Wrap a streaming call in an async generator, whose type has `aclose`."""
+    """Make a streaming call and yield its encoded messages. Calling `aclose` on the generator ends the call."""
     stream = client.stream(method, request, retry=retry)
     async with contextlib.aclosing(stream):
         async for message in stream:

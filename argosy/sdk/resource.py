@@ -120,6 +120,9 @@ class Resource:
         await self._client.pause(seconds)
 
     def target(self, name: str = "", namespace: str = "", subresource: str = "") -> pb.Target:
+        """Build the protobuf message that tells the API server which collection, object or subresource a request is
+        for.
+        """
         return pb.Target(
             group=self.group,
             version=self.version,
@@ -138,7 +141,11 @@ class Resource:
         return self.target(name, namespace or await self._namespace(""), subresource)
 
     async def _implied_namespace(self, given: str) -> str:
-        """Return the namespace for a call that covers all namespaces unless its client came from `connect`."""
+        """Return the namespace for a call whose namespace is optional, such as `delete_collection`.
+
+        If `given` is empty, a client from `Client.connect` uses its default namespace. Other clients get an empty
+        string, which means all namespaces.
+        """
         return await self._namespace(given) if self._client.implied_namespace else given
 
     def _object(self, response: Response) -> JsonObject:
@@ -527,7 +534,10 @@ def _delete_options(grace_period_s: int | None, propagation: str, uid: str, reso
 
 
 def checked_name(name: str, description: str = "name") -> str:
-    """Return a name. Raises ApiError 400 if it would address something else in a path, such as the collection."""
+    """Return an object name unchanged if it is safe as a URL path segment, and otherwise raise ApiError 400.
+
+    `description` is what the error message calls the value.
+    """
     if name in ("", ".", "..") or "/" in name or "%" in name:
         raise errors.bad_request(f"invalid {description} {name!r}: it may not be empty, . or .., or contain / or %")
     return name

@@ -17,7 +17,10 @@ def group_version_path(group: str, version: str) -> str:
 
 
 class ResourceScopes:
-    """Answers for built-in resources without a request, and for others from cached discovery documents."""
+    """Looks up whether an API resource is namespaced, and what its kind is, from cached discovery documents.
+
+    The scope of a built-in resource is known without a request.
+    """
 
     def __init__(self, get_raw: Callable[[str], Awaitable[JsonObject]]) -> None:
         self._get_raw = get_raw

@@ -21,7 +21,7 @@ R = TypeVar("R")
 
 
 class Blocking:
-    """Wraps an object of the asyncio client, which lives in `loop`."""
+    """The base class of the sync client's wrappers. It holds an asyncio client object and the loop that runs it."""
 
     def __init__(self, loop: LoopThread, wrapped: Any) -> None:
         self._loop = loop
@@ -31,7 +31,10 @@ class Blocking:
 def derive(
     method: Callable[Concatenate[Any, P], T], convert: Callable[[LoopThread, T], R]
 ) -> Callable[Concatenate[Blocking, P], R]:
-    """Return a method that calls `method` on the wrapped object and converts the result."""
+    """Build a method for a sync wrapper class from `method` of the asyncio class that it wraps.
+
+    The new method calls `method` on the wrapped object, and passes the result through `convert`.
+    """
 
     @functools.wraps(method)
     def call(self: Blocking, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -46,7 +49,10 @@ def blocking(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> C
 
 
 def direct(method: Callable[Concatenate[Any, P], Coroutine[Any, Any, T]]) -> Callable[Concatenate[Any, P], T]:
-    """Return the blocking version of a `Resource` method that awaits nothing but its client's unary calls."""
+    """Return a blocking version of a `Resource` method that runs in the caller's thread instead of the event loop.
+
+    The method may await nothing but its client's unary calls.
+    """
 
     @functools.wraps(method)
     def call(self: SyncResource, /, *args: P.args, **kwargs: P.kwargs) -> T:

@@ -24,6 +24,8 @@ MAX_LOW_PRIORITY_WRITES: Final = 64
 
 
 class WriteTracker:
+    """Counts a client's API writes in flight to detect bursts, during which low-priority writes can wait."""
+
     def __init__(self) -> None:
         self.defers_writes = os.environ.get(DEFER_WRITES_ENV_VAR) == "1"
         """Whether low-priority writes wait for a burst to end."""

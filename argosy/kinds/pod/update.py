@@ -88,7 +88,10 @@ def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def _is_narrower(new: JsonObject, old: JsonObject) -> bool:
-    """Return whether the new term only appends requirements. An empty term matches no node, so it must stay empty."""
+    """Return whether the NodeSelectorTerm `new` equals `old` or only appends requirements to it.
+
+    An empty term matches no node, so it must stay empty.
+    """
     pairs = [(new.get(field) or [], old.get(field) or []) for field in ("matchExpressions", "matchFields")]
     if not any(before for _, before in pairs):
         return not any(after for after, _ in pairs)

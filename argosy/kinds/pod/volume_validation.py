@@ -54,6 +54,7 @@ def validate_file_mode(mode: object, path: str) -> list[FieldError]:
 
 
 def validate_no_backsteps(text: str, path: str) -> list[FieldError]:
+    """Validate that the file path `text` has no `..` component. `path` is the field path for the error."""
     return [invalid_value(path, text, "must not contain '..'")] if ".." in text.split("/") else []
 
 
@@ -107,6 +108,7 @@ def validate_field_reference(reference: JsonObject, allowed: tuple[str, ...], pa
 
 
 def validate_resource_reference(reference: JsonObject, path: str, *, in_volume: bool) -> list[FieldError]:
+    """Validate a downward API resourceFieldRef. In a volume (`in_volume`), it must name a container."""
     if in_volume and not reference.get("containerName"):
         return [required(f"{path}.containerName")]
     name = reference.get("resource", "")

@@ -32,6 +32,7 @@ _SHOWN: Final = {"storageos": "storageOS"}
 
 
 def get_removed_source_warnings(holder: JsonObject, path: str) -> list[str]:
+    """Return a warning for each removed or deprecated volume type that `holder`, a volume or PV spec, uses."""
     return [
         f"{path}.{_SHOWN.get(name, name)}: {text}"
         for name, text in WARNING_BY_REMOVED_SOURCE.items()

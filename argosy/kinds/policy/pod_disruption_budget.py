@@ -58,6 +58,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
 
 
 def backfill_condition_messages(obj: JsonObject) -> bool:
+    """Add an empty `message` to a stored PDB's conditions that lack one, and return whether any changed."""
     lacking = [each for each in (obj.get("status") or {}).get("conditions") or () if "message" not in each]
     for condition in lacking:
         condition["message"] = ""

@@ -61,6 +61,9 @@ class ServingCertificate(ObjectKeeper):
         self._signer = self._certificate = b""
 
     async def keep(self) -> float:
+        """Create or renew the webhook CA and serving certificate as needed. Return the seconds until the next
+        check.
+        """
         now_s, secret = self._host.clock.now(), next(iter(self._secrets.list()), None)
         found = authorities(secret, self._host)
         if not found or _is_due(found[0].certificate, now_s):

@@ -43,6 +43,7 @@ def secret_name(operator_name: str) -> str:
 
 
 def plural_of(configuration: JsonObject) -> str:
+    """Return the plural resource name for a MutatingWebhookConfiguration or ValidatingWebhookConfiguration."""
     return f"{configuration['kind'].lower()}s"
 
 

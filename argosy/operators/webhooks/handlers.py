@@ -106,7 +106,10 @@ class AdmissionHook:
         return {**response, "warnings": details.warnings} if details.warnings else response
 
     async def _call(self, raw: JsonObject, obj: Any, details: AdmissionRequest) -> JsonObject:
-        """Call the function, and return the part of the response that describes its changes."""
+        """Call the user's webhook function, and return the admission response's `patch` and `patchType` fields.
+
+        The result is empty if the webhook only validates or changed nothing.
+        """
         before = meta.copy_object(as_dict(obj)) if self.is_mutating else {}
         result = await _awaited(self.function(*(obj, details)[: 1 + self.takes_request]))
         if result is not None and not (self.is_mutating and isinstance(result, type(obj))):

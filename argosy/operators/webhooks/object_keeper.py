@@ -26,7 +26,10 @@ class ObjectKeeper:
         self._informers: list[Informer] = []
 
     def follow(self, resource: Resource, name: str, namespace: str = "") -> Informer:
-        """Return an informer for one object. RBAC allows that with a rule for only that name."""
+        """Watch one named object, so that `keep` runs when it changes, and return its informer.
+
+        The watch selects by name, so an RBAC rule limited to that name is enough.
+        """
         fields = f"metadata.name={name}"
         informer = Informer(resource, self._host, namespace=namespace, fields=fields, consistent=True)
         informer.add_handler(added=self._wake, updated=self._wake, deleted=self._wake)

@@ -37,7 +37,10 @@ REPLACED: Final = "operators.argosy.dev/replaced-webhooks"
 
 
 class Registrar(ObjectKeeper):
-    """Keeps the webhook configurations and the CRDs' conversion settings. `is_done` is set once they are written."""
+    """Keeps an operator's webhook configurations and its CRDs' conversion settings up to date in the cluster.
+
+    `is_done` becomes true once all of them have been written.
+    """
 
     def __init__(
         self, client: Client, host: Host, name: str, namespace: str, watched: Sequence[str], server: WebhookServer
@@ -56,6 +59,10 @@ class Registrar(ObjectKeeper):
         """For each object that was given a URL, the patch that restores its Service, or None to delete it."""
 
     async def keep(self) -> float | None:
+        """Write the webhooks' address and CA bundle to their configurations and CRDs.
+
+        Return the seconds after which to retry if the webhook server is not serving yet, and otherwise None.
+        """
         trusted = authorities(next(iter(self._secrets.list()), None), self._host)
         if not trusted:
             return None
@@ -105,7 +112,7 @@ class Registrar(ObjectKeeper):
             await _patch(self._crd_handle, crd, {"spec": {"conversion": patch}})
 
     async def withdraw(self) -> None:
-        """Take back the URLs that were registered. Call this after `run` was cancelled."""
+        """Remove this process's URL from the webhook configurations and CRDs. Call this after `run` was cancelled."""
         for (handle, name), patch in self._undo.items():
             try:
                 async with asyncio.timeout(WITHDRAW_S):

@@ -126,9 +126,10 @@ class WebhookServer:
 
 
 def local_address_toward(api_address: str) -> str:
-    """Return the address of this machine that an API server at `IP:PORT` can call, or loopback if it runs here.
+    """Return this machine's IP address as seen from the API server at `IP:PORT`, or loopback if that runs here.
 
-    Raises UserError for a cluster from `argosy up`, whose link to this machine carries only replies.
+    Raises UserError for a cluster from `argosy up`, whose API server cannot open connections to this machine over the
+    link between them.
     """
     with contextlib.suppress(ValueError, OSError):
         host, port = split_address(api_address)

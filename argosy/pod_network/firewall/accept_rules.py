@@ -30,14 +30,18 @@ _UFW_DEFAULT: Final = re.compile(r"-j ufw6?-after-logging-")
 
 
 def control_plane_chain_owner(cluster: str) -> str:
-    """Return the part of a chain's name that marks it as this cluster's control plane's. It is a hash, because chain
-    names must be short.
+    """Return the tag that identifies a cluster's control plane in the names of its iptables chains.
+
+    The tag is a hash of the cluster's name, because chain names must be short.
     """
     return hashlib.sha256(cluster.encode()).hexdigest()[:8].upper()
 
 
 def chain_name(owner: str, built_in: str) -> str:
-    """Return the name of the chain that a built-in chain jumps to."""
+    """Return the name of Argosy's iptables chain to which the chain `built_in`, such as FORWARD, jumps.
+
+    `owner` is the tag of the node or control plane that the chain belongs to.
+    """
     return f"ARGOSY-{owner}-{built_in}"
 
 
@@ -123,7 +127,7 @@ def remove_chains(owner: str) -> None:
 
 
 def _default_position(lines: Sequence[str], chains: RulesByChain) -> int:
-    """Return the index of the first rule that drops whatever is left, or the number of rules if there is none."""
+    """Return the index of an iptables chain's first catch-all drop rule, or the number of rules if it has none."""
     return next(
         (at for at, line in enumerate(lines) if _UFW_DEFAULT.match(line) or _drops_all(line, chains)), len(lines)
     )
@@ -135,9 +139,11 @@ def _drops_all(line: str, chains: RulesByChain) -> bool:
 
 
 def _is_well_placed(jump: str, lines: Sequence[str], default: int) -> bool:
-    """Return whether the jump comes before the default and after ufw's rules, which ufw may have appended later.
+    """Return whether the rule `jump`, which leads to Argosy's chain, occurs exactly once in `lines` and in the right
+    place.
 
-    Other programs' rules may follow the jump: some insist on being last, and would compete for that place.
+    It must come after ufw's rules, and before the catch-all drop rule at index `default`. Other programs' rules may
+    follow it, because some insist on being last and would compete for that place.
     """
     if lines.count(jump) != 1:
         return False

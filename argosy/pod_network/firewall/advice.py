@@ -75,7 +75,11 @@ def _ufw_commands(block: BlockedFlow) -> list[str]:
 
 
 def _firewalld_commands(block: BlockedFlow) -> list[str]:
-    """Trust the pod CIDR, as k3s advises. Traffic from other zones to pods needs a policy as well."""
+    """Return the `firewall-cmd` commands that allow one kind of blocked traffic.
+
+    Traffic from pods is allowed by trusting the pod CIDR, as k3s advises. Traffic from other zones to pods needs a
+    policy as well, and a port is opened with a rich rule.
+    """
     flow, pods = block.flow, block.flow.link.pod_cidr
     command, family = "firewall-cmd --permanent", f"rule family=ipv{flow.link.version}"
     trust = f"{command} --zone=trusted --add-source={pods}"

@@ -33,6 +33,8 @@ class NetworkAttachment:
 
 @dataclass(frozen=True)
 class TrafficFlow:
+    """One kind of connection that a cluster needs a machine's firewall to accept, described by its packet fields."""
+
     description: str
     link: NetworkAttachment
     hook: str

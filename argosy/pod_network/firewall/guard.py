@@ -1,8 +1,8 @@
-"""Keeps a machine's accept rules and fixed tables in place, and finds out when its pods cannot reach the network.
+"""Restores Argosy's iptables ACCEPT rules and static nftables tables, and detects when a firewall blocks pods.
 
-A node's proxy runs one guard, and so does the supervisor of a control plane on a machine. The guard checks at its
-start and after each change that another program makes to the rules. A check reads the host's firewall and our small
-tables, never the rules of Services or policies.
+A node's proxy runs one FirewallGuard, and so does the supervisor of a control plane on a machine. It checks at
+startup and whenever another program changes the rules. A check reads the host's firewall and Argosy's small static
+tables, never the rules for Services or NetworkPolicies.
 """
 
 from __future__ import annotations
@@ -95,7 +95,10 @@ class FirewallGuard:
         return problems
 
     def _add_accept_rules(self, table: FilterTable) -> bool:
-        """Return whether the table changed. A failure is a problem only if traffic then turns out to be blocked."""
+        """Add or repair Argosy's ACCEPT rules in an iptables table, and return whether the table changed.
+
+        A failure is only logged, because it matters only if traffic then turns out to be blocked.
+        """
         try:
             is_changed = self._accept.ensure_chains(table)
         except KernelError as error:

@@ -57,6 +57,8 @@ UNKNOWN_CONDITION: Final = MatchCondition("unknown")
 
 @dataclass(frozen=True)
 class Rule:
+    """One packet filter rule: the conditions that a packet must all match, and the verdict that it then gets."""
+
     conditions: tuple[MatchCondition, ...]
     verdict: str
     target: str = ""
@@ -75,6 +77,8 @@ class BaseChain:
 
 @dataclass(frozen=True)
 class FirewallTable:
+    """A model of one iptables or nftables table, with its chains and their rules."""
+
     tool: str
     """The program that manages the table, such as `nft` or `ip6tables-legacy`."""
     family: str

@@ -51,6 +51,8 @@ _GET_INFO_BYTES: Final = 84
 
 @dataclass(frozen=True)
 class RulesetChange:
+    """A notification that a packet filter table, or one of its chains, has changed."""
+
     family: str
     table: str
     chain: str = ""
@@ -66,7 +68,11 @@ class RulesetWatch:
     """Calls its handlers for every change that another program makes, until `run` is cancelled."""
 
     def __init__(self, own_pids: Container[int] = ()) -> None:
-        """Changes by the processes in `own_pids` are ignored. A process's first netlink port is its pid."""
+        """Create a watch that ignores rule changes made by the processes in `own_pids`.
+
+        The author of a change is recognized by its netlink port ID, which equals the PID for a process's first
+        socket.
+        """
         self._own_pids = own_pids
         self._drops = 0
         self._handlers: list[Callable[[RulesetChange], None]] = []

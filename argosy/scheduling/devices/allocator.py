@@ -28,6 +28,8 @@ class SearchLimitError(Exception):
 
 
 class ChosenDevice(NamedTuple):
+    """A device that the allocator picked, with the request or subrequest that it satisfies."""
+
     option: RequestOption
     candidate: CandidateDevice
 
@@ -71,9 +73,10 @@ def allocate_devices(
 def _demands(
     number: int, claim: JsonObject, pools: Sequence[Pool], cluster: AllocationContext
 ) -> list[list[_Demand]]:
-    """Return a demand for each option of each of the claim's requests.
+    """Return, for each request of a ResourceClaim, its alternatives with their candidate devices.
 
-    Raises AllocationError if the claim needs too many devices, or a request for all devices cannot be evaluated.
+    `number` is the claim's index among the pod's claims. Raises AllocationError if the claim needs too many devices,
+    or a request for all devices cannot be evaluated.
     """
     constraints = [
         _Constraint(
@@ -128,7 +131,10 @@ def _devices_for_mode_all(
 
 
 class _Search:
-    """A backtracking search. Each generator takes its devices before it yields and releases them when resumed."""
+    """A backtracking search for devices that satisfy all requests of a pod's ResourceClaims.
+
+    Each request has a generator, which reserves one choice of devices before it yields and releases it when resumed.
+    """
 
     def __init__(
         self, claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: AllocationContext, max_steps: int
@@ -226,7 +232,10 @@ class _Search:
         return self._equivalence_keys[device.id]
 
     def _is_held(self, demand: _Demand, device: Device) -> bool:
-        """Return whether this search already took an exclusive device. For admin access, only its claim counts."""
+        """Return whether a non-shareable device is unavailable because this search has already picked it.
+
+        For a request with admin access, only picks for the same claim count.
+        """
         holders = self._holders.get(device.id, ())
         return (
             bool(holders)
@@ -235,8 +244,9 @@ class _Search:
         )
 
     def _is_free(self, demand: _Demand, candidate: CandidateDevice) -> bool:
-        """Return whether the demand can take the candidate now. Raises SearchLimitError if the step limit is
-        exceeded.
+        """Return whether a device request can use this candidate device, given the devices picked so far.
+
+        Each call counts as one search step. Raises SearchLimitError if the step limit is exceeded.
         """
         self._steps_left -= 1
         if self._steps_left < 0:

@@ -31,6 +31,9 @@ def consumed_capacity(device: Device, requested: Mapping[str, object]) -> Capaci
 
 
 def has_free_capacity(device: Device, share: CapacityShare, *taken: Mapping[str, int]) -> bool:
+    """Return whether a shared device has room for `share` on top of the amounts in `taken`, which are in nano
+    units.
+    """
     return all(
         amount.nano + sum(each.get(name, 0) for each in taken)
         <= quantity.parse(device.spec["capacity"][name].get("value", 0)).nano

@@ -67,6 +67,7 @@ def claim_keys(pod: JsonObject) -> list[str]:
 
 
 def not_created_message(pod: JsonObject) -> str:
+    """Return the message for a pod whose ResourceClaim has not been created yet."""
     return f'pod "{meta.key(pod)}": ResourceClaim not created yet'
 
 
@@ -92,6 +93,7 @@ def allocation_results(allocated: JsonObject | None) -> list[JsonObject]:
 
 
 def consumers(claim: JsonObject) -> list[JsonObject]:
+    """Return a ResourceClaim's `status.reservedFor`, which lists the pods that may use it."""
     return meta.status(claim).get("reservedFor") or []
 
 
@@ -100,15 +102,18 @@ def is_reserved_for(claim: JsonObject, pod: JsonObject) -> bool:
 
 
 def reserve_for_pod(claim: JsonObject, pod: JsonObject) -> JsonObject:
+    """Return a copy of a ResourceClaim with the pod added to `status.reservedFor`."""
     consumer = {"resource": "pods", "name": meta.name(pod), "uid": meta.uid(pod)}
     return {**claim, "status": {**meta.status(claim), "reservedFor": [*consumers(claim), consumer]}}
 
 
 def with_finalizer(claim: JsonObject) -> JsonObject:
+    """Return a copy of a ResourceClaim with the finalizer that protects it from deletion while it is allocated."""
     return {**claim, "metadata": {**meta.metadata(claim), "finalizers": [*meta.finalizers(claim), FINALIZER]}}
 
 
 def without_finalizer(claim: JsonObject) -> JsonObject:
+    """Return a copy of a ResourceClaim without the finalizer that protects it from deletion."""
     others = [name for name in meta.finalizers(claim) if name != FINALIZER]
     return {**claim, "metadata": {**meta.metadata(claim), "finalizers": others}}
 

@@ -28,6 +28,7 @@ def device_classes_by_resource(classes: Iterable[JsonObject]) -> dict[str, str]:
 
 
 def is_extended_claim_of_pod(claim: JsonObject, pod: JsonObject) -> bool:
+    """Return whether this is a ResourceClaim that was generated for the pod's extended resource requests."""
     return meta.annotations(claim).get(claims.EXTENDED_RESOURCE_ANNOTATION) == "true" and meta.is_controlled_by(
         claim, pod
     )

@@ -46,6 +46,8 @@ ALL_NODES: Final = NodeScope()
 
 @dataclass(eq=False)
 class Device:
+    """One device of a ResourceSlice, with the nodes that can access it and the shared counters that it consumes."""
+
     id: DeviceId
     spec: JsonObject
     """The device's entry in its ResourceSlice."""
@@ -83,6 +85,8 @@ def _counters(sets: Iterable[JsonObject] | None, name_field: str) -> Counters:
 
 
 class ParsedSlice:
+    """A ResourceSlice, parsed into its pool, devices and shared counters."""
+
     def __init__(self, obj: JsonObject) -> None:
         spec = meta.spec(obj)
         self.name = meta.name(obj)
@@ -139,7 +143,10 @@ def _find_inconsistency(slices: Sequence[ParsedSlice], counters: Counters) -> st
 
 
 def _build_pool(slices: Sequence[ParsedSlice], scopes: frozenset[NodeScope]) -> Pool | None:
-    """Build a pool as seen from `scopes`, or return None if a newer generation no longer covers them."""
+    """Build a device pool from its ResourceSlices, with only the devices whose node selection is in `scopes`.
+
+    Return None if the slices for those nodes are outdated by a newer generation of the pool.
+    """
     near = [item for item in slices if item.node_scopes & scopes or item.counter_sets]
     newest = max(near, key=lambda item: item.generation)
     whole = [item for item in near if item.generation == newest.generation]
@@ -187,6 +194,7 @@ class PoolIndex:
         return affected | self.node_scopes_of_pool(new.pool)
 
     def remove(self, name: str) -> set[NodeScope]:
+        """Remove a ResourceSlice by name, and return the sets of nodes that the change may affect."""
         old = self._slices.pop(name, None)
         if old is None:
             return set()
@@ -203,6 +211,7 @@ class PoolIndex:
         return affected
 
     def node_scopes_of_pool(self, pool: PoolId) -> set[NodeScope]:
+        """Return the sets of nodes that can access the devices of a pool."""
         return {scope for item in self._by_pool.get(pool, {}).values() for scope in item.node_scopes}
 
     def has_local_devices(self, node_name: str) -> bool:

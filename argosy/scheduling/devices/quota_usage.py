@@ -21,6 +21,8 @@ DEVICE_CLASS_QUOTA_SUFFIX: Final = ".deviceclass.resource.k8s.io/devices"
 
 @dataclass(frozen=True)
 class ObjectLookups:
+    """The callbacks with which quota computation looks up DeviceClasses, pods and the pods' ResourceClaims."""
+
     get_device_class: Callable[[str], JsonObject | None]
     get_pod: Callable[[str], JsonObject | None]
     """Looks up a pod by its `namespace/name` key."""
@@ -56,9 +58,10 @@ def claim_quota_usage(claim: JsonObject, lookups: ObjectLookups) -> dict[str, in
 
 
 def _charged_to_pod(claim: JsonObject, lookups: ObjectLookups) -> resources.ResourceAmounts:
-    """Return the requests already charged to the pod if this is its extended resource claim, to count them once.
+    """Return a pod's resource requests if `claim` was generated for its extended resources, or else an empty dict.
 
-    Only one claim per pod gets this discount, because any client can set the annotation.
+    Those requests already count against quota through the pod, so the claim must not count them again. Only one claim
+    per pod is treated this way, because any client can set the annotation that marks such claims.
     """
     owner = meta.controller_of(claim)
     pod = lookups.get_pod(f"{meta.namespace(claim)}/{owner.get('name')}") if owner else None

@@ -63,6 +63,8 @@ class RequestOption(NamedTuple):
 
 
 class CandidateDevice(NamedTuple):
+    """A device that was considered for one request, with the capacity that it would use or why it is unusable."""
+
     device: Device
     pool: Pool
     share: capacity.CapacityShare

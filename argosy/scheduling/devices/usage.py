@@ -11,6 +11,8 @@ from argosy.scheduling.devices.pools import Counters, DeviceId, Pool, device_id
 
 
 class DeviceUsage:
+    """Tracks which devices allocated ResourceClaims use, and how much of each shared device's capacity."""
+
     def __init__(self) -> None:
         self._held: dict[str, list[JsonObject]] = {}
         self.exclusive_counts: Counter[DeviceId] = Counter()

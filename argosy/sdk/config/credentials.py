@@ -27,7 +27,10 @@ class Credential:
 
 
 class CredentialSource:
-    """Caches a user's credential. It is the same object for as long as its content does not change."""
+    """Loads and caches a kubeconfig user's credential, from files or from an exec plugin.
+
+    It returns the same Credential object for as long as the content does not change.
+    """
 
     def __init__(self, user: UserConfig, clock: Clock) -> None:
         self._user = user

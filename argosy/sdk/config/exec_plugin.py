@@ -27,6 +27,8 @@ TIMEOUT_S: Final = 300.0
 
 @dataclass(frozen=True)
 class PluginResult:
+    """The token or client certificate that a kubeconfig exec plugin printed, with its expiry."""
+
     token: str = field(repr=False)
     certificate: bytes
     key: bytes = field(repr=False)

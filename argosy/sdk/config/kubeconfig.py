@@ -38,6 +38,7 @@ class Entry:
         return ValueError(f"{self.path}: {self.section} {self.name}: {problem}")
 
     def text(self, key: str) -> str:
+        """Return a scalar field of this kubeconfig entry as a string, which is empty if the field is absent."""
         value = self.values.get(key)
         if isinstance(value, dict | list):
             raise self.error(f"{key} must be a string")
@@ -57,6 +58,7 @@ class Entry:
         return os.path.join(os.path.dirname(os.path.abspath(self.path)), name) if name else ""
 
     def read(self, key: str) -> bytes:
+        """Return the content of the file whose path is in the field `key`. Raises ValueError if it is unreadable."""
         try:
             with open(self.file(key), "rb") as file:
                 return file.read()
@@ -231,7 +233,7 @@ def _exec_config(user: Entry, cluster: Entry, ca: bytes) -> ExecConfig:
 
 
 def _spell(value: object) -> str:
-    """Return a YAML scalar as it was written."""
+    """Convert a YAML scalar to a string, with booleans as `true` or `false` and null as an empty string."""
     return str(value).lower() if isinstance(value, bool) else "" if value is None else str(value)
 
 

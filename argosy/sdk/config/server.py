@@ -25,7 +25,10 @@ class ExecConfig:
 
 @dataclass(frozen=True)
 class UserConfig:
-    """A user's credentials. A file is read again when it changes, and wins over the value beside it."""
+    """The credentials of a kubeconfig user.
+
+    A `…_file` field takes precedence over the matching inline value, and the file is read again when it changes.
+    """
 
     token: str = field(default="", repr=False)
     token_file: str = ""
