@@ -59,7 +59,11 @@ class LocalCluster:
         return LocalCluster(layout, config, {item.name: item for item in _components(layout, config)})
 
     def check_supports_faults(self, kind: str = "random") -> None:
-        """Raise FaultError, naming the fault, for an API-only cluster: one process that reads no fault controls."""
+        """Raise FaultError if the cluster is API-only, because it then has no separate processes, disks or links to
+        break.
+
+        `kind` is the name of the requested fault, for the error message.
+        """
         if self.config.api_only:
             raise FaultError(
                 f"{kind} is not possible in cluster {self.config.name!r}: it was started with --api-only, so it has "
@@ -101,7 +105,11 @@ class LocalCluster:
         return list(dict.fromkeys(item.lan_member for item in self.components.values() if item.lan_member))
 
     def get_lan_member(self, name: str) -> str:
-        """Return the LAN member for a component or member name (`cp-1`). Raises FaultError if there is none."""
+        """Return the name of the host on the cluster's virtual LAN that a component runs on, such as `cp-1` for
+        `apiserver-1`.
+
+        `name` may also be such a host's own name. Raises FaultError if the component is not on the LAN.
+        """
         if not self.config.is_on_lan:
             raise FaultError(
                 f"cluster {self.config.name!r} uses this machine's own network (argosy server, argosy join), which "
@@ -115,7 +123,7 @@ class LocalCluster:
         return found.lan_member
 
     def components_on_link(self, member: str) -> list[str]:
-        """Return the components that share a member's link."""
+        """Return the names of the components that run on the LAN host `member`, and so share its network link."""
         return [
             item.name for item in self.components.values() if item.lan_member == member and item.category != SERVICE
         ]

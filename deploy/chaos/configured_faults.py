@@ -39,6 +39,7 @@ class Config:
 
 
 def fault_from_step(step: Mapping[str, Any]) -> Fault:
+    """Build a `Fault` from one entry of a configuration file's fault schedule."""
     return Fault(step["kind"], tuple(step.get("targets", ())), dict(step.get("settings", {})))
 
 

@@ -17,7 +17,10 @@ DISK_FAULT_COMPONENTS: Final = ("etcd",)
 
 
 def compute_controls(name: str, faults: Iterable[Fault]) -> FaultSettings:
-    """Compute one process's controls from the faults. Clock skews and sync delays add up."""
+    """Compute the clock skew, disk sync delay and disk-full flag that the active faults impose on the process `name`.
+
+    The clock skews and sync delays of several faults add up.
+    """
     mine = [fault for fault in faults if name in fault.settings.get("controlled", ())]
     return FaultSettings(
         clock_skew_s=sum(fault.settings["skew_s"] for fault in mine if fault.kind == SKEW_CLOCK),

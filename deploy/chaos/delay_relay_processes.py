@@ -22,12 +22,15 @@ STOP_TIMEOUT_S: Final = 5.0
 
 
 def relay_port_name(member: str) -> str:
-    """Return the name of the relay's bridge port, which replaces the member's veth."""
+    """Return the name of the TAP device that replaces a LAN host's veth on the bridge while its link is being
+    delayed.
+    """
     return f"d-{member}" if len(member) <= 13 else "d-" + hashlib.sha256(member.encode()).hexdigest()[:12]
 
 
 def ensure_relay(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
-    """Ensure that a relay with these flags carries the member's frames.
+    """Start a `delay_relay` process that adds latency to the link of the LAN host `member`, unless one runs with
+    these flags.
 
     Raises FaultError, CommandError or OSError.
     """
@@ -77,7 +80,9 @@ def ensure_relay(layout: Layout, member: str, flags: Mapping[str, float]) -> Non
 
 
 def stop_relay(layout: Layout, member: str) -> None:
-    """Stop the member's relay and reattach its veth to the bridge. Raises CommandError."""
+    """Stop the process that delays the link of the LAN host `member`, and reattach its veth to the bridge. Raises
+    CommandError.
+    """
     record = _read_record(layout, member)
     if record is not None and _is_running(record):
         with contextlib.suppress(ProcessLookupError):
@@ -101,7 +106,9 @@ def _record_path(layout: Layout, member: str) -> str:
 
 
 def _read_record(layout: Layout, member: str) -> dict[str, Any] | None:
-    """Return the record that `ensure_relay` wrote for the relay, or None."""
+    """Return the saved PID, start time, flags and veth index of the process that delays a LAN host's link, or
+    None.
+    """
     try:
         with open(_record_path(layout, member), encoding="utf-8") as file:
             read: dict[str, Any] = json.load(file)

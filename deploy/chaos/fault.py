@@ -48,7 +48,9 @@ class FaultKind(Protocol):
     name: str
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        """Validate the fault and return it with everything that must be recorded. Changes nothing."""
+        """Validate the fault without changing the cluster, and return it completed with the details to store in the
+        fault journal.
+        """
 
     def needs_healing(self, fault: Fault) -> bool:
         """Return whether the fault leaves anything to heal."""

@@ -29,7 +29,7 @@ class ApiUnavailable(FaultError):
 
 
 class FaultsDisabled(FaultError):
-    """The cluster does not serve the kinds of fault."""
+    """The cluster's API does not serve fault resources such as ApiFault."""
 
 
 class FaultObjects:
@@ -63,7 +63,10 @@ class FaultObjects:
         return self.call(lambda client: _resource(client, fault["kind"]).create(fault, dry_run=dry_run))
 
     def inject(self, manifest: JsonObject) -> tuple[JsonObject, str]:
-        """Create an ApiFault, which is active on every API server when this returns. Return it and any warning."""
+        """Create an ApiFault and return (the stored object, a warning or an empty string).
+
+        The fault is active on every API server when this returns.
+        """
         fault = self.create(manifest)
         ready = conditions.get(fault, "Ready")
         if ready is None:

@@ -16,6 +16,7 @@ REPORT_TIMEOUT_S: Final = 1.0
 
 
 def build_fault_record(fault: Fault, state: str) -> RecordingLine:
+    """Build the line for the cluster's recording which says that a fault is now `begun`, `healed` or `struck`."""
     return {
         "type": "fault",
         "t": RealClock().now() if state == "healed" else fault.begun_s,

@@ -14,6 +14,10 @@ from argosy.objects.types import JsonObject
 
 
 class Healed(NamedTuple):
+    """The result of healing: the component faults that were undone, the fault objects that were deleted, and any
+    warning.
+    """
+
     faults: Sequence[Fault]
     objects: Sequence[JsonObject] = ()
     """The final states of the deleted fault objects."""

@@ -50,12 +50,19 @@ class InjectedApiFault:
             self.note_healed(self._objects.delete(self._fault))
 
     def note_healed(self, final: JsonObject | None) -> None:
-        """Keep the deleted object. If it is None, someone else deleted it, and it is unknown whether it fired."""
+        """Mark this fault as healed, and keep `final`, the ApiFault's last state, for its firing count.
+
+        If `final` is None, someone else deleted the object, so it is unknown whether the fault fired.
+        """
         self._fault, self._is_healed = final or self._fault, True
         self._must_report = self._must_report and final is not None
 
     def finish(self) -> str:
-        """Heal the fault. If it had to fire but never did, return a message that says so, only the first time."""
+        """Heal the fault, and return an error message if it was required to fire but never did, or else an empty
+        string.
+
+        The message is returned only by the first call.
+        """
         self.heal()
         must_report, self._must_report = self._must_report, False
         if self.fired or not must_report:

@@ -17,7 +17,9 @@ from argosy.deploy.spec.layout import Layout
 
 @contextlib.contextmanager
 def lock(layout: Layout) -> Iterator[None]:
-    """Hold the lock for changing faults. Raises FaultError if the cluster has no run directory."""
+    """Hold the file lock that serializes injecting and healing a cluster's faults. Raises FaultError if it is not
+    running.
+    """
     if not os.path.isdir(layout.run_dir):
         raise FaultError(f"cluster {layout.name!r} is not running")
     os.makedirs(layout.chaos_dir, mode=0o700, exist_ok=True)

@@ -66,7 +66,11 @@ def _chain(name: str, hook: str, device: str, rules: Sequence[str]) -> list[str]
 
 
 def _ingress_rules(member: str, link_faults: LinkFaults) -> list[str] | None:
-    """Return the ingress rules for a member, or None if its frames need neither dropping nor marking."""
+    """Return the nftables rules that drop a share of the frames which the LAN host `member` sends to anyone.
+
+    An empty list means that its frames only need to be marked with their sender. None means that they need no rules
+    at all.
+    """
     lost = [_drop_rule(item.percent) for item in link_faults.losses if item.source == member and not item.target]
     needs_mark = any(source == member for source, _ in link_faults.blocked_pairs)
     needs_mark = needs_mark or any(item.source == member and item.target for item in link_faults.losses)

@@ -152,7 +152,10 @@ def has_netem(namespace: str) -> bool:
 
 
 def _apply_shaping(cluster: LocalCluster, member: str, shape: LinkShaping) -> bool:
-    """Apply a member's traffic shaping, and return whether a relay now carries its frames."""
+    """Apply delays and rate limits to the link of the LAN host `member`.
+
+    Return True if the kernel lacks netem, so that a `delay_relay` process now delays the link's frames.
+    """
     lan, own = cluster.layout.netns_name("lan"), cluster.layout.netns_name(member)
     netem = has_netem(lan)
     for namespace, device, direction in ((lan, veth_name(member), shape.inbound), (own, "eth0", shape.outbound)):
@@ -188,6 +191,7 @@ def qdisc_args(direction: DirectionShaping, *, netem: bool) -> list[str]:
 
 
 def relay_flags(shape: LinkShaping) -> Mapping[str, float]:
+    """Convert a link's delay and jitter in each direction to the flags of a `delay_relay` process."""
     return {
         "out_ms": shape.outbound.delay_ms,
         "out_jitter_ms": shape.outbound.jitter_ms,

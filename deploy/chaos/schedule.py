@@ -54,6 +54,10 @@ class Step:
 
 @dataclass(frozen=True)
 class ScheduleOptions:
+    """The settings for a random fault schedule: its length, the number and kinds of faults, and what to leave
+    alone.
+    """
+
     duration_s: float
     faults: int = 0
     """The number of faults, or 0 for one per 6 seconds."""
@@ -118,7 +122,9 @@ def plan_schedule(seed: int, components: Sequence[Component], options: ScheduleO
 
 
 def _draw_step(rng: Rng, usable: Sequence[Component], state: _PlanState) -> Step | None:
-    """Draw a candidate step, or return None if the drawn kind has no target."""
+    """Pick a random fault, start time and duration for the schedule. Return None if the chosen kind of fault has no
+    target.
+    """
     duration_s = state.options.duration_s
     kind = rng.choice(state.options.kinds)
     at_s = round(LATEST_START_FRACTION * duration_s * rng.random(), 2)
@@ -142,7 +148,9 @@ def _any_process(rng: Rng, usable: Sequence[Component], state: _PlanState) -> Fa
 
 
 def _members(usable: Sequence[Component]) -> list[str]:
-    """Return one component per link, because a link fault affects all components that share the link."""
+    """Return the name of one component per network link, because a network fault hits all components that share a
+    link.
+    """
     first: dict[str, str] = {}
     for item in usable:
         if item.lan_member and item.category in (PROCESS, NODE):

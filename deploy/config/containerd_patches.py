@@ -22,7 +22,10 @@ _CRI: Final = "io.containerd.grpc.v1.cri"
 
 
 def read_patch(found: ValidationReport, path: FieldPath, text: str, registries: dict[str, Any]) -> str:
-    """Move a patch's registry settings into `registries` and return the rest. Problems go to `found`."""
+    """Move the registry settings of a containerd TOML patch into `registries`, and return the remaining TOML.
+
+    Problems are added to the validation report `found`, at the field `path`.
+    """
     try:
         return _read(found, path, text, registries)
     except RecursionError:

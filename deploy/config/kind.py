@@ -43,7 +43,9 @@ _JSON_PATCH: Final = "JSON patches are not supported; use containerdConfigPatche
 
 
 def _allow_only(reason: str, *fine: Any) -> Any:
-    """Return a check that rejects every value except `fine`, giving `reason`."""
+    """Return a validator that returns an empty string for the values in `fine`, and the error text `reason` for any
+    other.
+    """
     return lambda value: "" if value in fine else reason
 
 

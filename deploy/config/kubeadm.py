@@ -63,7 +63,9 @@ class ClusterPatch:
 
 
 class KubeadmPatchReader:
-    """Reads the patches of one file and reports problems to `found`."""
+    """Translates the kubeadm patches of one kind configuration file into settings, adding problems to a validation
+    report.
+    """
 
     def __init__(self, report: ValidationReport, mounts: tuple[Mount, ...]) -> None:
         """Create a reader. `mounts` are those of the first control-plane node, to resolve file paths in flags."""
@@ -72,7 +74,12 @@ class KubeadmPatchReader:
         self.cluster = ClusterPatch()
 
     def apply(self, path: FieldPath, text: str, node: NodePatch | None, *, is_first: bool) -> None:
-        """Apply a patch's settings to `node`, or its cluster-wide settings if `node` is None."""
+        """Apply one kubeadm patch, given as YAML `text`: its per-node settings to `node`, or its cluster-wide ones if
+        `node` is None.
+
+        `is_first` marks the first control-plane node, which uses InitConfiguration instead of JoinConfiguration.
+        `path` locates the patch in error messages.
+        """
         for kind, body in self._read(path, text):
             inner = (*path, kind)
             if node is None:
@@ -205,7 +212,11 @@ class KubeadmPatchReader:
             self._found.add_unsupported(path, f"Argosy's {process} has no flag --{name} with {value!r}")
 
     def _file(self, path: FieldPath, name: str, value: str) -> None:
-        """Apply a flag that names a file in the node, translating it to a host path through the mounts."""
+        """Apply a component flag whose value is a file path inside the kind node.
+
+        The path is translated to a host path through the node's `extraMounts`, and reported as unsupported if no
+        mount covers it.
+        """
         there = value
         for mount in self._mounts:
             if there == mount.target or there.startswith(mount.target.rstrip("/") + "/"):

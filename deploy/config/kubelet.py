@@ -150,6 +150,9 @@ def flags_from_fields(report: ValidationReport, path: FieldPath, body: object) -
 
 
 def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, Any], node: NodePatch) -> None:
+    """Translate the KubeletConfiguration fields in `body` into settings of `node`. Unsupported fields are added to
+    `report`.
+    """
     for key, value in body.items():
         here = (*path, key)
         if key in _TUNING_FIELDS.split():
@@ -230,4 +233,5 @@ def _parse_log_size(text: str) -> int:
 
 
 def format_scalar(value: object) -> str:
+    """Format a YAML scalar as a flag value, with booleans in lower case."""
     return str(value).lower() if isinstance(value, bool) else str(value)

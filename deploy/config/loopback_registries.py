@@ -29,9 +29,10 @@ _GATEWAY: Final = f"http://{LOOPBACK}:{REGISTRY_GATEWAY_PORT}"
 
 
 def ensure_gateway_key(layout: Layout) -> str:
-    """Return containerd's key for the gateway, creating it only once as nodes outlive a supervisor.
+    """Return the secret with which the nodes' containerd authenticates to the gateway for registries on the host's
+    loopback.
 
-    Raises OSError.
+    It is created only once, because running nodes keep using it across supervisor restarts. Raises OSError.
     """
     if not read_gateway_key(layout):
         write_private(layout.registry_key_file, os.urandom(24).hex())

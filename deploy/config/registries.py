@@ -134,7 +134,11 @@ def _tls(
 
 
 def _rewrite(report: ValidationReport, path: FieldPath, rules: Mapping[str, str]) -> str:
-    """Return the path prefix for a rewrite rule. containerd supports no other kind of rewrite."""
+    """Return the path prefix that a mirror's k3s-style `rewrite` rules add to image names, or an empty string if
+    there is none.
+
+    containerd supports no other kind of rewrite, so any other rule is added to `report` as an error.
+    """
     if not rules:
         return ""
     pattern, target = next(iter(rules.items()))

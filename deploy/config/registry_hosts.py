@@ -75,6 +75,9 @@ def render_hosts_toml(url: str) -> str:
 
 
 def render_host_section(url: str, prefix: str, tls: Mapping[str, dict[str, Any]]) -> list[str]:
+    """Return the lines of the `[host."URL"]` section of a `hosts.toml` for one mirror. `prefix` is added to the URL's
+    path.
+    """
     parts = urlsplit(url)
     path = parts.path.rstrip("/")
     if prefix:
@@ -88,5 +91,6 @@ def render_host_section(url: str, prefix: str, tls: Mapping[str, dict[str, Any]]
 
 
 def render_tls_settings(tls: Mapping[str, dict[str, Any]], name: str) -> list[str]:
+    """Return the `hosts.toml` lines with the TLS settings that `tls` holds for the registry host `name`."""
     found = tls.get(name) or (tls.get(DOCKER_HUB_HOSTS[0]) if name == DOCKER_HUB_HOSTS[1] else None) or {}
     return [toml.dumps({key: value}) for key, value in found.items()]

@@ -20,6 +20,10 @@ class UsageError(UserError, ValueError):
 
 @dataclass(frozen=True)
 class FlagSpec:
+    """The declaration of one command-line flag: its type, its help text, and whether it is ignored or limited to some
+    values.
+    """
+
     name: str
     value_type: str
     """The type shown in the help, such as string, strings (several values), bool, int or duration."""

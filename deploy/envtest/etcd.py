@@ -89,7 +89,10 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
 
 
 def _serve(config: Config, *, is_synced: bool) -> int:
-    """Run etcd. Its modules are imported here so that they load in parallel with the spare API server's."""
+    """Run etcd and return its exit code. Unless `is_synced`, writes are never synced to disk.
+
+    etcd's modules are imported only here, so that they load while the standby API server process is loading its own.
+    """
     with fast_imports.fast_imports():
         from argosy import logs
         from argosy.deploy.envtest.unsynced import UnsyncedDisk

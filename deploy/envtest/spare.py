@@ -41,8 +41,11 @@ def socket_address(port: int) -> str:
 
 
 def start_standby(port: int) -> int | None:
-    """Start a standby API server that exits with this process.
-    Returns a pipe that the caller must keep open, or None if etcd's port already has a standby.
+    """Start a process that preloads the API server's modules, for the `kube-apiserver` that will use the etcd on
+    `port`.
+
+    Return the write end of a pipe, which the caller must keep open because the standby exits when it closes. Return
+    None if it cannot start, as when that port already has a standby.
     """
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     reader, writer = os.pipe()
@@ -65,7 +68,10 @@ def start_standby(port: int) -> int | None:
 def wait_for_launcher(
     listening: socket.socket, etcd_pipe: int
 ) -> tuple[socket.socket, LaunchRequest, list[int]] | None:
-    """Wait for a launcher and return its connection, request and output descriptors, or None if etcd exits."""
+    """Wait until the `kube-apiserver` script connects to hand over its work to this standby process.
+
+    Return (its connection, its arguments and environment, its output file descriptors), or None if etcd exits first.
+    """
     while True:
         if etcd_pipe in select.select([listening.fileno(), etcd_pipe], [], [])[0]:
             return None

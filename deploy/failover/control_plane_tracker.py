@@ -18,6 +18,8 @@ log = logs.get("deploy.failover.roster")
 
 
 class ControlPlaneTracker:
+    """Keeps the list of control-plane machines up to date by polling the local etcd member's member list."""
+
     def __init__(self, layout: Layout, address: str) -> None:
         self._layout = layout
         self._address = address

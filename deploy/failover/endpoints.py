@@ -30,6 +30,8 @@ log = logs.get("deploy.failover.endpoints")
 
 
 class EndpointReconciler:
+    """Keeps the endpoints of the `kubernetes`, DNS and metrics Services pointed at the control planes that are up."""
+
     def __init__(self, config: Config, clock: Clock, client: Client, probes: ControlPlaneProber) -> None:
         self._config = config
         self._clock = clock
@@ -37,7 +39,10 @@ class EndpointReconciler:
         self._probes = probes
 
     async def run(self) -> None:
-        """Update the endpoints whenever this is the first live control plane, until cancelled."""
+        """Write the Services' endpoints after probes change, until cancelled.
+
+        To avoid conflicting writes, only the machine that comes first in the list of live control planes writes.
+        """
         written: LiveBackends | None = None
         resync_s = 0.0
         while True:

@@ -47,8 +47,12 @@ class LiveBackends:
 
 
 class ControlPlaneProber:
+    """Periodically probes each control plane's ports to learn which machines serve the API, DNS and metrics."""
+
     def __init__(self, config: Config, planes: Callable[[], Sequence[str]], probe: PortProbe = is_port_open) -> None:
-        """Take `planes`, which must return the control planes' addresses in the same order on every machine."""
+        """Create the prober. The function `planes` must return the control planes' addresses in the same order on
+        every machine.
+        """
         self.live_backends = LiveBackends()
         self._config = config
         self._planes = planes
@@ -57,6 +61,9 @@ class ControlPlaneProber:
         self._new_result = asyncio.Event()
 
     def is_down(self, address: str) -> bool:
+        """Return whether the last probe found that this control plane does not serve the API. False if it was not
+        probed.
+        """
         return address in self._probed and address not in self.live_backends.api
 
     async def wait_for_result(self) -> LiveBackends:

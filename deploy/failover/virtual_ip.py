@@ -35,6 +35,10 @@ class AssignableAddress(Protocol):
 
 
 class VirtualIpHolder:
+    """Competes for a Lease with the other control planes, and assigns the virtual IP to this machine while it holds
+    the Lease.
+    """
+
     def __init__(
         self, config: Config, host: Host, client: Client, address: AssignableAddress, is_gone: Callable[[str], bool]
     ) -> None:
@@ -56,7 +60,10 @@ class VirtualIpHolder:
         await self._elector.run(self._hold)
 
     async def _hold(self) -> None:
-        """Keep renewing the address. A CommandError releases the Lease so that another machine can take over."""
+        """Keep the virtual IP assigned to this machine by refreshing its lifetime, and remove it when cancelled.
+
+        If assigning fails, the CommandError ends this machine's leadership, so that another can take over.
+        """
         try:
             while True:
                 self._address.assign(max(1, math.ceil(self._elector.leads_for_s)))

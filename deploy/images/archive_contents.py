@@ -85,9 +85,10 @@ def normalize_image_name(name: str) -> str:
 
 
 def write_filtered_archive(path: str, wanted: Collection[str], target: IO[bytes]) -> None:
-    """Write a copy of the archive that lists only the images with these names. Raises OSError.
+    """Write a copy of an image archive to `target`, with an index that lists only the `wanted` image names. Raises
+    OSError.
 
-    The lists come last, so containerd imports nothing from a copy that is cut short.
+    The index files are written last, so containerd imports nothing from a copy that is cut short.
     """
     with tarfile.open(path, "r:") as tar, tarfile.open(fileobj=target, mode="w|") as copy:
         members = {posixpath.normpath(member.name): member for member in tar}
@@ -102,9 +103,10 @@ def write_filtered_archive(path: str, wanted: Collection[str], target: IO[bytes]
 
 
 def choose_platform(path: str) -> str:
-    """Return the platform to import, preferring this machine's if all images have it.
+    """Return the platform, such as `linux/amd64`, for which to import an archive's images, preferring this machine's.
 
-    The result is empty if they share none, or if the archive is unreadable, which is left for containerd to report.
+    The result is empty if the images have no platform in common, or if the archive is unreadable, which is left for
+    containerd to report.
     """
     try:
         images = [set(image.platforms) for image in list_images(path) if image.name]

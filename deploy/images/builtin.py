@@ -133,7 +133,10 @@ PAUSE_SCRIPT: Final = "trap 'exit 0' TERM INT; while :; do /bin/busybox sleep 21
 
 
 def build_pause_image(busybox: bytes) -> oci.Image:
-    """Return the sandbox image, which uses the shell script on architectures other than amd64."""
+    """Build the pod sandbox (pause) image.
+
+    On amd64 it holds a tiny static binary. Elsewhere it runs a shell script from `busybox`, which is a tar layer.
+    """
     if architecture() == "amd64":
         layer = oci.Layer(files={"pause": (build_pause_binary(), 0o755)}).to_tar()
         return oci.Image([PAUSE_IMAGE], [layer], {"Entrypoint": ["/pause"]})

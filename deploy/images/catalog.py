@@ -36,8 +36,9 @@ class CatalogEntry:
 
     @property
     def version(self) -> str:
-        """The value that identifies this entry in a node's checkpoint. It includes the archive, because a failed
-        load's number is reused.
+        """A string that identifies this load or removal, which a node stores to show that it has applied it.
+
+        It includes the archive's name as well as the sequence number, because the number of a failed load is reused.
         """
         return f"{self.number}:{self.archive}"
 
@@ -109,7 +110,11 @@ def _entries(stored: Mapping[str, Mapping[str, str]]) -> dict[str, CatalogEntry]
 
 
 def _recover(directory: str) -> Catalog:
-    """Replay the archives of a release that kept no catalog. Each load set its archive's modification time."""
+    """Rebuild the image catalog from the archives in `directory`, which an older Argosy release saved without a
+    catalog.
+
+    The archives are replayed in order of modification time, which is the order in which they were loaded.
+    """
     catalog = Catalog()
     if not os.path.isdir(directory):
         return catalog

@@ -89,7 +89,10 @@ def _checkpoint_path(layout: Layout, node: str) -> str:
 
 
 def _read_checkpoint(layout: Layout, node: str) -> dict[str, str]:
-    """Return the version of each image name. Without a readable checkpoint, every image is imported again."""
+    """Return which catalog entry version the node last applied for each image name, from the node's checkpoint file.
+
+    A missing or corrupt file gives an empty result, so every image is imported again.
+    """
     try:
         with open(_checkpoint_path(layout, node), "rb") as file:
             return dict(json.load(file))

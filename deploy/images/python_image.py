@@ -148,7 +148,9 @@ def _package_files(requirements: Iterable[str]) -> Files:
 
 
 def _shared_libraries(files: Sequence[Path]) -> list[Path]:
-    """Return the libraries that the first file and the extension modules among the others load."""
+    """Return the shared libraries needed by the Python interpreter, which is `files[0]`, and by the `.so` files in
+    `files`.
+    """
     binaries = [str(files[0]), *(str(path) for path in files if path.suffix == ".so")]
     listed = subprocess.run(["ldd", *binaries], capture_output=True, text=True, check=False).stdout
     found = [Path(os.path.normpath(path)) for path in re.findall(r"(?m)(?:=> |^\t)(/.*) \(0x", listed)]

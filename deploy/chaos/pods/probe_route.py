@@ -24,6 +24,8 @@ FORMS = "service/NAME[:PORT][/PATH], pod/NAME[:PORT][/PATH], or an http://, http
 
 @dataclass(frozen=True)
 class Route:
+    """Where a traffic probe sends its requests (URL, IP address and port), and from which network namespace."""
+
     url: SplitResult
     """The URL as the server should see it."""
     address: str

@@ -46,7 +46,10 @@ def parse_target(words: Sequence[str], namespace: str, labels: str = "", service
 
 
 def parse_peers(words: Sequence[str], namespace: str) -> JsonObject:
-    """Return the `peers` and `cidrs` for addresses and for targets, which may begin with `NAMESPACE:`."""
+    """Parse `--peer` values into the `peers` and `cidrs` fields of a network PodFault.
+
+    IP addresses and CIDRs go into `cidrs`. Any other word selects pods, and may begin with `NAMESPACE:`.
+    """
     network: JsonObject = {}
     for word in words:
         try:
