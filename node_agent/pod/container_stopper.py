@@ -62,7 +62,12 @@ class ContainerStopper:
     async def _stop_or_force_kill(
         self, pod: JsonObject, ending: Awaitable[None], grace_s: int, container_id: str = ""
     ) -> None:
-        """Kill what the runtime cannot stop, so that the next attempt finds it dead. Raises RuntimeFailure."""
+        """Await `ending`, a request that the runtime stop a container or pod, and re-raise its RuntimeFailure if it
+        fails.
+
+        If it timed out, lost the container's state or has kept failing well past the grace period, first kill the
+        processes and shims directly, so that the next attempt finds them dead.
+        """
         context, uid = self._context, meta.uid(pod)
         since_s = context.host.clock.monotonic() if self._failing_since_s is None else self._failing_since_s
         try:
@@ -148,7 +153,9 @@ class ContainerStopper:
             self._report_failed_hook(pod, status.name, path, "it did not finish within the grace period")
 
     async def _wait_whole_seconds(self, wait: Callable[[], Awaitable[object]], limit_s: int) -> int:
-        """Wait for at most `limit_s`, and return the time spent, rounded down in the container's favour."""
+        """Await `wait()` for at most `limit_s`, and return the seconds spent, rounded down so as not to shorten a
+        grace period.
+        """
         clock = self._context.host.clock
         begun = clock.monotonic()
         if limit_s > 0:
@@ -214,7 +221,11 @@ class ContainerStopper:
 
 
 async def run_cleanup_step(step: Callable[[str], Awaitable[None] | None], pod_uid: str, what: str) -> OSError | None:
-    """Run one cleanup step with retries. A lasting error is returned, not raised, and housekeeping retries later."""
+    """Call `step(pod_uid)` to remove one of a pod's resources, retrying a few times on OSError. `what` names it in
+    the log.
+
+    Return None on success, or else the last error. The kubelet's periodic cleanup then tries again later.
+    """
     problem: OSError | None = None
     for _ in range(MAX_KILL_ATTEMPTS):
         try:

@@ -50,6 +50,10 @@ class PodSettings:
 
 @dataclass(frozen=True)
 class PodContext:
+    """The node's settings and services, such as the runtime, volumes and probes, that all code working on a pod
+    shares.
+    """
+
     host: Host
     settings: PodSettings
     runtime: Runtime

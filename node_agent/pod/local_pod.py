@@ -45,13 +45,20 @@ class PodAdmitter(Protocol):
         """
 
     def check_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
-        """Return (Deferred or Infeasible, message) if the node cannot fit the pod's resize, else None."""
+        """Return (`Deferred` or `Infeasible`, message) if the node cannot fit the pod's resize, else None.
+
+        `granted` is the same pod with the resources that are currently allocated to it.
+        """
 
     def retry_resizes(self) -> None:
         """Retry pending resizes. Call it whenever a pod releases resources."""
 
 
 class LocalPod:
+    """The kubelet's state for one pod: its lifecycle stage, and the helpers that observe, resize, stop and report on
+    it.
+    """
+
     def __init__(self, context: PodContext, admitter: PodAdmitter, pod: JsonObject) -> None:
         self.context = context
         self.admitter = admitter

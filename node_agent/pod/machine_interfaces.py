@@ -173,7 +173,7 @@ class PodFiles(Protocol):
         """Write the pod's allocation checkpoint atomically. Raises OSError on failure."""
 
     def remove(self, uid: str) -> None:
-        """Remove the files of a deleted pod. Its logs are removed a few sweeps later."""
+        """Remove the files of a deleted pod. Its logs stay until a later call of `remove_expired_logs`."""
 
     def remove_expired_logs(self) -> None:
         """Remove the expired logs of deleted pods. Call it about every ten seconds. Raises OSError on failure."""

@@ -87,6 +87,10 @@ class PodManager:
             worker.wake()
 
     async def admit(self, pod: JsonObject) -> tuple[str, str] | None:
+        """Run admission for a new pod, and return (reason, message) if it is rejected, else None.
+
+        This assigns the pod's exclusive resources, and may preempt other pods for a critical one.
+        """
         node = self._registration.cached_node()
         if node is not None and not admission.matches_node_affinity(pod, node):
             # The scheduler may have seen a new label before this kubelet has.
@@ -158,7 +162,10 @@ class PodManager:
         ]
 
     def check_resize(self, pod: JsonObject, granted: JsonObject) -> tuple[str, str] | None:
-        """Return (Deferred or Infeasible, message) if the node cannot fit the pod's resize, else None."""
+        """Return (`Deferred` or `Infeasible`, message) if the node cannot fit the pod's resize, else None.
+
+        `granted` is the same pod with the resources that are currently allocated to it.
+        """
         assignments = self._context.assignments
         if never := assignments.infeasible_resize_reason(pod, granted):
             return RESIZE_INFEASIBLE, never
@@ -177,7 +184,11 @@ class PodManager:
                 log.warning("cannot allocate pod resize yet", pod=meta.key(worker.pod), error=error)
 
     async def run(self, relister: Relister, after: Callable[[], Awaitable[None]]) -> None:
-        """Await `after`, then manage pods until cancelled. Containers keep running for the next kubelet to adopt."""
+        """Run a worker for each of this node's pods and clean up orphaned pods, until cancelled.
+
+        Nothing starts until `after()` has completed. On cancellation, containers keep running for the next kubelet to
+        adopt.
+        """
         try:
             await after()
             self._informer.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
@@ -273,6 +284,9 @@ class PodManager:
                 self._drop(worker)
 
     def start_worker(self, pod: JsonObject, *, has_object: bool = True) -> PodWorker:
+        """Start and return the worker that syncs a pod. If `has_object` is False, the pod is an orphan and is only
+        terminated.
+        """
         worker = PodWorker(self._context, self, pod, has_object=has_object)
         self._workers[worker.uid] = worker
         task = background.spawn_essential(worker.run(), f"worker {worker.uid}")

@@ -53,14 +53,17 @@ def _lack(pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[st
 
 
 def _without(lack: ResourceShortfall, gone: Iterable[JsonObject]) -> ResourceShortfall:
-    """Return what is still missing after the pods in `gone` have ended."""
+    """Return how much of the resource shortfall `lack` remains once the pods in `gone` are evicted, by resource."""
     pods = list(gone)
     left = {resource: nano - sum(_takes(pod, resource) for pod in pods) for resource, nano in lack.items()}
     return {resource: nano for resource, nano in left.items() if nano > 0}
 
 
 def _fewest(pods: Sequence[JsonObject], lack: ResourceShortfall) -> list[JsonObject]:
-    """Greedily pick the pod that leaves the least missing until nothing is. Ties go to the smaller pod."""
+    """Return a small set of `pods` whose eviction covers the resource shortfall `lack`.
+
+    It greedily picks the pod that leaves the smallest shortfall, preferring the smaller pod in a tie.
+    """
 
     def rank(pod: JsonObject) -> tuple[float, int, int]:
         distance = sum((nano / lack[resource]) ** 2 for resource, nano in _without(lack, [pod]).items())
@@ -79,6 +82,8 @@ def _takes(pod: JsonObject, resource: str) -> int:
 
 
 def _outranks(pod: JsonObject, other: JsonObject) -> bool:
-    """Return whether `pod` has the higher priority. A static pod has none unless its manifest sets the number."""
+    """Return whether `pod` has a higher priority than `other`, or False if either has none, as a static pod may
+    not.
+    """
     own, theirs = meta.spec(pod).get("priority"), meta.spec(other).get("priority")
     return own is not None and theirs is not None and own > theirs

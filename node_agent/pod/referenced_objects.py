@@ -102,6 +102,9 @@ class ReferencedObjects:
             self._unuse(key, pod_uid)
 
     def retain_pods(self, pod_uids: Iterable[str]) -> None:
+        """Unregister every pod that is not in `pod_uids`, so that the objects it refers to are no longer watched on
+        its behalf.
+        """
         wanted = dict.fromkeys(pod_uids)
         for uid in [uid for uid in self._held if uid not in wanted]:
             self.unregister_pod(uid)

@@ -160,7 +160,7 @@ class PodRunner:
         return replace(health, resize_restarts=resized) if resized else health
 
     async def _carry_out(self, todo: PodActions, pod_state: PodState, log_directory: str) -> float | None:
-        """Carry out the actions.
+        """Kill, create and start the pod's sandbox and containers as `todo` specifies.
 
         Return the seconds until a backoff or retry is due, or None if nothing is waiting.
         """
@@ -209,8 +209,10 @@ class PodRunner:
     async def _restart_all_containers(
         self, containers: Sequence[ContainerStatus], pod_state: PodState
     ) -> float | None:
-        """Remove all containers for RestartAllContainers, after the crash backoff of the last one, which triggered
-        it.
+        """Kill and remove the pod's containers for a RestartAllContainers rule, so that they are started afresh.
+
+        The last of `containers` triggered the rule. If its crash backoff has not passed, only return the seconds
+        left. Otherwise return None.
         """
         local, status = self._local, self._local.status
         source, now = containers[-1], self._context.host.clock.now()

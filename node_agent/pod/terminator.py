@@ -40,6 +40,7 @@ class PodTerminator:
         """
 
     def wake(self) -> None:
+        """Make a terminating pod's readiness reporting read the containers' state and probe results again."""
         self._runtime_changed.set()
 
     async def stop_pod(self, pod_state: PodState, grace_s: int) -> None:
@@ -52,9 +53,9 @@ class PodTerminator:
             await asyncio.gather(reporting, return_exceptions=True)
 
     async def _report_readiness(self, pod_state: PodState) -> None:
-        """Report the terminating pod's readiness until cancelled.
+        """Keep the readiness in a terminating pod's status up to date, until cancelled.
 
-        It serves until it turns unready, and still gets traffic if all of a Service's pods are terminating.
+        This matters because a Service whose pods are all terminating still sends traffic to those that are ready.
         """
         local, probes = self._local, self._context.probes
         reported = reported_readiness(local.reporter.pod_with_status)

@@ -181,7 +181,11 @@ class PodWorker:
         await self._terminator.remove_dead_containers()
 
     def is_in_sync_with(self, states: Mapping[str, object]) -> bool:
-        """Return whether a relist shows exactly what the last sync left running, so that no sync is needed."""
+        """Return whether the runtime shows exactly what the pod's last sync left running, so that no new sync is
+        needed.
+
+        `states` comes from a relist: by ID, the readiness of each sandbox and the state of each container.
+        """
         if (
             not self._steady
             or self._termination()
@@ -293,16 +297,20 @@ class PodWorker:
         return pause_s
 
     def _report_failure(self, message: str) -> None:
-        """Report a lasting failure once, but each time for a pod that is stuck terminating, since Events expire."""
+        """Record a FailedSync event once the pod's syncs have kept failing for a while.
+
+        The event is repeated on later failures only if the pod is stuck terminating, because Events expire.
+        """
         if self._retry_s == REPORT_AFTER_BACKOFF_S or (
             self._retry_s > REPORT_AFTER_BACKOFF_S and self._termination() is not None
         ):
             self._local.warn("FailedSync", message)
 
     async def _sync(self, termination: Termination | None) -> float:
-        """Sync the pod once.
+        """Sync the pod once, and return the seconds until the next sync is due.
 
-        Deletion takes precedence, then cleanup of a finished pod, node shutdown, and running.
+        It does the first of these that applies: terminate a deleted pod (`termination`), clean up a finished one,
+        stop it for a node shutdown, or admit and run it.
         """
         local, pod_state = self._local, await self.observer.refresh()
         if termination is not None:

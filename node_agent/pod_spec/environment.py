@@ -29,6 +29,9 @@ FileReader = Callable[[str, str], bytes | None]
 
 
 def null_file_reader(volume: str, path: str) -> bytes | None:
+    """Return None, as if no file existed. This is the default reader of `fileKeyRef` env files, for callers without
+    volumes.
+    """
     return None
 
 

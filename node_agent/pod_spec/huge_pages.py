@@ -45,7 +45,11 @@ def _amounts(holder: JsonObject) -> dict[int, int]:
 def container_limits(
     pod: JsonObject, container: JsonObject, allocatable: Mapping[str, str]
 ) -> tuple[tuple[str, int], ...]:
-    """Return (kernel name, bytes) for each page size on the node: the container's limit, the pod's, or 0."""
+    """Return a container's huge page limits as (cgroup size name such as `2MB`, bytes), for each page size on the
+    node.
+
+    A size that the container does not request gets the pod-level amount, or else 0.
+    """
     asked = {**_amounts(meta.spec(pod)), **_amounts(container)}
     sizes = [
         size for name, text in allocatable.items() if (size := page_size_bytes(name)) and quantity.parse_value(text)

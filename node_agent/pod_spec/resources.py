@@ -35,7 +35,11 @@ class PodCgroupLimits:
 
 
 def resource_quantity(container: JsonObject, which: str, resource: str) -> quantity.Quantity | None:
-    """Return a container's request or limit (`which`). A missing request defaults to the limit, as in the API."""
+    """Return a container's request or limit for a resource, or None if it has none. `which` is `requests` or
+    `limits`.
+
+    A missing request defaults to the limit, as in the API.
+    """
     resources = container.get("resources") or {}
     values = resources.get(which) or {}
     if resource not in values and which == "requests":
@@ -116,6 +120,7 @@ def _unassigned_bytes(pod: JsonObject) -> int:
 
 
 def container_resources(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> Resources:
+    """Convert a container's CPU and memory requests and limits to cgroup settings and an OOM score."""
     limit, memory = effective_limit(pod, container, "cpu"), effective_limit(pod, container, "memory")
     request = resource_quantity(container, "requests", "cpu") or limit
     quota = cpu_quota_us(limit.milli if limit else 0)

@@ -54,6 +54,9 @@ def has_user_namespace(pod: JsonObject) -> bool:
 
 
 def has_strict_groups(pod: JsonObject) -> bool:
+    """Return whether the pod's `supplementalGroupsPolicy` is Strict, which ignores the groups in the image's
+    /etc/group.
+    """
     return (meta.spec(pod).get("securityContext") or {}).get("supplementalGroupsPolicy") == "Strict"
 
 

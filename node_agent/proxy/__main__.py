@@ -51,7 +51,10 @@ RuleBackend = IptablesApplier | NftablesApplier
 
 
 def select_backends(config: Config) -> tuple[list[RuleBackend], list[RuleBackend]]:
-    """Return the appliers of the chosen mode and of the other one. Raises SystemExit for an unknown mode."""
+    """Return the rule writers for the configured proxy mode (iptables or nftables), and those for the other mode.
+
+    Each list has one writer per IP family, and both are empty in mode `none`. Raises SystemExit for an unknown mode.
+    """
     iptables: list[RuleBackend] = [IptablesApplier(family) for family in config.families]
     nftables: list[RuleBackend] = [NftablesApplier(family) for family in config.families]
     if config.proxy_mode == "iptables":

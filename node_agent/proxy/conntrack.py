@@ -33,9 +33,10 @@ def find_stale_entries(old: Iterable[ServicePort], new: Iterable[ServicePort]) -
 
 
 def _lost_connections(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteArgs]:
-    """Return deletions for pending TCP connections to new external addresses.
+    """Return `conntrack` arguments that delete pending TCP connections to a Service's newly added external addresses.
 
-    Connections already translated to an endpoint have a different --reply-src and are kept.
+    Those began before any rule existed and would never reach it. Connections already translated to an endpoint have a
+    different --reply-src and are kept.
     """
     before = {(ip, port.port) for port in old for ip in port.external_ips + port.load_balancer_ips}
     return [

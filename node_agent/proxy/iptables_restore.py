@@ -44,7 +44,10 @@ class _Table:
 
 
 def render_changes(pairs: Iterable[tuple[ServiceRules | None, ServiceRules | None]]) -> str:
-    """Return the input that turns the old fragments into the new ones, or "" if nothing differs."""
+    """Return `iptables-restore` input that updates Services' rules, or "" if nothing differs.
+
+    Each pair holds one Service's old and new rules, with None where it has none.
+    """
     tables = {name: _Table() for name in TABLES}
     for old, new in pairs:
         _change(tables, old or NO_RULES, new or NO_RULES)
@@ -67,7 +70,11 @@ def _change(tables: Mapping[str, _Table], old: ServiceRules, new: ServiceRules) 
 
 
 def render_full_sync(frame: BaseRules, fragments: Iterable[ServiceRules], saved: str) -> str:
-    """Return the input that rewrites all rules, whatever was there. `saved` is `iptables-save` output."""
+    """Return `iptables-restore` input that rewrites all of the proxy's rules, whatever was there before.
+
+    `frame` holds the rules that every node has, `fragments` those of each Service, and `saved` the current
+    `iptables-save` output.
+    """
     tables = {name: _Table() for name in TABLES}
     shared: dict[Chain, list[str]] = {}
     for piece in fragments:

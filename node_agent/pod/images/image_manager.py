@@ -73,8 +73,10 @@ class ImageManager:
         loopback_hosts_dir: str = "",
         keyrings: Sequence[Keyring] = (),
     ) -> None:
-        """Create the manager. `lookup` fetches pull secrets, and `loopback_hosts_dir` is passed to
-        `loopback_hosts`.
+        """Create the image manager.
+
+        `lookup` fetches pull secrets, and `keyrings` supply the node's own credentials. `loopback_hosts_dir` is the
+        containerd hosts directory in which registries on localhost are configured.
         """
         self._loopback_folder = loopback_hosts_dir
         self._keyrings = keyrings
@@ -225,7 +227,12 @@ class ImageManager:
     async def _pull_in_slot(
         self, pod: JsonObject, reference: str, present: Image | None, sandbox: SandboxConfig, slot: _Slot
     ) -> Image:
-        """Pull an image, then release the slot. The pull outlives a deleted pod. Raises RuntimeFailure on failure."""
+        """Pull an image, record its credentials, and release `slot`, its place among the limited number of parallel
+        pulls.
+
+        `present` is the image already on the node, if any. The pull outlives a deleted pod. Raises RuntimeFailure on
+        failure.
+        """
         try:
             self.records.record_pull_start(reference, present)
         except OSError as error:
@@ -279,7 +286,9 @@ class ImageManager:
 
 
 class _Slot:
-    """A slot for one concurrent pull. A stalled pull releases its slot so that others can proceed."""
+    """One image pull's place among the limited number of parallel pulls. A stalled pull gives it up so that others
+    can proceed.
+    """
 
     def __init__(self, slots: asyncio.Semaphore, report_stall: Callable[[float], None]) -> None:
         self._slots = slots
@@ -288,7 +297,10 @@ class _Slot:
         self._reported = False
 
     def on_no_progress(self, still_s: float) -> None:
-        """Release the slot and report a long stall once. Called periodically while the pull makes no progress."""
+        """Give up this pull's place among the parallel pulls, and report the stall once if it has lasted long.
+
+        This is called periodically while the pull makes no progress. `still_s` is the length of the stall so far.
+        """
         self.release()
         if still_s >= STALLED_PULL_WARNING_S and not self._reported:
             self._reported = True

@@ -85,7 +85,10 @@ def parse_pull_secret(secret: JsonObject) -> list[tuple[str, Credential]]:
 
 
 def parse_docker_auths(auths: JsonObject, template: Credential) -> list[tuple[str, Credential]]:
-    """Return the (registry key, credential) pairs of Docker's `auths`. Raises ValueError for a malformed entry."""
+    """Return (registry host with optional path, credential) for each entry in the `auths` of a Docker config.
+
+    Each credential is a copy of `template` with the entry's login. Raises ValueError for a malformed entry.
+    """
     return [(registry_key(server), replace(template, auth=_auth(server, entry))) for server, entry in auths.items()]
 
 

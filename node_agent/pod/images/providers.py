@@ -172,7 +172,9 @@ class CredentialProviders:
 
 
 def _key(provider: ProviderConfig, scope: str, image: str, identity: _CallerIdentity) -> Hashable:
-    """Return the cache key for a response."""
+    """Return the key under which a credential provider's response is cached. `scope` is `Image`, `Registry` or
+    `Global`.
+    """
     subject = {"Image": image, "Registry": image.partition("/")[0], "Global": ""}[scope]
     return (
         provider.name,

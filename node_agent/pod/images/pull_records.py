@@ -92,6 +92,10 @@ class FileCheckpointStore:
 
 
 class PullRecords:
+    """Records the credentials with which each image on the node was pulled, to decide which pods may use it without a
+    new pull.
+    """
+
     def __init__(
         self, store: CheckpointStore, policy: str = NEVER_VERIFY_PRELOADED, allowlist: Sequence[str] = ()
     ) -> None:
@@ -228,7 +232,11 @@ class PullRecords:
 
 
 def _opened_by(credential: Credential | None) -> JsonObject:
-    """Return the access that a pull grants. Anonymous pulls and node credentials grant it to every pod."""
+    """Return the record of who may use an image that was pulled with `credential`.
+
+    That is every pod after an anonymous pull or with node credentials, and otherwise the users of the same service
+    account or Secret.
+    """
     if credential is None or credential.owner is CredentialOwner.NODE:
         return {"anyone": True}
     if credential.owner is CredentialOwner.ACCOUNT:

@@ -74,6 +74,7 @@ class ProbeManager:
         return {item.container_id: item.failed for item in self._pods.get(pod_uid, {}).values() if item.failed}
 
     def health(self, pod_uid: str) -> ContainerHealth:
+        """Return which of the pod's containers have failed a liveness or startup probe, and which have started."""
         return ContainerHealth(self.failures(pod_uid), self.startup_results(pod_uid))
 
     def sync(self, pod: JsonObject, pod_state: PodState) -> None:
@@ -120,7 +121,11 @@ class ProbeManager:
             _cancel(item)
 
     def _begin(self, pod: JsonObject, container: JsonObject, status: ContainerStatus, pod_state: PodState) -> _Probed:
-        """Start a container's probes. One that the previous kubelet reported ready stays so until a probe fails."""
+        """Start a task for each of a running container's probes, and return the record that holds their results.
+
+        A container that the pod's status already shows as ready, as after a kubelet restart, stays ready until a
+        probe fails.
+        """
         messages = [
             item
             for name in ("initContainerStatuses", "containerStatuses")
@@ -190,7 +195,11 @@ class ProbeManager:
         return result
 
     def _conclude(self, kind: str, item: _Probed, outcome: ProbeOutcome) -> bool:
-        """Apply an outcome that has reached its threshold, and return whether the probe is finished."""
+        """Record a probe outcome that has reached its success or failure threshold, and return whether that probe
+        should stop.
+
+        `kind` is `startup`, `liveness` or `readiness`.
+        """
         success = outcome is ProbeOutcome.SUCCESS
         before = (item.started, item.ready, item.failed)
         if kind == "readiness":

@@ -36,6 +36,7 @@ def resizable_containers(pod: JsonObject) -> list[JsonObject]:
 
 
 def allocation_from_spec(pod: JsonObject) -> dict[str, JsonObject]:
+    """Return the `resources` in the pod's spec for each resizable container, by container name."""
     return {container["name"]: container.get("resources") or {} for container in resizable_containers(pod)}
 
 

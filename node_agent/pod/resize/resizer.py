@@ -34,7 +34,7 @@ ResizeCheck = Callable[[JsonObject, JsonObject], tuple[str, str] | None]
 
 @dataclass(frozen=True)
 class ResizeCondition:
-    """The content of a resize condition."""
+    """The reason, message and observed generation of a PodResizePending or PodResizeInProgress condition."""
 
     reason: str
     message: str
@@ -96,7 +96,11 @@ class PodResizer:
     # Allocation
 
     def try_allocate_resize(self, pod: JsonObject, pod_state: PodState, check_fit: ResizeCheck) -> bool:
-        """Allocate a requested resize if it fits, and return whether one was allocated. May raise OSError."""
+        """Accept the new resources in the pod's spec if they fit on the node, and return whether a resize has thereby
+        begun.
+
+        `check_fit` returns (reason, message) if they do not fit. Raises OSError if the checkpoint cannot be written.
+        """
         wanted, before = allocation.allocation_from_spec(pod), self._allocated
         if before is None or before == wanted:
             self.pending = None
@@ -182,7 +186,10 @@ class PodResizer:
         return found
 
     def is_applied(self, pod: JsonObject, pod_state: PodState) -> bool:
-        """Return whether a resize only remains to be reported and the pod's cgroup narrowed."""
+        """Return whether a resize is in progress and no running container still needs its cgroup updated.
+
+        All that then remains is to report the resize and to lower the limits of the pod's own cgroup.
+        """
         return self.in_progress is not None and not self._containers_to_update(
             self.allocated_pod(pod), pod_state, self.actual_resources(pod, pod_state)
         )
@@ -252,8 +259,9 @@ class PodResizer:
         """Raise MemoryLimitTooLow if a new memory limit is below current usage, since applying it would cause an OOM
         kill.
 
-        `due` are the containers to resize while running. `present` is the pod's current limits, or None if containers
-        restart before those change. Raises OSError if usage cannot be read.
+        `granted` is the pod with its new resources. `due` are the containers to resize while running, and `has` holds
+        their current resources by ID. `present` is the pod's current limits, or None if containers restart before
+        those change. Raises OSError if usage cannot be read.
         """
         qos, problems = qos_class(granted), []
         after = pod_limits(granted).memory_limit_bytes
@@ -285,6 +293,7 @@ class PodResizer:
     # Reporting
 
     def conditions(self) -> list[JsonObject]:
+        """Return the pod's PodResizePending and PodResizeInProgress conditions, as far as they apply."""
         now_s = self._context.host.clock.now()
         notes = ((RESIZE_PENDING, self.pending), (RESIZE_IN_PROGRESS, self.in_progress))
         return [note.to_pod_condition(type_, now_s) for type_, note in notes if note is not None]

@@ -76,9 +76,10 @@ def _as_written(found: ValidationReport, path: FieldPath, item: JsonObject) -> J
 
 
 def _place(pod: JsonObject, origin: str, source: str, node: str) -> None:
-    """Bind the pod to this node.
+    """Modify a manifest's pod in place to run on `node`: set its name suffix, UID, annotations, node name and API
+    defaults.
 
-    The UID is hashed before defaulting, so new defaults in a release restart nothing.
+    The UID is a hash of the pod before defaulting, so a release with new defaults does not restart static pods.
     """
     metadata, spec = pod["metadata"], pod["spec"]
     digest = hashlib.sha256(json.dumps([pod, origin, node], sort_keys=True).encode()).hexdigest()

@@ -67,7 +67,11 @@ def build_manifest_sources(config: Config, http: HttpClient) -> list[ManifestSou
 
 
 def _renewed(before: Manifest, data: bytes, source: str, node: str) -> Manifest:
-    """Parse a manifest, keeping its previous pods on error. Call it in a thread, because the imports are slow."""
+    """Parse `data`, the new content of the static pod manifest `before`. On error, return the previous pods with the
+    error.
+
+    Call this in a thread, because it imports modules that are slow to load.
+    """
     from argosy.config_file.documents import ConfigFileError
     from argosy.node_agent.pod.static import manifest
 
@@ -122,7 +126,10 @@ class FileManifestSource:
         return path
 
     async def _settled(self) -> dict[str, FileSignature]:
-        """Return the files' signatures once they stop changing. Raises OSError if the directory cannot be listed."""
+        """Wait briefly for the manifest files to stop changing, and return each one's (inode, size, ctime) by path.
+
+        Raises OSError if the directory cannot be listed.
+        """
         before, found = {path: signature for path, (signature, _) in self._read.items()}, self._read_signatures()
         for _ in range(MAX_SETTLE_ATTEMPTS):
             if found == before:
@@ -132,7 +139,9 @@ class FileManifestSource:
         return found
 
     def _read_signatures(self) -> dict[str, FileSignature]:
-        """Return each file's signature. Raises OSError if the directory cannot be listed."""
+        """Return each manifest file's (inode, size, ctime) by path, to detect changes. Raises OSError if listing
+        fails.
+        """
         paths = [self._path]
         if os.path.isdir(self._path):
             paths = [os.path.join(self._path, name) for name in sorted(os.listdir(self._path)) if name[0] != "."]

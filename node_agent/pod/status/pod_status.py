@@ -235,7 +235,10 @@ def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatu
 
 
 def _from_memory(result: JsonObject, old: JsonObject, inputs: StatusInputs) -> None:
-    """Fill in a container that the runtime no longer knows from its last status. A running one becomes lost."""
+    """Fill in `result`, the status of a container that the runtime no longer knows, from its previous status `old`.
+
+    A container that was running is reported as terminated, with a reason that says it was lost.
+    """
     result["containerID"] = old["containerID"]
     result["image"], result["imageID"] = old.get("image", ""), old.get("imageID", "")
     result["lastState"] = old.get("lastState") or {}

@@ -138,9 +138,10 @@ class PodStatusReporter:
             return
 
     async def _replaced(self) -> bool:
-        """Return whether the pod was replaced by another of the same name, which makes our patch's UID fail.
+        """Return whether this pod is no longer in the API under its UID, as when another pod has taken its name.
 
-        This uses a list, because the replacement may be on another node, whose pods this one may not get.
+        It lists this node's pods by name instead of getting the pod, because a node may not get a replacement that is
+        bound to another node.
         """
         fields = f"metadata.name={meta.name(self.pod)},spec.nodeName={meta.spec(self.pod).get('nodeName')}"
         try:

@@ -21,7 +21,10 @@ MAX_POD_MESSAGE_BYTES = 12 << 10
 
 
 def _limit_message(pod: JsonObject, from_runtime: str, from_container: str) -> str:
-    """Join the runtime's and the container's termination messages, and cut the result to the container's share."""
+    """Join the runtime's and the container's termination messages, and truncate the result.
+
+    The limit is `MAX_POD_MESSAGE_BYTES`, divided evenly among the pod's containers.
+    """
     share = MAX_POD_MESSAGE_BYTES // max(1, len(containers_including_ephemeral(pod)))
     return ": ".join(filter(None, (from_runtime, from_container))).encode()[:share].decode("utf-8", "replace")
 
