@@ -208,7 +208,10 @@ class ApiServer:
                 await asyncio.sleep(BOOTSTRAP_RETRY_DELAY_S)
 
     async def _set_up_recording(self) -> None:
-        """Set up recording before clients can connect. The control socket opens first so that no start is missed."""
+        """Open the cluster recording's control socket, and start recording if that is enabled.
+
+        This runs before clients can connect. The socket opens first, so that no request to start recording is missed.
+        """
         if self._recorder is None:
             return
         if self.config.recording_part:

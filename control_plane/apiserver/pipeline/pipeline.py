@@ -64,9 +64,10 @@ class RequestPipeline:
         """A hook, set while a recording is on, for requests for unknown resources. It also gets the User-Agent."""
 
     async def handle(self, request: ApiRequest) -> PipelineResult:
-        """Admit a request to a seat, authorize it and run it. A watch holds its seat only until it has started.
+        """Serve a request: wait for an API Priority and Fairness seat, authorize it, and run its verb's handler.
 
-        Raises ApiError if the request fails, with code 429 if the server is overloaded.
+        A watch holds its seat only until it has started. Raises ApiError if the request fails, with code 429 if the
+        server is overloaded.
         """
         offload.begin_request(request.user.name)
         action = attributes_for_request(request)

@@ -24,10 +24,10 @@ IP_ADDRESS_KEY_PREFIX: Final = f"{REGISTRY_PREFIX}{ip_address.GROUP}/{ip_address
 
 
 class ServiceIpPool:
-    """The pool of Service IPs.
+    """The IPs from which Services get their clusterIPs.
 
-    `configured` holds the CIDRs from the server's flags, one per IP family, with the preferred family first. Anything
-    else raises ValueError.
+    `configured` holds the CIDRs from the server's flags, with the preferred IP family first. Raises ValueError if a
+    CIDR is malformed or a family has more than one.
     """
 
     def __init__(self, configured: Sequence[str], resources: ResourceRegistry, host: Host) -> None:

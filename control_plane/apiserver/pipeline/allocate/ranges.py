@@ -27,7 +27,10 @@ class RangeExhausted(Exception):
 
 
 class OffsetRange:
-    """The offsets [0, size) into a range of IPs or ports. The lowest `band` are left for explicit requests."""
+    """A range of `size` IPs or ports, numbered from 0, in which to search for a free one.
+
+    The lowest `reserved` numbers are chosen last, to leave them for Services that request a specific value.
+    """
 
     def __init__(self, size: int, reserved: int, rng: Rng) -> None:
         self._size = size
@@ -35,7 +38,11 @@ class OffsetRange:
         self._rng = rng
 
     def find_free(self, is_taken: IsAllocated, avoid: set[str], name: _Namer) -> str:
-        """Find a free IP or port by random probing, then by scanning. Raises RangeExhausted if both fail."""
+        """Return an IP or port that is neither taken nor in `avoid`. Raises RangeExhausted if none is found.
+
+        `name` converts an offset in this range to the text of its IP or port. Random offsets are tried first, and
+        then the range is scanned.
+        """
         if not self._size:
             raise RangeExhausted
 

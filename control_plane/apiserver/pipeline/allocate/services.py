@@ -36,10 +36,10 @@ MAX_ALLOCATIONS_PER_WRITE: Final = 100
 
 
 class ServiceAllocator:
-    """The allocator of clusterIPs and nodePorts.
+    """Plans which clusterIPs and nodePorts each write of a Service allocates and releases.
 
-    The feeder keeps `ports` up to date with the allocated ports. `_avoid` holds conflicting IPs and ports until the
-    caches catch up.
+    `ports` is the set of allocated node ports, which the server's etcd watch keeps up to date. An IP or port that
+    another write took first is avoided until the watch caches show it as allocated.
     """
 
     def __init__(self, addresses: ServiceIpPool, port_range: str, rng: Rng) -> None:
@@ -53,27 +53,37 @@ class ServiceAllocator:
         return [item.family for item in self.addresses.configured_ranges]
 
     def plan_create(self, request: ApiRequest, obj: JsonObject) -> Allocations:
-        """Fill in a new Service's IPs and ports in place, and return the keys to claim.
+        """Fill in a new Service's clusterIPs and nodePorts in place, and return the etcd keys that must be created
+        for them.
 
-        Raises ApiError 422 if a requested value is invalid, and 500 if a range is full.
+        Other kinds allocate nothing. Raises ApiError 422 if a requested value is invalid, and 500 if a range is full.
         """
         if not is_service_request(request):
             return NO_ALLOCATIONS
         return self._plan(obj, {})
 
     def plan_update(self, request: ApiRequest, new: JsonObject, old: JsonObject) -> Allocations:
-        """Plan an update like `plan_create`, keeping the allocations still in use and releasing the rest."""
+        """Fill in an updated Service's clusterIPs and nodePorts in place, and return the etcd keys to create and to
+        delete.
+
+        IPs and ports that are still in use are kept, and the others are released. Raises ApiError like `plan_create`.
+        """
         if not is_service_request(request):
             return NO_ALLOCATIONS
         return self._plan(new, old)
 
     def plan_delete(self, obj: JsonObject) -> Allocations:
+        """Return the etcd keys of the IPs and ports that deleting a Service releases. Other kinds release nothing."""
         if obj.get("kind") != "Service" or obj.get("apiVersion") != "v1":
             return NO_ALLOCATIONS
         return Allocations(release=sorted(allocation_keys(obj)))
 
     def record_conflict(self, claims: Allocations, conflict: AllocationConflict) -> None:
-        """Skip a conflicting key in later plans. Raises ApiError 422 if the Service requested it explicitly."""
+        """Remember that an IP or port turned out to be allocated already, so that the next attempt chooses another.
+
+        `claims` holds the allocations of the failed write. Raises ApiError 422 if the Service requested that IP or
+        port explicitly.
+        """
         name = conflict.key.rpartition("/")[2]
         if conflict.key in claims.explicit:
             if conflict.key.startswith(IP_ADDRESS_KEY_PREFIX):
@@ -194,7 +204,10 @@ def _node_ports(spec: JsonObject) -> set[int]:
 
 
 def _shared_by_two_ports(spec: JsonObject) -> list[FieldError]:
-    """Return errors for nodePorts used by different port numbers. Only protocols of one port may share one."""
+    """Return an error for each nodePort that a Service uses for two different port numbers.
+
+    Entries may share a nodePort only if they have the same port number, as with TCP and UDP.
+    """
     first: dict[int, int] = {}
     return [
         errors.invalid_value(f"spec.ports[{index}].nodePort", port["nodePort"], PORT_ALLOCATED_MESSAGE)
@@ -217,7 +230,10 @@ def _key_of(address: str) -> str:
 
 
 def _is_held(address: str, held: set[str]) -> bool:
-    """Return whether the Service already has the IP, which it keeps even if the CIDR is being deleted."""
+    """Return whether an IP's etcd key is in `held`, the keys that a Service has already allocated.
+
+    A Service keeps such an IP even if its ServiceCIDR is being deleted.
+    """
     return _key_of(address) in held
 
 

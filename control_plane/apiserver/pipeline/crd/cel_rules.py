@@ -37,6 +37,8 @@ _OPTIONAL: Final = (
 
 @dataclass(slots=True)
 class CelRule:
+    """One compiled rule from a CRD schema's x-kubernetes-validations."""
+
     source: JsonObject
     expression: Expression
     is_transition_rule: bool
@@ -47,6 +49,7 @@ class CelRule:
 
     @property
     def text(self) -> str:
+        """The rule's CEL source text."""
         return str(self.source.get("rule", "")).strip()
 
 
@@ -195,7 +198,11 @@ def _check(
 def _compile(
     environment: Environment, text: str, optional: bool, wanted: str, otherwise: str, what: str = ""
 ) -> Expression | str:
-    """Return the compiled expression, or an error message if it is invalid or has the wrong type."""
+    """Compile a CRD rule's CEL expression, and return it, or an error message as a string.
+
+    `optional` is the rule's optionalOldSelf. If the result type is not `wanted`, the message is `otherwise`. `what`
+    is a prefix for the message of a compilation error.
+    """
     if optional:
         # With optionalOldSelf, the expression sees oldSelf as an optional value.
         text = _OPTIONAL.format(text)

@@ -42,9 +42,11 @@ class CustomResourceEntry(CacheEntry):
         return moved
 
     def has_version(self, api_version: str) -> bool:
+        """Return whether the object is available in `api_version` without a further conversion."""
         return self.obj.get("apiVersion") == api_version or (self._forms is not None and api_version in self._forms)
 
     def cache_version(self, form: JsonObject) -> None:
+        """Remember `form`, which is this object converted to another API version."""
         if self._forms is None:
             self._forms = {}
         self._forms[form["apiVersion"]] = (form, orjson.dumps(form))
@@ -74,7 +76,10 @@ class CustomResourceCodec:
         self._convert = convert
 
     def prune_and_default(self, obj: JsonObject) -> bool:
-        """Prune and default an unshared object in place by its version's schema. Return whether it changed."""
+        """Drop unknown fields from a custom resource and fill in its defaults, in place. Return whether it changed.
+
+        The schema is that of the object's own apiVersion. No other code may hold a reference to the object.
+        """
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is None:
             return False
@@ -101,7 +106,11 @@ class CustomResourceCodec:
         return self._prune({**meta.copy_object(obj), "apiVersion": api_version})
 
     def _prune(self, obj: JsonObject) -> JsonObject:
-        """Prune an unshared object in place and return it. A version's defaults apply only to writes in it."""
+        """Drop the fields that the schema of the object's apiVersion lacks, in place, and return the object.
+
+        No other code may hold a reference to it. Defaults are not applied, because a version's defaults apply only to
+        objects written in that version.
+        """
         node = self.nodes.get(str(obj.get("apiVersion", "")))
         if node is not None:
             prune_and_default.prune(obj, node)

@@ -38,11 +38,13 @@ class CrdOpenApiCatalog(DefinitionCatalog):
         self._base = base
 
     def with_descriptions(self, names: Iterable[str] | None = None) -> dict[str, JsonObject]:
+        """Return the named OpenAPI definitions, or all of them, including their descriptions."""
         wanted = set(self.definitions if names is None else names)
         own = {name: self.custom[name] for name in wanted if name in self.custom}
         return self._base.with_descriptions(wanted - set(own)) | own
 
     def reachable_names(self, roots: Iterable[str]) -> set[str]:
+        """Return the names of the definitions that are reachable from `roots` through $ref, including the roots."""
         return reachable_definitions(self.definitions, roots)
 
 

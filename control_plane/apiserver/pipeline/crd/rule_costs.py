@@ -50,12 +50,18 @@ class SchemaCostTracker:
         }
 
     def checker_for_node(self, node: SchemaNode, is_resource: bool, cardinality: int | None) -> NodeCostChecker:
+        """Return a checker for the cost of one schema node's CEL rules, which adds to this schema's total.
+
+        `cardinality` is how often the node can occur in an object. If it is None, the request size limit bounds it.
+        `is_resource` marks the root or an embedded resource.
+        """
         type_ = self._data_types.type_for_node(node, is_resource) or DYN_TYPE
         if cardinality is None:
             cardinality = MAX_REQUEST_BYTES // (type_.min_bytes + 1)
         return NodeCostChecker(self, CostEstimator(type_, self._messages), cardinality)
 
     def add(self, cost: int, path: str) -> None:
+        """Add the estimated cost of the CEL expression at `path` to the schema's total."""
         self._total = min(self._total + cost, MAX_UINT64)
         if cost >= SCHEMA_COST_LIMIT // 100:
             self._expensive = sorted([*self._expensive, (cost, path)], key=lambda each: -each[0])[:_MOST_EXPENSIVE]
@@ -79,6 +85,9 @@ class NodeCostChecker:
         self._repeats = cardinality
 
     def check_rule(self, expression: Expression, path: str, *, optional_old: bool) -> list[FieldError]:
+        """Return an error if a CEL rule's estimated cost, multiplied by how often its node can occur, exceeds the
+        limit.
+        """
         cost = self._estimator.estimate_rule(expression.syntax_tree(), optional_old=optional_old).high
         return self._check("estimated rule cost", min(cost * self._repeats, MAX_UINT64), path)
 

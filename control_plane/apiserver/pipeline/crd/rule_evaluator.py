@@ -66,6 +66,10 @@ class CelRuleEvaluator:
         return compiled
 
     def to_cel_value(self, value: Any, node: SchemaNode, resource: bool) -> Any:
+        """Return a JSON value as CEL rules see it, converting it only if its schema node requires that.
+
+        `resource` marks the root or an embedded resource.
+        """
         needed = self._conversions.get(id(node))
         if needed is None:
             needed = self._conversions[id(node)] = needs_conversion(node, resource)
@@ -88,10 +92,10 @@ class _Run:
         resource: bool = False,
         in_unchanged_list: bool = False,
     ) -> None:
-        """Evaluate the rules for a value and its children.
+        """Evaluate the CEL rules of a schema node and its descendants against `value`, whose previous value is `old`.
 
-        `in_unchanged_list` means that the value is inside an unchanged list, so ratcheting applies even if items
-        cannot be correlated.
+        `in_unchanged_list` means that the value is inside a list that the update left unchanged. Failures are then
+        ignored (validation ratcheting) even if list items cannot be matched with old ones.
         """
         if value is None or not node.has_rules:
             return
@@ -174,7 +178,11 @@ class _Run:
         self.failures.append(_failure(rule, where or "<nil>", value, self._message(rule, data)))
 
     def _value(self, rule: CelRule, data: dict[str, Any]) -> Any:
-        """Evaluate a rule, retrying in parts if it hits the iteration limit. Raises CelError on failure."""
+        """Evaluate a CEL rule with the variables in `data` and return its result. Raises CelError on failure.
+
+        If the rule hits the CEL library's limit on loop iterations, it is split into subexpressions and evaluated
+        again.
+        """
         try:
             return rule.expression.evaluate(data)
         except CelError as error:

@@ -33,6 +33,8 @@ MAX_REPLICAS: Final = (1 << 31) - 1
 
 @dataclass(frozen=True)
 class CrdVersion:
+    """One version of a CRD: the Kind built from it, its parsed schema, and its `served` and `storage` flags."""
+
     kind: Kind
     schema_node: SchemaNode
     served: bool

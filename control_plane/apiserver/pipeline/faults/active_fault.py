@@ -1,7 +1,8 @@
-"""One ApiFault as an API server applies it.
+"""An API server's live state of one ApiFault, an object that injects failures into matching requests and watches.
 
-Its counters are its status in etcd, and each match is a compare-and-swap on the object. That makes `nth` and `count`
-exact across API servers, counts a firing before the client sees it, and keeps a deleted fault from ever firing.
+The fault's counters are kept in its status in etcd, and each matching request updates them by compare-and-swap. That
+makes the trigger's `nth` and `count` exact across API servers, counts an injected failure before the client sees it,
+and keeps a deleted fault from ever firing.
 """
 
 from __future__ import annotations
@@ -36,12 +37,18 @@ log = logs.get("apiserver.faults")
 
 
 async def run_as_server(work: Coroutine[Any, Any, T]) -> T:
-    """Run a write outside the current request, so that it is neither cancelled with it nor recorded as its own."""
+    """Run a coroutine in its own task, detached from the current API request, and return its result.
+
+    Its etcd writes are then neither cancelled with that request nor attributed to it in a cluster recording.
+    """
     return await asyncio.shield(contextvars.Context().run(background.spawn, work, "api-fault"))
 
 
 class ActiveFault:
-    """An ApiFault with its selector and counters. `record` receives a line for the recording at each firing."""
+    """An ApiFault that this server is applying, with its parsed selector and its counters.
+
+    Each time the fault fires, `record` is called with an entry for the cluster recording.
+    """
 
     def __init__(
         self, context: HandlerContext, cache: ResourceCache, entry: CacheEntry, record: Callable[[JsonObject], None]
@@ -58,13 +65,15 @@ class ActiveFault:
 
     @property
     def exists(self) -> bool:
-        """Whether the object has not been deleted, as far as this server knows."""
+        """Whether the ApiFault object has not been deleted, as far as this server knows."""
         cached = self._cache.get(self.name)
         return cached is not None and meta.uid(cached.obj) == self.uid and not meta.is_deleting(cached.obj)
 
     @property
     def entry(self) -> CacheEntry:
-        """The newest known state, from the watch cache or from this server's own last write."""
+        """The newest known revision of the ApiFault object, from the watch cache or from this server's own last
+        write.
+        """
         cached = self._cache.get(self.name)
         if cached is not None and cached.revision > self._entry.revision and self.exists:
             self._entry = cached
@@ -76,6 +85,9 @@ class ActiveFault:
 
     @property
     def start_revision(self) -> int:
+        """The etcd revision at which the fault started: its status.startRevision, or else the revision first seen
+        here.
+        """
         return int(self.status.get("startRevision") or self._first_revision)
 
     @property
@@ -86,6 +98,7 @@ class ActiveFault:
 
     @property
     def can_fire(self) -> bool:
+        """Whether the fault has not ended and has not yet fired as often as its trigger allows."""
         return bool(self.remaining_s) and not trigger.is_exhausted(self.spec, self.status)
 
     @property
@@ -94,7 +107,12 @@ class ActiveFault:
         return bool(self.status.get("fired") and self.remaining_s)
 
     async def fires(self, request: ApiRequest, namespace: str, name: str, event: str = "") -> bool:
-        """Count a match and return whether the fault fires on it. It does not if etcd is unavailable."""
+        """Count a matching request or watch event in the fault's status, and return whether to inject the fault into
+        it.
+
+        `namespace` and `name` identify the object concerned, and `event` is set for a watch event. The result is
+        False if etcd is unavailable.
+        """
         if not self.can_fire:
             return False
         served, clock = request.resource, self.context.host.clock
@@ -125,7 +143,10 @@ class ActiveFault:
         return True
 
     async def explain_miss(self, message: str) -> None:
-        """Say in the status why a selected request could not be affected. Only the first reason is kept."""
+        """Write to the ApiFault's status.message why it could not affect a request that it matches.
+
+        Only the first reason is kept.
+        """
         if self.can_fire and not self.status.get("message"):
             await self.update_status(lambda status: {"message": shorten(message), **status})
 

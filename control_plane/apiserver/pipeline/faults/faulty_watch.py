@@ -26,6 +26,8 @@ REPEAT_INTERVAL_S: Final = 1.0
 
 @dataclass
 class QueuedEvent:
+    """A watch event that is waiting to be delivered while faults apply to its watch, with its arrival time."""
+
     event: CachedEvent
     arrived_s: float
     is_counted: bool = False
@@ -34,7 +36,10 @@ class QueuedEvent:
 
 @dataclass(frozen=True)
 class Interruption:
-    """A period that lasts until the monotonic time `until_s` or until its fault ends."""
+    """A period in which an ApiFault disturbs a watch, after which the watch resumes, is dropped or expires.
+
+    It lasts until the monotonic time `until_s` or until the fault ends.
+    """
 
     fault: ActiveFault
     until_s: float
@@ -44,7 +49,7 @@ class Interruption:
 
 
 class FaultyWatch:
-    """Applies faults to one watch. It implements `WatchTap`."""
+    """Applies ApiFaults to one client's watch, by delaying its events or ending it. It implements `WatchTap`."""
 
     def __init__(self, watcher: CacheWatcher, request: ApiRequest, fault: ActiveFault) -> None:
         self._watcher, self._request, self._clock = watcher, request, fault.context.host.clock
@@ -59,6 +64,7 @@ class FaultyWatch:
 
     @property
     def is_holding(self) -> bool:
+        """Whether events are queued or an interruption is in progress, in which case a bookmark could skip events."""
         return bool(self._queue or self._interruptions)
 
     async def add(self, fault: ActiveFault, *, is_new_watch: bool) -> None:
@@ -78,7 +84,10 @@ class FaultyWatch:
         self._watcher.wake()
 
     def _begin(self, fault: ActiveFault, end_after_s: float) -> None:
-        """Start the effect of a fault that has fired. A drop or expiry happens after `end_after_s`."""
+        """Start a fault's effect on this watch: a lag, a stall, a drop or an expiry.
+
+        A drop or expiry happens after `end_after_s` seconds.
+        """
         now_s = self._clock.monotonic()
         if fault.effect == "watchLag" and not fault.selector.counts_events:
             self._lags.append(fault)
@@ -136,7 +145,11 @@ class FaultyWatch:
                 self._begin(fault, 0.0)
 
     def _end_interruptions(self) -> None:
-        """Remove the interruptions that are over, and end the watch if one of them or a cut-off says so."""
+        """Remove the fault-injected interruptions whose time is over, and end the watch if one was to drop or expire
+        it.
+
+        The watch also ends if a cutOff fault is in effect for its client.
+        """
         if any(fault.effect == "cutOff" and fault.is_in_effect for fault in self._faults.values()):
             self.has_ended = True
         now_s = self._clock.monotonic()
@@ -147,7 +160,7 @@ class FaultyWatch:
                 self._expire(over.fault)
 
     def _expire(self, fault: ActiveFault) -> None:
-        """Send a 410 last, and keep the client's resourceVersion expired, so that only a new list helps."""
+        """Make the watch end with a 410 Expired error, and keep its client from resuming without listing again."""
         revision = max(fault.context.feeder.revision, fault.entry.revision)
         self._request.resource.cache.history.expire_for(watching.client_of(self._request), revision)
         self.error = errors.expired(f"too old resource version (injected by ApiFault {fault.name})").status
@@ -156,12 +169,17 @@ class FaultyWatch:
         return any(item.holds_events for item in self._interruptions)
 
     def _due_s(self) -> float:
-        """Return the time at which the first queued event has lagged long enough."""
+        """Return the monotonic time at which the first queued event may be delivered, given the active watchLag
+        faults.
+        """
         self._lags = [fault for fault in self._lags if fault.remaining_s]
         return self._queue[0].arrived_s + sum(trigger.duration_of(fault.options) for fault in self._lags)
 
     def _next_change_s(self) -> float:
-        """Return when an interruption or lag is next over. The injector wakes the watch if a fault ends earlier."""
+        """Return the monotonic time at which the next interruption ends or delayed event is due, or infinity if none.
+
+        If a fault ends before then, FaultInjector wakes the watch.
+        """
         times = [item.until_s for item in self._interruptions]
         if self._queue and not self._is_stalled():
             times.append(self._due_s())

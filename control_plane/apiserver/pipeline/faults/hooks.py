@@ -1,4 +1,6 @@
-"""The points at which fault injection enters the pipeline, which imports nothing else of this package."""
+"""The interfaces through which the request pipeline calls fault injection. It imports nothing else of this
+package.
+"""
 
 from __future__ import annotations
 
@@ -28,6 +30,8 @@ class ConnectionDropped(RpcError):
 
 
 class Interceptor(Protocol):
+    """The interface through which the request pipeline lets ApiFaults affect requests and watches."""
+
     async def handle(self, request: ApiRequest, run: Handler) -> Result:
         """Handle an authorized request, which `run` would serve if there were no faults."""
 
@@ -36,7 +40,9 @@ class Interceptor(Protocol):
 
 
 class FaultHooks:
-    """The hooks of one API server."""
+    """The fault injection callbacks that one API server's request pipeline calls. Each is None while it is not
+    needed.
+    """
 
     def __init__(self) -> None:
         self.interceptor: Interceptor | None = None

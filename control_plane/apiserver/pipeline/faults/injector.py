@@ -57,13 +57,21 @@ class FaultInjector:
         context.faults.wait_until_ready = self._wait_until_ready
 
     async def start(self) -> None:
-        """Register this server and apply the existing faults. Raises ApiError if etcd is unavailable."""
+        """Add this server to the list in etcd of those that must confirm new ApiFaults, and apply the existing
+        faults.
+
+        Raises ApiError if etcd is unavailable.
+        """
         await servers.register(self._context.store, self._server)
         await self._context.feeder.wait_until_consistent()
         self._sync()
 
     async def stop(self) -> None:
-        """Stop other API servers from waiting for this one. Raises ApiError if etcd is unavailable."""
+        """Remove this server from the list in etcd of those that must confirm new ApiFaults, so that none waits for
+        it.
+
+        Raises ApiError if etcd is unavailable.
+        """
         await servers.unregister(self._context.store, self._server)
 
     async def run(self) -> None:
@@ -83,7 +91,9 @@ class FaultInjector:
                 task.cancel()
 
     def _sync(self) -> None:
-        """Start applying the new faults in the watch cache, and let the others notice changes."""
+        """Start a task for each new ApiFault in the watch cache, and wake the tasks of existing ones to check for
+        changes.
+        """
         for entry in sorted(self._cache.entries(), key=lambda entry: entry.revision):
             is_over = meta.is_deleting(entry.obj) or meta.status(entry.obj).get("phase") == "Finished"
             if not is_over and meta.uid(entry.obj) not in self._faults:
@@ -102,7 +112,11 @@ class FaultInjector:
                 await self._changed.wait()
 
     async def _apply(self, fault: ActiveFault) -> None:
-        """Apply a fault to the open watches, confirm it, and remove it when it ends."""
+        """Run one ApiFault on this server from start to end.
+
+        Apply it to the open watches and confirm that in its status. When it ends, mark it Finished and stop tracking
+        it.
+        """
         for watcher in list(self._open_watches()):
             await self._apply_to_watch(fault, watcher, is_new_watch=False)
         confirming = background.spawn(self._confirm(fault), "api-fault")
@@ -201,7 +215,11 @@ class FaultInjector:
         return await run(request)
 
     async def _handle_fault_request(self, request: ApiRequest, run: Handler) -> Result:
-        """Run a request for faults. Counting pauses during a write, which could otherwise conflict forever."""
+        """Run a request that is about ApiFault objects themselves, without injecting faults into it.
+
+        While the request changes an existing ApiFault, this server does not update that fault's counters, because
+        those updates could make the request conflict forever.
+        """
         async with contextlib.AsyncExitStack() as locks:
             if request.resource.kind is API_FAULT and request.verb in WRITES and request.verb != "create":
                 for fault in list(self._faults.values()):

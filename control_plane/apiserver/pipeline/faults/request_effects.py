@@ -86,10 +86,10 @@ async def fail(fault: ActiveFault, name: str, run: Handler, request: ApiRequest)
 
 
 async def _conflict(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Make a conditional write lose against another one, which rewrites the object unchanged.
+    """Fail a write that has a resourceVersion with 409 Conflict, if the fault fires. Otherwise run the request.
 
-    A real conflict always comes with a new resourceVersion and a watch event, and correct controllers rely on that
-    event to try again.
+    The object is first rewritten unchanged. A real conflict always comes with a new resourceVersion and a watch
+    event, and correct controllers rely on that event to try again.
     """
     served, store = request.resource, fault.context.store
     if request.verb == "delete":
@@ -130,7 +130,10 @@ async def lose_response(fault: ActiveFault, name: str, run: Handler, request: Ap
 
 
 async def cut_off(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Count a write and run it, unless a concurrent write has just become the client's last."""
+    """Apply a cutOff fault, which cuts a client off after a chosen write: count this write and run it.
+
+    Raises ConnectionDropped instead if the fault has just fired on a concurrent write of the same client.
+    """
     if _changes_state(request) and not await fault.fires(request, request.namespace, name) and fault.is_in_effect:
         raise ConnectionDropped(fault.name)
     return await run(request)

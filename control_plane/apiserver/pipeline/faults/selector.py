@@ -36,7 +36,10 @@ class FaultSelector:
         self.counts_events = rules.counts_events(spec)
 
     def selects_client(self, request: ApiRequest) -> bool:
-        """Return whether the fault applies to the request's client. The cluster's components must be named."""
+        """Return whether the fault applies to the request's user and user agent.
+
+        The cluster's own components are affected only if the fault names them explicitly.
+        """
         user, user_agent = client_of(request)
         if self._user_agent not in user_agent.lower():
             return False

@@ -15,18 +15,23 @@ PREFIX: Final = REGISTRY_PREFIX + "argosy/fault-injectors/"
 
 
 async def register(store: EtcdStorage, server: str) -> None:
-    """Add a server to the list if it is missing. Raises ApiError if etcd is unavailable."""
+    """Add an API server to the list in etcd of those that must confirm ApiFaults. Raises ApiError if etcd is
+    unavailable.
+    """
     with contextlib.suppress(RevisionConflict):
         await store.create(PREFIX + server, b"1")
 
 
 async def unregister(store: EtcdStorage, server: str) -> None:
-    """Remove a server from the list if it is there. Raises ApiError if etcd is unavailable."""
+    """Remove an API server, if present, from the list in etcd of those that must confirm ApiFaults.
+
+    Raises ApiError if etcd is unavailable.
+    """
     if stored := await store.read(PREFIX + server):
         with contextlib.suppress(RevisionConflict):
             await store.remove(stored.key, stored.revision)
 
 
 async def list_registered(store: EtcdStorage) -> set[str]:
-    """Return the names of the servers on the list. Raises ApiError if etcd is unavailable."""
+    """Return the names of the API servers that must confirm ApiFaults. Raises ApiError if etcd is unavailable."""
     return {item.key.removeprefix(PREFIX) async for page in store.iter_pages(PREFIX) for item in page.items}

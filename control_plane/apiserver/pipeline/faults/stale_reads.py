@@ -20,12 +20,15 @@ from argosy.objects.errors import ApiError
 
 
 def view_revision(fault: ActiveFault) -> int:
-    """Return the revision that the fault's stale view shows."""
+    """Return the past etcd revision from which a staleRead fault serves reads."""
     return int(fault.options.get("resourceVersion") or fault.start_revision)
 
 
 async def read_stale(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Serve a get, a list or the initial state of a watch from the fault's view, if the request allows that."""
+    """Serve a get, a list or the initial state of a watch from the past revision that a staleRead fault selects.
+
+    If the request does not allow a stale result, or the fault does not fire, `run` serves it normally.
+    """
     options, view = request.options, view_revision(fault)
     if request.verb != "get":
         list_options.validate(options, watch=request.verb == "watch")

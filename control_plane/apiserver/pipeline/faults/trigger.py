@@ -15,7 +15,7 @@ MAX_FIRINGS: Final = 10
 
 
 def duration_of(options: JsonObject) -> float:
-    """Return the field `duration` in seconds, or infinity if it is not set."""
+    """Return the `duration` field of an ApiFault's options in seconds, or infinity if it is not set."""
     return durations.parse_go_duration(options["duration"]) if options.get("duration") else math.inf
 
 
@@ -43,7 +43,11 @@ def _after(timestamp: str | None, seconds: float) -> float:
 
 
 def count_match(spec: JsonObject, status: JsonObject, firing: JsonObject, now_s: float) -> JsonObject:
-    """Return the status after one more match, which `firing` describes. If it fires, `fired` is one higher."""
+    """Return an ApiFault's status after counting one more matching request or watch event.
+
+    If the fault's trigger fires on this match, `fired` is one higher and `firing`, which describes the request, is
+    added to `firings`.
+    """
     trigger, matched = spec.get("trigger") or {}, status.get("matched", 0) + 1
     status = {**status, "matched": matched}
     if matched < (trigger.get("nth") or 1) or _draw(trigger.get("seed") or 0, matched) >= trigger.get(
@@ -58,11 +62,11 @@ def count_match(spec: JsonObject, status: JsonObject, firing: JsonObject, now_s:
 
 
 def _draw(seed: int, match: int) -> float:
-    """Return a number in [0, 1) that depends only on the seed and the number of the match."""
+    """Return a reproducible pseudo-random number in [0, 1) for the `match`-th request that matches a fault."""
     return int.from_bytes(hashlib.sha256(f"{seed}/{match}".encode()).digest()[:6]) / (1 << 48)
 
 
 def with_condition(status: JsonObject, type_: str, reason: str, message: str, now_s: float) -> JsonObject:
-    """Return the status with a true condition."""
+    """Return a copy of an ApiFault's status in which the condition `type_` is True."""
     condition = {**conditions.new_condition(type_, True, rfc3339(now_s), reason), "message": message}
     return {**status, "conditions": conditions.with_condition(status.get("conditions", ()), condition)}

@@ -27,7 +27,10 @@ MergeFunction = Callable[[HandlerContext, JsonObject, JsonObject], JsonObject]
 
 
 async def serve_partial_update(context: HandlerContext, request: ApiRequest, merge: MergeFunction) -> ObjectResult:
-    """Serve a get, update, patch or apply of a subresource whose writable fields `merge` selects."""
+    """Serve a get, update, patch or apply of a subresource that can write only some fields of its object.
+
+    `merge` takes the submitted object and the stored one, and returns the stored one with those fields replaced.
+    """
     served = request.resource
     if request.verb == "get":
         return await build_object_result(served, await context.get_latest(request))

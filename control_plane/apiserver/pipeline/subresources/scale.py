@@ -77,7 +77,11 @@ async def _scale(context: HandlerContext, request: ApiRequest, sent: JsonObject,
 
 
 async def _apply(context: HandlerContext, request: ApiRequest, applied: JsonObject, old: CacheEntry) -> JsonObject:
-    """Apply a Scale as a configuration of its parent that sets, and so owns, only the replicas."""
+    """Server-side apply a Scale to its workload, and return the admitted and validated workload, ready to be stored.
+
+    The Scale is applied as a configuration of the workload that sets only the replicas, so its field manager owns
+    only that field.
+    """
     check_preconditions(request, applied, old)
     served = request.resource
     compiled = context.schemas.for_kind(served.group, served.version, served.kind.kind)

@@ -63,13 +63,18 @@ async def preconvert_entries(served: ServedResource, entries: Iterable[CacheEntr
 
 
 async def entry_in_working_version(served: ServedResource, entry: CacheEntry) -> CacheEntry:
-    """Return the entry that handlers work on: the storage version, or for custom resources the requested one."""
+    """Return a cache entry in the API version in which the verb handlers process it.
+
+    That is the storage version for built-in kinds, and the requested version for custom resources.
+    """
     return (
         entry if served.custom_codec is None else await served.custom_codec.convert_entry(entry, served.api_version)
     )
 
 
 class EncodedObject(NamedTuple):
+    """An object that is ready to be written to etcd, with its storage version and the bytes to store."""
+
     obj: JsonObject
     """The object in the version that the handler worked on."""
     storage_obj: JsonObject

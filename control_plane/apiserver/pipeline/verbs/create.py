@@ -52,10 +52,10 @@ async def create_object(
     *,
     record_managed_fields: bool = True,
 ) -> ObjectResult:
-    """Admit, validate and store a decoded object in the storage version. This takes ownership of `obj`.
+    """Admit, validate and store a new object, which is already decoded in the storage version. `obj` may be modified.
 
-    `decode_again` returns a fresh copy in the rare case that a generated name is taken, which saves every other
-    create a copy. Raises ApiError if the object is rejected or already exists.
+    If a name generated from generateName is taken, `decode_again` supplies an unmodified object for the next attempt.
+    That is rare, so `obj` is not copied in advance. Raises ApiError if the object is rejected or already exists.
     """
     if request.resource.custom_codec is not None and request.resource.custom_codec.terminating:
         message = "create not allowed while custom resource definition is terminating"

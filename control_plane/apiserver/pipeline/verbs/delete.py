@@ -219,7 +219,10 @@ def _check_preconditions(request: ApiRequest, options: DeleteOptions, entry: Cac
 async def _remove(
     context: HandlerContext, kind: Kind, key: str, entry: CacheEntry, options: DeleteOptions
 ) -> CacheEntry:
-    """Remove the object and return its last state, at the deletion's revision if the kind returns the object."""
+    """Delete the object from etcd, unless this is a dry run, and return its last state.
+
+    If the kind's delete response contains the object, that state carries the deletion's resourceVersion.
+    """
     if options.dry_run:
         return entry
     revision = await context.store.remove(key, entry.revision, context.allocator.plan_delete(entry.obj))

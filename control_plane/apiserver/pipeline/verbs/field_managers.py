@@ -109,10 +109,12 @@ def _record(
 
 
 def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema) -> bool:
-    """Return whether the fields that this write cannot change still match their schema types.
+    """Return whether the submitted fields that this write ignores, such as status, are unchanged or of the right
+    type.
 
-    The strategy resets a custom resource's status, so an invalid one causes no error. Upstream reads the object as it
-    was sent, however, and then drops managedFields (apimachinery `managedfields/internal/fieldmanager.go`).
+    An invalid status of a custom resource causes no error, because it is reset. Upstream, however, reads the object
+    as it was sent, and drops managedFields if it does not match the schema (apimachinery
+    `managedfields/internal/fieldmanager.go`).
     """
     return all(
         new[key] == before.get(key) or matches_type(new[key], compiled.type.fields[key].type)

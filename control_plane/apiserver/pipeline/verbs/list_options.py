@@ -90,7 +90,10 @@ def _watch_failures(options: ListOptions) -> list[FieldError]:
 
 
 def encode_continue_token(revision: int, start: str) -> str:
-    """Return a continue token that resumes after the cache key `start` at `revision`, or the latest if -1."""
+    """Return a continue token for the list page that follows the cache key `start`.
+
+    The list continues at `revision`, or at the latest revision if that is -1.
+    """
     body = orjson.dumps({"v": CONTINUE_TOKEN_VERSION, "rv": revision, "start": start + "\0"})
     return base64.urlsafe_b64encode(body).rstrip(b"=").decode()
 

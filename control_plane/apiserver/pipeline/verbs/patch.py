@@ -87,11 +87,10 @@ def apply_patch(request: ApiRequest, parsed: Patch, compiled: CompiledSchema, pr
 
 
 def _without_unpatched_parts(request: ApiRequest, parsed: Patch, present: JsonObject) -> JsonObject:
-    """Return the object without the unpatched parts that `admit_and_validate_update` restores from the old object
-    anyway.
+    """Return the object to be patched without managedFields and, for a status patch, without its spec.
 
-    These are managedFields and, for a status patch, the spec. They make up most of a pod and need no copying or
-    checking.
+    Each is left out only if the patch does not touch it, and `admit_and_validate_update` restores it from the old
+    object. They make up most of a pod, so this saves copying and checking them.
     """
     if (
         parsed.merge_document is None

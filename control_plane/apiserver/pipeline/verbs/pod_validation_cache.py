@@ -25,10 +25,10 @@ _TOKEN_VOLUME: Final = re.compile(
 
 
 def validation_cache_key(pod: JsonObject) -> bytes | None:
-    """Return a cache key: the serialized pod without the values that the server generates for each pod.
+    """Return a key that is equal for pods that validate alike: the pod's JSON without server-generated values.
 
-    Return None if the pod is large or its name affects validation. The name does if it is not a valid host name, or
-    if it becomes part of the PVC names of ephemeral volumes.
+    Return None if the result must not be cached, because the pod is large or its name affects validation. The name
+    matters if it is not a valid host name, or if it becomes part of the PVC names of ephemeral volumes.
     """
     metadata = pod["metadata"]
     if names.check_dns_label(metadata.get("name") or ""):

@@ -110,7 +110,10 @@ async def _from_cache(
 def _take_page(
     request: ApiRequest, found: Iterator[CacheEntry], limit: int
 ) -> tuple[list[CacheEntry], CacheEntry | None]:
-    """Return the entries that fit within `limit` (0 is unlimited) and the byte limit, and the next entry if any."""
+    """Take one page of a list from `found`, and return (its entries, the first entry of the next page or None).
+
+    The page has at most `limit` entries (0 is unlimited) and respects the request's `limit_bytes`.
+    """
     limit_bytes = request.options.limit_bytes
     if not limit_bytes:
         return list(islice(found, limit) if limit > 0 else found), next(found, None)

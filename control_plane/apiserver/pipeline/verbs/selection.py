@@ -15,6 +15,8 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class SelectionPredicate:
+    """A request's parsed label and field selectors, with the functions that test objects against them."""
+
     labels: selectors.Selector
     fields: field_selectors.FieldSelector
     match: Callable[[JsonObject], bool] | None
@@ -28,6 +30,7 @@ class SelectionPredicate:
     namespace: str
 
     def exact_field_value(self, field: str) -> str | None:
+        """Return the single value that the field selector requires for `field`, or None if there is none."""
         return self.fields.required_value(field)
 
 

@@ -157,7 +157,10 @@ async def admit_and_validate_update(
 
 @contextmanager
 def _showing_resource_version(new: JsonObject, old: CacheEntry) -> Iterator[None]:
-    """Give the new object the resourceVersion that it replaces, which webhooks and policies expect to see."""
+    """Set the new object's resourceVersion to the old one's for the duration of the `with` block.
+
+    Admission webhooks and policies expect to see it there.
+    """
     new["metadata"]["resourceVersion"] = str(old.revision)
     yield
     new["metadata"].pop("resourceVersion", None)
@@ -322,8 +325,10 @@ async def replace_in_etcd(
     old: CacheEntry,
     claims: Allocations = NO_ALLOCATIONS,
 ) -> CacheEntry:
-    """Replace `old` in etcd. Raises RevisionConflict if it is stale, or ClaimTaken if an IP or port is already
-    allocated.
+    """Replace the object `old` in etcd with `encoding`, and return the new cache entry.
+
+    `claims` holds the Service IPs and ports to allocate or release in the same transaction. Raises RevisionConflict
+    if `old` is stale, or AllocationConflict if an IP or port is already allocated.
     """
     key = served.cache.prefix + old.key
     replace = partial(context.store.replace, key, revision=old.revision, allocations=claims)

@@ -96,6 +96,7 @@ async def _error_event(error: errors.ApiError) -> AsyncIterator[Sequence[WatchIt
 
 
 def build_bookmark(request: ApiRequest, revision: int, *, initial_end: bool = False) -> WatchItem:
+    """Return a BOOKMARK watch event for `revision`. `initial_end` marks it as the end of the initial events."""
     metadata: JsonObject = {"resourceVersion": str(revision), "creationTimestamp": None}
     if initial_end:
         metadata["annotations"] = {INITIAL_EVENTS_END_ANNOTATION: "true"}
@@ -162,6 +163,7 @@ async def _batches(
 
 
 def split_into_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[CachedEvent]]:
+    """Group watch events into batches that are limited by MAX_BATCH_ITEMS and MAX_BATCH_BYTES."""
     following: list[CachedEvent] = []
     while following := [*following, *islice(items, MAX_BATCH_ITEMS - len(following))]:
         count = count_within((len(item.entry.raw) for item in following), MAX_BATCH_BYTES)
@@ -219,10 +221,10 @@ def _revision(item: CachedEvent) -> int:
 
 
 def _safe_revision(context: HandlerContext, watcher: CacheWatcher, last: int) -> int:
-    """Return the revision that a bookmark can safely report.
+    """Return the revision that a watch's next bookmark can report without making its client skip events.
 
-    This is the caches' revision, or `last` if events are still unsent or the caches have not yet completed that
-    revision.
+    This is the watch caches' current revision. It is `last` instead if the watcher still has unsent events, or if
+    `last` is newer.
     """
     return last if watcher.pending_count else max(last, context.feeder.revision)
 

@@ -130,7 +130,11 @@ class PolicyValidation(FieldValidationPlugin):
         return [errors.forbidden_field("spec.paramRef", detail)]
 
     def _can_read_params(self, user: User, verb: str, kind: JsonObject | None, namespace: str, name: str) -> bool:
-        """Return whether the user may read the parameters, or all resources if their kind is unknown."""
+        """Return whether the user may perform `verb` on an admission policy's parameter objects, whose paramKind is
+        `kind`.
+
+        If that kind is not known, the user needs the permission on all resources (`*`).
+        """
         if MASTERS_GROUP in user.groups:
             return True
         group, resource = "*", "*"
@@ -216,7 +220,10 @@ def _expression_errors(spec: JsonObject, expressions: ExpressionCompiler) -> lis
 
 
 def _patch_checker(text: str, variables: VariableExpressions, with_params: bool) -> CelTypeChecker:
-    """Return a Checker for one mutation expression, with the object types that it constructs."""
+    """Return a CEL type checker for the mutation expression `text`, with the policy's variables declared.
+
+    It also knows the object types that the expression constructs, such as `Object.spec`.
+    """
     checker = CelTypeChecker(params=with_params, patch=text, composed=True)
     for name, expression in variables.items():
         with contextlib.suppress(CelError):  # The error is already reported for the variable.

@@ -67,7 +67,10 @@ def _error_message(check: Callable[..., None], *arguments: object) -> str:
 
 
 def _types(spec: JsonObject, resources: ResourceRegistry) -> list[ServedResource]:
-    """Return up to MAX_TYPES_CHECKED resources that the rules name without wildcards, ignoring subresources."""
+    """Return the resources against which to type-check a policy: up to MAX_TYPES_CHECKED that its resourceRules name.
+
+    Wildcards and subresources are ignored.
+    """
     found: dict[tuple[str, str, str], ServedResource] = {}
     for rule in (spec.get("matchConstraints") or {}).get("resourceRules") or ():
         groups, versions = rule.get("apiGroups") or (), rule.get("apiVersions") or ()

@@ -98,7 +98,10 @@ class _RequestValidation:
             self._attributes.add_audit_annotation(key, ", ".join(values))
 
     async def evaluate(self, invocation: PolicyInvocation) -> None:
-        """Evaluate one invocation and record its outcome. Raises ApiError if its input cannot be built."""
+        """Evaluate one policy with one binding and parameter object, and record its failures and audit annotations.
+
+        Raises ApiError if the CEL variables cannot be built.
+        """
         if invocation.config_error:
             self._misconfigured(invocation, invocation.config_error)
             return
@@ -121,7 +124,11 @@ class _RequestValidation:
             found[value[:MAX_ANNOTATION_CHARS]] = None
 
     async def _params_data(self, served: ServedResource, params: JsonObject | None) -> tuple[BoundVariables, int]:
-        """Return the CEL input and the number of values in it. Raises ApiError or CelError if conversion fails."""
+        """Return (CEL input, number of values in it) for the request in the API version of `served`, with these
+        `params`.
+
+        The number is used for cost accounting. Raises ApiError or CelError if a conversion fails.
+        """
         version = served.api_version
         if params is None and version in self._data:
             return self._data[version]

@@ -43,6 +43,7 @@ class Webhook:
 
     @property
     def uid(self) -> tuple[str, str]:
+        """The (configuration name, webhook name) pair that identifies this webhook."""
         return self.configuration_name, self.name
 
     @property
@@ -52,7 +53,9 @@ class Webhook:
 
 @dataclass(frozen=True)
 class WebhookMatch:
-    """A webhook that matches a request, and the resource version in which it matches."""
+    """A webhook that matches a request, and the requested resource in the API version that the webhook's rules
+    name.
+    """
 
     hook: Webhook
     served: ServedResource
@@ -94,9 +97,10 @@ class WebhookIndex:
     def match(
         self, hook: Webhook, attributes: AdmissionAttributes, namespace: Mapping[str, str] | None
     ) -> WebhookMatch | None:
-        """Match a webhook's rules and selectors, but not its match conditions, and return None if they fail.
+        """Return the webhook with the API version in which it matches the request, or None if it does not match.
 
-        `namespace` holds the labels of the request's namespace.
+        This checks its rules and selectors, but not its CEL match conditions. `namespace` holds the labels of the
+        request's namespace.
         """
         if namespace is not None and not hook.namespace_selector.matches(namespace):
             return None

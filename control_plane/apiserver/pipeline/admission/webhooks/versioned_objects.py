@@ -64,10 +64,11 @@ class VersionConverter:
         *,
         strict: bool = False,
     ) -> bool:
-        """Replace the request's object with `patched`, the mutated form of `versioned`, and return whether it
-        changed.
+        """Store the result of a webhook's or policy's mutation in `attributes.obj`, and return whether that changed
+        it.
 
-        `strict` rejects unknown fields in built-in kinds. Raises ApiError if `patched` is invalid.
+        `versioned` is the object as it was presented, in the API version of `served`, and `patched` is its mutated
+        form. `strict` rejects unknown fields in built-in kinds. Raises ApiError if `patched` is invalid.
         """
         obj = attributes.obj
         assert obj is not None
