@@ -90,9 +90,10 @@ def _endpoints(service: JsonObject, slices: Iterable[JsonObject], base: str) -> 
 def _endpoint(
     ip: str, endpoint: JsonObject, ports: Sequence[JsonObject], base: str, headless: bool
 ) -> Iterator[Record]:
-    """Yield an endpoint's records. Its name is the pod's hostname if one is set, or else derived from its IP.
+    """Yield the DNS records of one endpoint address of the Service whose DNS name is `base`.
 
-    The Service's own name leads to the endpoint only if the Service is `headless`.
+    The endpoint's own name starts with the pod's hostname if one is set, and is otherwise derived from its IP. The
+    Service's name resolves to the endpoint only if the Service is `headless`.
     """
     hostname = str(endpoint.get("hostname") or "")
     name = f"{names.normalize_name(hostname) if hostname else names.ip_to_label(ip)}.{base}"

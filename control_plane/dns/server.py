@@ -137,7 +137,10 @@ class DnsServer:
         task.add_done_callback(self._tasks.discard)
 
     def _dial_targets(self, server: UpstreamServer, protocol: str) -> list[UpstreamServer]:
-        """Return the addresses to dial for a resolver, or none for the cluster's own, so that queries cannot loop."""
+        """Return the addresses to which queries for an upstream resolver are sent.
+
+        The list is empty if the resolver is this cluster's own DNS server, so that queries cannot loop.
+        """
         return [] if self._is_own_server(server) else self._addresses.resolve_endpoints(server, protocol)
 
     def _is_own_server(self, server: UpstreamServer) -> bool:

@@ -254,7 +254,10 @@ def _rotate(found: Sequence[Record], rng: Rng) -> list[Record]:
 
 
 def to_resource_record(record: Record, ttl_s: int, owner: Name, services: int = 1) -> ResourceRecord:
-    """Convert a Record to a ResourceRecord. `services` is the number of SRV records that share a weight of 100."""
+    """Convert a cluster DNS record to a message's ResourceRecord whose name is `owner`.
+
+    `services` is the number of SRV records in the answer, among which a total weight of 100 is divided.
+    """
     kind = RdataType[record.type]
     data: Rdata | bytes
     match record.type:

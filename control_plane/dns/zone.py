@@ -114,7 +114,10 @@ class ClusterZone:
         return self._pod(name, kind)
 
     def _look_up_port(self, name: str, srv_name: str, kind: str) -> LookupResult:
-        """Look up a named port, which also has the addresses of its SRV targets."""
+        """Answer a query of type `kind` for a Service's named port, whose SRV records are indexed under `srv_name`.
+
+        An A or AAAA query for such a name returns the addresses of the SRV records' targets.
+        """
         entry = self._entries.get(srv_name)
         if entry is None:
             return LookupResult(LookupOutcome.NXDOMAIN)

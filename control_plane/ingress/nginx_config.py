@@ -107,7 +107,7 @@ class HostNetworkInfo:
 
 @dataclass(frozen=True)
 class ExtraConfig:
-    """Extra configuration for what nginx serves besides Ingresses: text before, inside and after the `inside_http`
+    """Additional nginx configuration, such as that for Gateways: text to put before, inside and after the `http`
     block.
     """
 
@@ -224,7 +224,11 @@ def _server(
     machine: HostNetworkInfo,
     redirect: str = "",
 ) -> Iterator[str]:
-    """Yield a server block. It serves plain HTTP if `redirect`, the HTTPS redirect target, is given, else HTTPS."""
+    """Yield the nginx server block for one host.
+
+    If `redirect` is given, the block serves plain HTTP, and `redirect` is the target of its redirects to HTTPS.
+    Otherwise the block serves HTTPS.
+    """
     yield "  server {"
     yield from (f"    listen {each};" for each in listen)
     yield from (f"    server_name {name};" for name in names)
@@ -248,10 +252,11 @@ def _server(
 
 
 def _tls_reject_server(hosts: Sequence[tuple[str, Sequence[str]]], listen: Sequence[str]) -> Iterator[str]:
-    """Yield a server that rejects TLS for hosts without a certificate, which a wildcard or default would get.
+    """Yield an nginx server block that rejects TLS handshakes for the hosts that have no certificate.
 
-    One server covers them all, because each costs nginx a TLS context and a thousand would dominate the reload time.
-    The 421 is for requests that arrive on a connection established for another host.
+    Without it, a wildcard or default server would handle those hosts. One block covers them all, because each block
+    costs nginx a TLS context and a thousand would dominate the reload time. It responds with 421 to requests that
+    arrive on a connection established for another host.
     """
     if hosts:
         yield "  server {"

@@ -119,11 +119,16 @@ def sends_forwarded_prefix(location: Location) -> bool:
 
 
 def forwarded_prefix_key(location: Location) -> str:
+    """Return the hash that names the nginx variable holding this location's X-Forwarded-Prefix value."""
     return hashlib.sha256(f"{location.rewrite[0]} {location.options.prefix_header}".encode()).hexdigest()[:16]
 
 
 def render_prefix_map(location: Location) -> str:
-    """Return the map that fills the path's capture groups into the prefix. It must be read before the rewrite."""
+    """Return the nginx map that computes the X-Forwarded-Prefix value, filling in capture groups from the request
+    path.
+
+    The map's variable must be read before the path is rewritten.
+    """
     pattern, value = quote(f"~{location.rewrite[0]}"), quote(location.options.prefix_header)
     return f'  map $uri $prefix_{forwarded_prefix_key(location)} {{ default ""; {pattern} {value}; }}'
 
@@ -131,8 +136,10 @@ def render_prefix_map(location: Location) -> str:
 def _auth_directives(
     auth: ExternalAuth, auth_locations: AuthLocations, headers: dict[str, str], response_lines: list[str]
 ) -> Iterator[str]:
-    """Yield the auth_request directives, and add to the request `headers` and the response directives
-    `response_lines`.
+    """Yield the auth_request directives for a route that uses external authentication.
+
+    As a side effect, add to `headers` the auth server's response headers that are passed to the backend, and add to
+    `response_lines` the directive that passes its cookie to the client.
     """
     yield f"if ($http_{LOOP_GUARD_HEADER.lower().replace('-', '_')}) {{ return 508; }}"
     yield f"auth_request {auth_locations.subrequest_path};"

@@ -193,7 +193,9 @@ class NginxProcess:
         return self._passwords
 
     def _sweep(self, *served: str) -> None:
-        """Remove the files that none of these configurations refers to."""
+        """Delete the certificate and password files that none of the nginx configuration texts in `served` refers
+        to.
+        """
         for folder in (self._tls, self._passwords):
             with contextlib.suppress(FileNotFoundError):
                 for name in os.listdir(folder):

@@ -67,7 +67,10 @@ def parse_path_match(item: JsonObject, options: IngressOptions) -> PathMatch:
 
 
 def blocked_path_match(item: JsonObject) -> PathMatch:
-    """Return a match for everything a refused path could mean, so that another Ingress's `/` does not serve it."""
+    """Return a match for every request that an invalid Ingress path might have been meant to cover.
+
+    The caller blocks these requests, so that they do not fall through to another Ingress's `/`.
+    """
     text, exact = _text(item), item.get("pathType") == "Exact"
     plain = text if exact else text.removesuffix(CAPTURE_REST_SUFFIX)
     path = None if path_expressions.looks_like_regex(plain) else _decode(plain)

@@ -41,7 +41,9 @@ class RejectionTracker:
         text: Callable[[RoutingTable], str],
         own_text: Callable[[RoutingTable], str] | None = None,
     ) -> None:
-        """`text` renders nginx's whole configuration, and `own_text` only the part for Ingresses."""
+        """Create the tracker. `text` renders nginx's whole configuration, and `own_text` only the part for
+        Ingresses.
+        """
         self._nginx = nginx
         self._text = text
         self._own_text = own_text or text
@@ -89,7 +91,11 @@ class RejectionTracker:
         return [item for item in chosen if item is not None]
 
     def _last_accepted(self, ingress: JsonObject) -> JsonObject | None:
-        """Return the Ingress's last accepted version, with its current annotations if their protection differs."""
+        """Return the last version of the Ingress that nginx accepted, or None if there is none.
+
+        If the Ingress now has different, non-empty access control annotations, that version gets the current
+        annotations, so that it is not served without the new restrictions.
+        """
         uid, annotations = meta.uid(ingress), meta.annotations(ingress)
         before = self._accepted.get(uid)
         if before is None or access_control.access_control_annotations(
@@ -126,10 +132,10 @@ class RejectionTracker:
 
 
 async def find_rejected_objects(ingresses: Sequence[JsonObject], check: ConfigCheck) -> list[tuple[JsonObject, str]]:
-    """Return the objects that nginx rejects on their own, or else one that conflicts with earlier ones, with errors.
+    """Find the objects whose configuration nginx rejects, and return each with nginx's error message.
 
-    This bisects, so finding one among a thousand costs as much as three or four full checks. It may not find them
-    all.
+    If no object is rejected on its own, return one that conflicts with earlier ones. The search bisects, so finding
+    one among a thousand costs as much as three or four full checks. It may not find them all.
     """
     why = await check(ingresses)
     if not why:

@@ -174,13 +174,16 @@ class _ParsedIngress:
         return [str(rule.get("host") or "") for rule in self.rules]
 
     def closed_hosts(self) -> set[str]:
-        """Return the hosts to close entirely, because this Ingress requests host-wide protection that was refused."""
+        """Return the hosts on which all requests must be refused because of this Ingress.
+
+        These are the hosts of its rules if it has a host-wide access control annotation that cannot be applied.
+        """
         return set(self.rule_hosts()) if access_control.applies_to_whole_host(self.rejections) else set()
 
 
 class _TableBuilder:
     def __init__(self, endpoints: EndpointLookup, files: SecretFileLookup, closed: AbstractSet[str]) -> None:
-        """`closed` holds the hosts that no Ingress may serve."""
+        """Start an empty routing table. `closed` holds the hosts that no Ingress may serve."""
         self._endpoints = endpoints
         self._files = files
         self._closed = closed
@@ -214,7 +217,11 @@ class _TableBuilder:
                 parsed.warnings.append(f"host {host!r} uses the certificate of another Ingress")
 
     def prepare(self, parsed: _ParsedIngress) -> None:
-        """Apply the host-wide settings that paths depend on: fallback and client certificates, and expressions."""
+        """Apply the Ingress's host-wide settings, which must be known before any path is added.
+
+        These are the fallback TLS certificate, client certificate authentication, and whether the host's paths are
+        regular expressions.
+        """
         for host in parsed.secured:
             self._secure_anyhow(host)
         for rule, host in zip(parsed.rules, parsed.rule_hosts(), strict=True):
@@ -321,7 +328,11 @@ class _TableBuilder:
         return server.locations.setdefault(location.path_match.key(by_expression=server.uses_regex_paths), location)
 
     def _location(self, parsed: _ParsedIngress, server: VirtualHost, item: JsonObject) -> Location | None:
-        """Return the location for one Ingress path, or None if the path is invalid and unprotected."""
+        """Return the nginx location for one Ingress path.
+
+        An invalid path yields None. If the Ingress has access control annotations, it yields a location that blocks
+        all requests instead.
+        """
         try:
             place = paths.parse_path_match(item, parsed.options)
         except PathError as error:

@@ -23,6 +23,8 @@ WORKER_READ_FILE_KINDS: Final = (HTPASSWD_FILE, PASSWORD_MAP_FILE)
 
 
 class SecretFile(NamedTuple):
+    """Identifies a file for nginx by its kind of content and by the Secret that the content comes from."""
+
     kind: str
     namespace: str
     secret: str

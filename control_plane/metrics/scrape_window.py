@@ -38,7 +38,7 @@ class NodeScrape:
 
 @dataclass(frozen=True)
 class ResourceUsage:
-    """The usage of a container or a node between `at_s - window_s` and `timestamp_s`."""
+    """The CPU and memory usage of a container or a node during the `window_s` seconds that end at `at_s`."""
 
     at_s: float
     window_s: float
@@ -69,7 +69,9 @@ class _PartialPoint:
 
 
 def build_scrape(samples: Iterable[Sample]) -> NodeScrape:
-    """Collect a node's samples into a Scrape, skipping negative, non-finite and incomplete values."""
+    """Collect one kubelet's Prometheus samples into a NodeScrape, skipping negative, non-finite and incomplete
+    values.
+    """
     node = _PartialPoint()
     containers: dict[tuple[str, str, str], _PartialPoint] = {}
     for sample in samples:
@@ -95,6 +97,9 @@ def build_scrape(samples: Iterable[Sample]) -> NodeScrape:
 
 
 def usage_between(old: MetricsPoint | None, new: MetricsPoint | None) -> ResourceUsage | None:
+    """Return the usage between two measurements, or None if one is missing, `new` is not later, or the CPU counter
+    was reset.
+    """
     if old is None or new is None or new.timestamp_s <= old.timestamp_s or new.cpu_s < old.cpu_s:
         return None
     window_s = new.timestamp_s - old.timestamp_s

@@ -15,7 +15,7 @@ class DefaultSelector:
     """A callable that returns a pod's default spread selector, using informers for Services and controllers."""
 
     def __init__(self, services: Informer, controllers: dict[str, Informer]) -> None:
-        """`controllers` maps the kind in an owner reference to its informer."""
+        """Store the informers. `controllers` maps each owner kind, such as ReplicaSet, to its informer."""
         self._services = services
         self._controllers = controllers
         self._last: tuple[JsonObject, tuple[Requirement, ...]] = ({}, ())

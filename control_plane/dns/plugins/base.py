@@ -54,6 +54,7 @@ class PluginSetup:
     env: PluginEnvironment
 
     def single_directive(self) -> Directive:
+        """Return the plugin's only directive in this server block. Raises CorefileError if there is more than one."""
         if len(self.directives) > 1:
             raise self.directives[1].error(
                 f"allowed only once per server block, and already used at {self.directives[0].location}"

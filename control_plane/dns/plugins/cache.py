@@ -164,7 +164,10 @@ def _key(question: wire.Question) -> _Key:
 
 
 def _ttl_s(reply: Message, store: _Store) -> int:
-    """Return how long to cache a response. A denial needs an SOA for that, or gets 0 (RFC 2308, section 5)."""
+    """Return how many seconds to cache a response: its lowest TTL, clamped to the bounds of `store`.
+
+    A negative response (NXDOMAIN or NODATA) without an SOA record gets 0 (RFC 2308, section 5).
+    """
     negative = [record.data.minimum for record in reply.authority if isinstance(record.data, SOA)]
     if store.name == "denial" and not negative:
         return 0

@@ -76,7 +76,10 @@ class RewritePlugin:
 
 
 def _rule(item: Directive) -> tuple[RewriteRule, bool]:
-    """Parse a rule, whose words may continue in a block, and return it with whether a match stops processing."""
+    """Parse a `rewrite` directive, whose arguments may continue in a block.
+
+    Return the rule, and whether later rules are skipped once it matches (`stop`, as opposed to `continue`).
+    """
     words = [*item.arguments, *(word for option in item.options for word in option.tokens)]
     mode = words.pop(0).lower() if words and words[0].lower() in ("stop", "continue") else "stop"
     field = words.pop(0).lower() if words else ""
@@ -87,7 +90,11 @@ def _rule(item: Directive) -> tuple[RewriteRule, bool]:
 
 
 def _match(item: Directive, words: list[str], count: int) -> tuple[str, list[str]]:
-    """Return the match type and the words after it. With exactly `count` words, the type defaults to exact."""
+    """Split a rewrite rule's `words` into its match type, such as `exact` or `regex`, and its arguments.
+
+    `count` is the number of arguments that the rule takes. If there are exactly that many words, the match type is
+    `exact`.
+    """
     if len(words) == count:
         return "exact", words
     if len(words) < count or words[0].lower() not in MATCH_TYPES:

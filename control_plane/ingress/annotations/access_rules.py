@@ -18,6 +18,7 @@ _REALM: Final = re.compile(r'[^"$\\\x00-\x1f\x7f]*')
 
 
 def parse_access_rules(reader: AnnotationReader) -> tuple[str, ...]:
+    """Return the nginx directives for an Ingress's source IP range, basic auth and `satisfy` annotations."""
     lines = [f"deny {item}" for item in _ranges(reader, "denylist-source-range")]
     allowed = "allowlist-source-range"
     if not reader.get_str(allowed) and reader.get_str("whitelist-source-range"):

@@ -44,6 +44,7 @@ class SessionAffinity:
 
     @property
     def key(self) -> str:
+        """A hash of these settings, used in the names of their nginx upstreams and variables."""
         return _digest(repr(self))
 
 
@@ -83,7 +84,11 @@ def default_cookie_path(path: str) -> str:
 
 
 def render_affinity_blocks(sessions: SessionAffinity, keepalive_connections: int) -> Iterator[str]:
-    """Yield the upstreams and maps that define `$pod_KEY` (the session's pod) and `$cookie_KEY` (its cookie)."""
+    """Yield the nginx upstreams and maps that implement cookie-based session affinity for one route.
+
+    They define `$pod_KEY`, the pod that serves the request, and `$cookie_KEY`, the cookie to set. KEY is
+    `sessions.key`.
+    """
     key, cookie = sessions.key, sessions.cookie
     pods = {_digest(f"{sessions.upstream} {address}"): address for address in sessions.addresses}
     for number, (pod, address) in enumerate(pods.items()):

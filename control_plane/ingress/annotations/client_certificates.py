@@ -46,5 +46,7 @@ def parse_client_cert_auth(reader: AnnotationReader) -> ClientCertAuth | None:
 
 
 def render_subject_check(subject: str) -> str:
-    """Return the directive that responds with 403 if the certificate's subject does not match."""
+    """Return the nginx directive that responds with 403 unless the client certificate's subject matches the regex
+    `subject`.
+    """
     return f"if ($ssl_client_s_dn !~ {quote(subject)}) {{ return 403; }}"

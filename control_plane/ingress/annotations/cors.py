@@ -35,6 +35,7 @@ class CorsPolicy:
 
     @property
     def key(self) -> str:
+        """A hash of this policy, used in the names of its nginx variables."""
         return hashlib.sha256(repr(self).encode()).hexdigest()[:16]
 
 

@@ -59,7 +59,11 @@ def render_error_directives(pages: ResolvedErrorPages, number: int, module: str)
 def render_error_locations(
     pages: ResolvedErrorPages, number: int, service: tuple[str, str, str], headers: dict[str, str]
 ) -> Iterator[str]:
-    """Yield the locations that fetch `/` from the error backend, with headers describing the original request."""
+    """Yield one nginx location per error code, which fetches the error page from `/` on the error backend.
+
+    The request's headers describe the original request. `number` identifies the route, and `service` is the
+    (namespace, name, port) of the route's own Service.
+    """
     about = {
         "X-Format": "$http_accept",
         "X-Original-URI": "$request_uri",

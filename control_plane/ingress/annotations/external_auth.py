@@ -99,9 +99,10 @@ def _signin(reader: AnnotationReader) -> str:
 
 
 def render_uri_escaping_maps() -> Iterator[str]:
-    """Yield the maps that define `$escaped_request_uri`. nginx cannot URL-escape, so each map does one character.
+    """Yield the nginx maps that define `$escaped_request_uri`, the URL-escaped form of the request URI.
 
-    A space, which cannot occur in a URI, separates the escaped part from the rest.
+    nginx has no escaping function, so the maps form a chain in which each escapes one more character. In the
+    intermediate values a space, which cannot occur in a URI, separates the escaped part from the rest.
     """
     kept = f"[^{''.join(URI_ESCAPES)}]*"
     yield '  map "" $escaped_0 { default " $request_uri"; }'

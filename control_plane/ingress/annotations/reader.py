@@ -43,9 +43,13 @@ class AnnotationReader:
         """The reason why each rejected annotation cannot be applied, by full annotation name."""
 
     def warn(self, name: str, what: str) -> None:
+        """Add a warning that the annotation `name` has the problem `what`. The Ingress's routes are still served."""
         self.warnings.append(f"annotation {ANNOTATION_PREFIX}{name}: {what}")
 
     def reject(self, name: str, what: str) -> None:
+        """Record that the annotation `name` cannot be applied, for the reason `what`. The Ingress's routes then
+        respond with 503.
+        """
         self.rejections.setdefault(ANNOTATION_PREFIX + name, what)
 
     def has_annotation(self, name: str) -> bool:
@@ -78,6 +82,10 @@ class AnnotationReader:
         return text or default
 
     def get_matching(self, name: str, default: str, pattern: re.Pattern[str], what: str) -> str:
+        """Return the annotation's value if it fully matches `pattern`, and otherwise `default`.
+
+        An invalid or overlong value adds a warning that it is not a valid `what`.
+        """
         text = self.get_str(name)
         if text and (len(text) > MAX_VALUE_CHARS or not pattern.fullmatch(text)):
             self.warn(name, f"{text[:MAX_VALUE_CHARS]!r} is not a valid {what}")
@@ -99,7 +107,11 @@ class AnnotationReader:
         return path
 
     def get_optional_secret_file(self, name: str, kind: str) -> str:
-        """Return the file for the Secret that the annotation names, or "" if there is none, without rejecting it."""
+        """Return the path of the file written from the Secret that the annotation `name` refers to, or "" if there is
+        none.
+
+        Unlike `get_secret_file`, this does not reject the annotation if the Secret is unusable.
+        """
         space, _, secret = self.get_str(name).rpartition("/")
         return (
             self._files(SecretFile(kind, self.namespace, secret)) if secret and space in ("", self.namespace) else ""

@@ -25,10 +25,11 @@ class AddressPool:
         return ", ".join(map(str, self._networks))
 
     def addresses_of_slot(self, slot: int) -> list[str]:
+        """Return the IP address at the offset `slot` in each of the pool's CIDRs."""
         return [str(network[slot]) for network in self._networks]
 
     def slot_of_address(self, text: str) -> int:
-        """Return the slot of an IP address, or 0 if it is not a valid Gateway address."""
+        """Return an IP address's offset within its CIDR, or 0 if it is not an address that a Gateway can get."""
         try:
             address = ipaddress.ip_address(text)
         except ValueError:
@@ -38,9 +39,11 @@ class AddressPool:
 
 
 def assign_address_slots(gateways: Sequence[JsonObject], ranges: AddressPool) -> dict[str, int | Problem]:
-    """Return each Gateway's slot, or the reason it has none, by key. `gateways` must be sorted oldest first.
+    """Assign each Gateway a slot, which is the offset of its IP address within each of the pool's CIDRs.
 
-    A Gateway keeps the slot that it has. Then those that request a specific address are served, and then the rest.
+    Return the slot, or the reason why there is none, by Gateway key. `gateways` must be sorted oldest first. A
+    Gateway keeps the address in its status. Gateways that request a specific address are served next, and then the
+    rest.
     """
     found: dict[str, int | Problem] = {}
     holders: dict[int, str] = {}

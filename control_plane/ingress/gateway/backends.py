@@ -99,7 +99,10 @@ class BackendResolver:
             rivals.append(policy)
 
     def _read_trust(self, policy: BackendTlsPolicy) -> None:
-        """Set the policy's CA file. A policy with invalid or unsupported settings is refused and trusts no CA."""
+        """Set the BackendTLSPolicy's `ca_path` to the file of the CA certificates that it trusts.
+
+        A policy with invalid or unsupported settings gets a `rejection` instead, and trusts no CA.
+        """
         spec = meta.spec(policy.obj)
         validation = spec["validation"]
         known = validation.get("wellKnownCACertificates")

@@ -94,7 +94,9 @@ class InformerClusterView:
             self._changed()
 
     def reset_tracking(self) -> None:
-        """Clear the record of requested objects and files before building a new plan."""
+        """Forget which objects and certificate files were looked up, before the Gateway configuration is computed
+        again.
+        """
         self._requested, self.file_contents = set(), {}
 
     def list_objects(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:

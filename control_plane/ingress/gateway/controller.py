@@ -113,7 +113,10 @@ class GatewayController:
             await self._isolate_rejected(found)
 
     async def _plan_with_files(self) -> GatewayPlan:
-        """Build a plan, write the certificate files that it needs, and repeat until it needs no new ones."""
+        """Compute the plan of Gateways, listeners and routes to serve, and write the certificate files that it needs.
+
+        The plan depends on those files, so it is computed again until it needs no new ones.
+        """
         watched = self._watched
         while True:
             kept = watched.file_contents
@@ -140,7 +143,12 @@ class GatewayController:
         )
 
     async def _isolate_rejected(self, found: GatewayPlan) -> None:
-        """Find and record the objects that nginx rejects despite our validation, as they block all others."""
+        """Find the Gateways, ListenerSets or routes whose configuration nginx rejects, and record them to be left
+        out.
+
+        nginx rejects a configuration as a whole, so one such object would block all the others. Raises NginxError if
+        no object is at fault.
+        """
         gateways = [each.obj for each in found.gateways]
         sets = [one.obj for each in found.gateways for one in each.listener_sets]
         layers = [gateways, sets, [each.obj for each in found.routes]]

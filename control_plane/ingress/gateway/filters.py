@@ -51,6 +51,7 @@ class RouteFilters:
 
     @property
     def replaces_prefix(self) -> bool:
+        """Whether a URL rewrite or redirect filter uses ReplacePrefixMatch."""
         return any(
             each and "replacePrefixMatch" in each for each in (self.path_rewrite, (self.redirect or {}).get("path"))
         )

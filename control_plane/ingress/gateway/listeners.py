@@ -153,9 +153,10 @@ def _read_clients(objects: ClusterView, gateway: JsonObject, listener: Listener)
 
 
 def mark_conflicts(own: Sequence[Listener], earlier: Sequence[Listener]) -> None:
-    """Mark the conflicting listeners in `own`.
+    """Set `conflict` on each listener in `own` that conflicts with another listener on the same port.
 
-    Listeners in `earlier` belong to other owners and win their conflicts. In a conflict within `own`, all sides lose.
+    `own` holds the listeners of one Gateway or ListenerSet. Listeners in `earlier` belong to objects that take
+    precedence, and win their conflicts. If two listeners in `own` conflict, both are marked.
     """
     for others in (earlier, own):
         rivals: dict[tuple[int, bool], list[Listener]] = {}

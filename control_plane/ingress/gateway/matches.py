@@ -25,6 +25,8 @@ _GRPC_RANK: Final = -1
 
 
 class RegexTest(NamedTuple):
+    """One condition of a route match: an nginx variable that must match a regular expression."""
+
     variable: str
     """The nginx variable to test."""
     expression: str

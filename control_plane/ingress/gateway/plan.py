@@ -176,7 +176,10 @@ def _add_set(
 def _attach(
     objects: ClusterView, route: Route, parent: JsonObject, gateway: Gateway, offered: Sequence[Listener]
 ) -> Problem | None:
-    """Attach the route to the parent's listeners that accept it. Return the reason if none does."""
+    """Attach the route to those `offered` listeners that its parentRef `parent` selects and that accept the route.
+
+    Return None if it was attached to at least one, and otherwise the reason why not.
+    """
     owner_name = f"{parent['kind']} {parent['name']}"
     chosen = [
         each

@@ -8,6 +8,8 @@ UNSUPPORTED_VALUE_REASON: Final = "UnsupportedValue"
 
 
 class Problem(NamedTuple):
+    """The reason and message of a Gateway API condition that explains why something cannot be served."""
+
     reason: str
     message: str
 

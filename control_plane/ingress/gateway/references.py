@@ -42,7 +42,10 @@ def format_object_name(obj: JsonObject) -> str:
 
 
 def allows_namespace(objects: ClusterView, rule: JsonObject, owner: JsonObject, guest: JsonObject) -> bool:
-    """Return whether the `namespaces` rule of allowedRoutes or allowedListeners includes the guest's namespace."""
+    """Return whether `guest`, a route or ListenerSet, is in a namespace from which it may attach to `owner`.
+
+    `rule` is the `namespaces` field of the owner's allowedRoutes or allowedListeners.
+    """
     if rule.get("from") != "Selector":
         return rule.get("from") == "All" or (
             rule.get("from") == "Same" and meta.namespace(owner) == meta.namespace(guest)

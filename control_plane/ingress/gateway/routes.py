@@ -65,7 +65,9 @@ class Route:
 
     @property
     def rejection(self) -> Problem | None:
-        """The reason for rejecting the whole route, which applies if every rule was dropped."""
+        """The reason for rejecting the whole route if all its rules were dropped as unsupported, and otherwise
+        None.
+        """
         everything = self.dropped_rule_reasons and len(self.dropped_rule_reasons) == len(self.rules)
         return Problem(UNSUPPORTED_VALUE_REASON, "; ".join(self.dropped_rule_reasons)) if everything else None
 
@@ -89,9 +91,10 @@ class _Reader:
         self._backends = backends
 
     def fill(self, rule: RouteRule, spec: JsonObject) -> None:
-        """Fill `rule` from its spec.
+        """Parse a route rule's `spec` into `rule`: its matches, timeout and backends.
 
-        Raises ProblemError if it is not supported. The rule then keeps its valid matches, and their requests fail.
+        Raises ProblemError if the rule is not supported. `rule` then keeps its valid matches, and the requests that
+        match them fail.
         """
         self._fill_matches(rule, spec)
         if unknown := [name for name in spec if name not in _KNOWN]:

@@ -91,7 +91,11 @@ def _not_listening(gateway: Gateway) -> Problem | None:
 
 
 def _accepted(refused: Problem | None, own: Sequence[Listener]) -> JsonObject:
-    """Return the Accepted condition. It lists the invalid listeners, and is True if at least one is valid."""
+    """Return the Accepted condition of a Gateway or ListenerSet whose listeners are `own`.
+
+    It is False if `refused` is set or if every listener is invalid. Unless `refused` is set, its message lists the
+    invalid listeners.
+    """
     invalid = [
         f"listener {each.spec['name']}: {each.not_served_reason.message}" for each in own if each.not_served_reason
     ]

@@ -60,7 +60,11 @@ def _named(raw: JsonObject, point: str, state: str) -> dict[str, JsonObject]:
 
 
 def _plugins_at(point: str, raw: JsonObject, common: list[str]) -> tuple[str, ...]:
-    """Order a point's plugins: those enabled both here and in multiPoint, then multiPoint only, then here only."""
+    """Return the plugins of one scheduler extension point, in the order in which they run.
+
+    Plugins enabled both at this point and in `multiPoint` (listed in `common`) come first. Those enabled only in
+    `multiPoint` follow, and then those enabled only at this point.
+    """
     own, off = _named(raw, point, "enabled"), _named(raw, point, "disabled")
     able = (
         []

@@ -96,10 +96,17 @@ OPTIONS_SCHEMA: Final = map_schema(string_schema(0, 4096), 16)
 
 
 def local_reference_schema(**more: JsonObject) -> JsonObject:
+    """Build the schema of a same-namespace reference with a required group, kind and name, plus the properties in
+    `more`.
+    """
     return object_schema("group", "kind", "name", group=GROUP_SCHEMA, kind=KIND_SCHEMA, name=NAME_SCHEMA, **more)
 
 
 def reference_schema(usual_group: str, usual_kind: str, **more: JsonObject) -> JsonObject:
+    """Build the schema of an object reference whose group and kind default to `usual_group` and `usual_kind`.
+
+    `more` holds additional properties.
+    """
     group, kind = with_default(GROUP_SCHEMA, usual_group), with_default(KIND_SCHEMA, usual_kind)
     return object_schema("name", group=group, kind=kind, name=NAME_SCHEMA, namespace=NAMESPACE_SCHEMA, **more)
 
@@ -146,6 +153,10 @@ def pending_conditions(*types: str) -> list[JsonObject]:
 
 
 def pending_status_schema(*types: str, **more: JsonObject) -> JsonObject:
+    """Build a status schema that defaults to the pending conditions `types`, until a controller processes the object.
+
+    `more` holds additional properties.
+    """
     return with_default(
         object_schema(conditions=with_default(conditions_schema(), pending_conditions(*types)), **more),
         {"conditions": pending_conditions(*types)},

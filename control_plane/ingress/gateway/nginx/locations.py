@@ -50,7 +50,11 @@ class LocationRenderer:
         self.lines: list[str] = []
 
     def add_rule(self, rule: RouteRule) -> str:
-        """Add the rule's locations. Return the location's name, or a variable that picks one by weight."""
+        """Add a named nginx location for each backend of a route rule.
+
+        Return the location's name if there is only one, or else an nginx variable that picks a name by the backends'
+        weights.
+        """
         choices = [(each.weight, self._location("@rule", tuple(self._target(rule, each)))) for each in rule.targets]
         return self._shared.define_weighted_choice("$request_id", choices)
 
@@ -92,10 +96,12 @@ class LocationRenderer:
             yield from self._proxy_directives(backend, filters, module, uri)
 
     def _define_new_uri(self, path: JsonObject, prefix: str) -> str:
-        """Define a variable with the modified path and the query, in which the client's escapes are kept.
+        """Define and return an nginx variable that holds the request URI after the HTTPPathModifier `path` is
+        applied.
 
-        It is empty if the request has dot segments, or an escaped slash in the prefix. The route then matched
-        another path than the one that was sent, and only that normalized path may be used.
+        The value includes the query and keeps the client's percent-encoding. When replacing `prefix`, the value is
+        empty if the request has dot segments, or an escaped slash in the prefix. In that case the route matched the
+        normalized path and not the one that was sent, so only the normalized path may be used.
         """
         new = escape_dollars(encode_replacement_path(path))
         if path["type"] != "ReplacePrefixMatch":
@@ -207,7 +213,10 @@ class LocationRenderer:
 
 
 def _origin(origin: str) -> str:
-    """Return a regular expression for the origin, without the default port, which browsers omit."""
+    """Return a regular expression that matches the Origin header for an allowed CORS origin.
+
+    The scheme's default port is left out, because browsers omit it.
+    """
     if origin == "*":
         return ".+"
     usual = f":{_USUAL_PORTS[origin.partition(':')[0]]}"
@@ -235,7 +244,11 @@ def _timeouts(timeout_s: float | None, module: str) -> Iterator[str]:
 
 
 def _after(prefix: str, group: str, replacement: str) -> str:
-    """Return a regular expression that captures the path after the prefix, without its slash if replaced by "/"."""
+    """Return a regular expression that captures the part of a path that follows `prefix`.
+
+    `group` is the text that opens the capture group. If the prefix's `replacement` is empty, which stands for "/",
+    the slash after the prefix is not captured.
+    """
     return f"(?s)^{prefix}{'' if replacement else '/?'}{group}.*)"
 
 

@@ -122,7 +122,10 @@ def _routing(locations: LocationRenderer, routes: Sequence[Sequence[Route]]) -> 
 
 
 def _choice(match: RouteMatch, then: str) -> Iterator[str]:
-    """Yield directives that run `then` if all tests pass. nginx's `if` has no `and`, so several tests use a flag."""
+    """Yield nginx directives that run the directive `then` if the request meets every condition of `match`.
+
+    nginx's `if` has no `and`, so several conditions are combined through a flag variable.
+    """
     if not match.tests:
         yield then
     elif len(match.tests) == 1 and not match.tests[0].query_parameter:

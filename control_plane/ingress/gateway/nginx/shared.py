@@ -44,8 +44,10 @@ class SharedDefinitions:
         return self.define_map(source, entries, "hostnames;")
 
     def define_weighted_choice(self, random_source: str, choices: Sequence[tuple[float, str]]) -> str:
-        """Return the only value, or a variable that picks one by weight. `random_source` must differ for every
-        request.
+        """Define and return an nginx variable that picks one of the (weight, value) `choices` at random, by weight.
+
+        If there is only one choice, return its value instead. `random_source` is an nginx expression that must differ
+        for every request.
         """
         *lesser, (_, largest) = sorted(choices, key=lambda each: each[0])
         if not lesser:
