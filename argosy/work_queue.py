@@ -144,7 +144,10 @@ class WorkQueue:
         return key
 
     def slow_down(self, key: str, pause_s: float) -> None:
-        """Count the current, expensive run of `key` as `pause_s` against its rate limit, if the queue has one."""
+        """Make the current run of `key` use up `pause_s` seconds of its rate limit instead of the usual interval.
+
+        Call this for an expensive run. It has no effect if the queue has no rate limit.
+        """
         self._interval_overrides_s[key] = min(max(pause_s, self._pause_s), BURST * self._pause_s)
 
     def done(self, key: str) -> None:
@@ -159,7 +162,10 @@ class WorkQueue:
             self._ready.put_nowait(key)
 
     def _charge_rate_limit(self, key: str, now_s: float) -> float:
-        """Charge one run to a key and return when it may run again (the generic cell rate algorithm)."""
+        """Count one run against a key's rate limit, and return the earliest time at which it may run again.
+
+        This is the generic cell rate algorithm.
+        """
         rested_s = now_s - BURST * self._pause_s
         if self._last_pruned_s < rested_s:
             self._last_pruned_s = now_s

@@ -86,6 +86,7 @@ def assigned_node(service: JsonObject) -> tuple[str, bool]:
 
 
 def observed_revision(lease: JsonObject) -> int:
+    """Return the latest Service resourceVersion that a node had seen when it renewed this Lease, or 0 if unknown."""
     text = meta.annotations(lease).get(OBSERVED_VERSION_ANNOTATION, "")
     return int(text) if text.isdecimal() else 0
 

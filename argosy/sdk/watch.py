@@ -47,7 +47,7 @@ class _Backoff:
         self._watching_s = self._loop.time()
 
     def record_watch_end(self) -> None:
-        """Count a watch that stayed open for a while as progress, even if it delivered no events."""
+        """Reset the backoff if the watch that just ended had stayed open for a while, even without events."""
         if self._watching_s is not None and self._loop.time() - self._watching_s > BACKOFF_MAX_S:
             self.reset()
         self._watching_s = None
@@ -167,6 +167,7 @@ async def _list(resource: Resource, namespace: str, labels: str, fields: str) ->
 
 
 def initial_events_bookmark(version: str) -> Event:
+    """Return the BOOKMARK event that marks the end of a watch's initial events, at this resourceVersion."""
     metadata = {"resourceVersion": version, "annotations": {INITIAL_EVENTS_END_ANNOTATION: "true"}}
     return Event(EventType.BOOKMARK, {"metadata": metadata})
 
@@ -180,7 +181,7 @@ class WaitTarget:
 
 
 def build_wait_target(condition: str, until: ObjectPredicate | None, deleted: bool) -> WaitTarget:
-    """Build a Goal from the arguments of `Resource.wait`. Raises ValueError unless exactly one is given."""
+    """Build a WaitTarget from the arguments of `Resource.wait`. Raises ValueError unless exactly one is given."""
     if bool(condition) + (until is not None) + deleted != 1:
         raise ValueError("wait needs exactly one of the arguments condition, until and deleted")
     if deleted:

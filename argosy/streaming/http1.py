@@ -62,6 +62,8 @@ class Target:
 
 @dataclass(frozen=True)
 class Connection:
+    """An open connection to an HTTP server, as a pair of asyncio streams."""
+
     reader: asyncio.StreamReader
     writer: asyncio.StreamWriter
     opened_s: float

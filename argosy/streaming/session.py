@@ -1,6 +1,6 @@
 """Multiplexes streams over one SPDY connection, as either client or server.
 
-    session = Session(pipe, client=True); task = create_task(session.run())
+    session = SpdySession(pipe, client=True); task = create_task(session.run())
     stream = await session.open({"streamtype": "stdout"})
     while data := await stream.read(): ...
 
@@ -156,6 +156,7 @@ class Stream:
 
     @property
     def is_complete(self) -> bool:
+        """Whether both sides have finished writing to the stream."""
         return self._finished and self.write_closed
 
 
@@ -289,6 +290,7 @@ class SpdySession:
         self._streams.pop(stream.number, None)
 
     def remove_if_complete(self, stream: Stream) -> None:
+        """Remove a stream from the session if both sides have finished writing to it."""
         if stream.is_complete:
             self.remove_stream(stream)
 

@@ -57,8 +57,10 @@ def spawn(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
 
 
 def spawn_essential(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
-    """Start a task whose failure is logged and cancels the enclosing `owner` function, which stops the component.
-    The task may return or be cancelled without harm.
+    """Start a task that its component cannot work without, and return it.
+
+    If the task fails, the failure is logged and the enclosing `@owns_essential_tasks` function is cancelled, which
+    stops the component. The task may return or be cancelled without harm.
     """
     task = spawn(work, name)
     task.add_done_callback(_end_owner_on_failure)
@@ -106,9 +108,9 @@ def essential_callback(callback: Callable[P, None]) -> Callable[P, None]:
 
 
 def owns_essential_tasks(run: Callable[P, Coroutine[Any, Any, T]]) -> Callable[P, Coroutine[Any, Any, T]]:
-    """Make a component's main function the owner of all essential tasks that start while it runs.
+    """Decorate a component's main function so that it stops when a task that it starts with `spawn_essential` fails.
 
-    When one of them fails, the function is cancelled, so that it cleans up, and then raises EssentialTaskFailed.
+    The function is then cancelled, so that it cleans up, and raises EssentialTaskFailed.
     """
 
     @functools.wraps(run)

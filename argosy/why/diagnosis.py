@@ -240,7 +240,10 @@ def _explanation(obj: JsonObject, verdict: RuleResult) -> Explanation:
 
 
 def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Sequence[Finding]) -> tuple[str, ...]:
-    """Return the last events of the first pod in the findings, or else of `obj`; only warnings for a known cause."""
+    """Format the most recent events of the first pod named in `findings`, or else of `obj`, one per line.
+
+    If the findings already identify a cause, only Warning events are included.
+    """
     names = [each.subject.removeprefix("pod/") for each in findings if each.subject.startswith("pod/")]
     pods = [snapshot.get("Pod", meta.namespace(obj), name) for name in names[:1] if meta.namespace(obj)]
     events = snapshot.events_for(pods[0] if pods and pods[0] else obj)

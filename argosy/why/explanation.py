@@ -15,7 +15,7 @@ _COLOUR: Final = re.compile(r"\x1b\[[0-9;]*m")
 
 
 class FindingReason(StrEnum):
-    """The category of a finding. A reason is listed before those that it can cause."""
+    """The category of a problem that `argosy why` found. Members are ordered so that causes precede their effects."""
 
     NODE = auto()
     DNS = auto()
@@ -98,7 +98,10 @@ class Finding:
 
 @dataclass(frozen=True)
 class Explanation:
-    """The diagnosis of one object. If `is_well` is false without findings, it was not checked."""
+    """The result of `argosy why` for one object: whether it is healthy, and the problems found.
+
+    If `is_well` is false and there are no findings, the object was not checked.
+    """
 
     subject: str
     """The object as kubectl names it, such as `deployment/web`."""

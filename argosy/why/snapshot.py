@@ -30,6 +30,8 @@ T = TypeVar("T")
 
 
 class LogKey(NamedTuple):
+    """Identifies the log of a container's current or previous run."""
+
     namespace: str
     pod: str
     container: str
@@ -53,6 +55,7 @@ def qualified_kind(api_version: str, kind: str) -> str:
 
 
 def object_kind(obj: JsonObject) -> str:
+    """Return an object's kind, followed by its API group unless the kind is built in."""
     return qualified_kind(str(obj.get("apiVersion", "")), str(obj.get("kind", "")))
 
 
@@ -203,6 +206,7 @@ class Snapshot:
         return found
 
     def list_names(self, kind: str, namespace: str = "") -> NameIndex:
+        """Return the sorted names of a kind's objects, in a list that can be searched for near matches."""
         return self.cached(
             ("names", kind, namespace), lambda: NameIndex(sorted(map(meta.name, self.list_objects(kind, namespace))))
         )
@@ -285,6 +289,7 @@ class Snapshot:
         )
 
     def log_tail(self, pod: JsonObject, container: str, *, previous: bool = False) -> Sequence[str] | None:
+        """Return the last lines of a container's log. If they were not fetched yet, request them and return None."""
         key = LogKey(meta.namespace(pod), meta.name(pod), container, previous)
         if key not in self._logs:
             self.missing_lookups[key] = None

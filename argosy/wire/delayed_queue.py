@@ -12,7 +12,10 @@ if TYPE_CHECKING:
 
 
 class DelayedQueue:
-    """A FIFO queue for one direction of a call. It adds the link's latency, and holds messages while it is cut."""
+    """A FIFO queue for one direction of a simulated gRPC call.
+
+    It delays each message by the network link's latency, and holds messages while the link is partitioned.
+    """
 
     __slots__ = ("_last_due", "_link", "_network", "_queue", "_timer")
 
@@ -24,6 +27,9 @@ class DelayedQueue:
         self._last_due = 0.0
 
     def send(self, action: Callable[..., None], *arguments: object) -> None:
+        """Schedule `action(*arguments)` to run after the link's latency, and after everything that was sent
+        earlier.
+        """
         network = self._network
         due, grain_s = network.loop.time() + network.delay_s(self._link), network.grain_s
         if grain_s:
@@ -36,6 +42,7 @@ class DelayedQueue:
             self._timer = network.loop.call_at(self._queue[0][0], self._deliver)
 
     def resume(self) -> None:
+        """Resume delivering queued messages, after a network partition has healed."""
         if self._queue and self._timer is None:
             self._timer = self._network.loop.call_at(self._queue[0][0], self._deliver)
 

@@ -108,7 +108,11 @@ class GrpcChannel:
                 self._channel, self._stamps, self._unary = channel, found, {}
 
     def _cancellation_error(self, failure: RpcError | None = None) -> RpcError | None:
-        """Return the error for a call cancelled by its request iterator or by `close`, or None if by its caller."""
+        """Return the RpcError to raise for a cancelled gRPC call, or None if the cancellation should propagate.
+
+        It propagates if the calling task itself was cancelled. Otherwise the error is `failure`, which the request
+        iterator raised, or CANCELLED if the channel was closed.
+        """
         task = asyncio.current_task()
         if task is not None and task.cancelling():
             return None

@@ -62,6 +62,8 @@ BodySink = Callable[[bytes], None]
 
 
 class HttpClient(Protocol):
+    """The interface for sending HTTP requests, which has real and in-memory implementations."""
+
     async def send(
         self,
         request: Request,

@@ -52,6 +52,8 @@ class _IdleConnection:
 
 
 class PooledHttpClient:
+    """An HTTP/1.1 client that keeps idle connections open and reuses them."""
+
     def __init__(self, idle_max: int = MAX_IDLE_CONNECTIONS) -> None:
         self._idle_max = idle_max
         self._idle: dict[Target, list[_IdleConnection]] = {}

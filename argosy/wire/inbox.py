@@ -13,7 +13,7 @@ WINDOW_MESSAGES = 64
 
 
 class Inbox:
-    """The queue of messages and the final status at one end of a call, bounded by the sender's window."""
+    """The received messages and final status at one end of a simulated gRPC call. Flow control bounds the queue."""
 
     def __init__(self) -> None:
         self._items: deque[bytes] = deque()
@@ -89,5 +89,6 @@ class CallbackInbox(Inbox):
 
 
 def resolve_future(future: asyncio.Future[None]) -> None:
+    """Set a future's result to None unless it is already done."""
     if not future.done():
         future.set_result(None)

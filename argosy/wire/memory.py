@@ -43,7 +43,11 @@ class MemoryNetwork:
         grain_s: float = 0.0,
         keepalive_s: float = KEEPALIVE_S,
     ) -> None:
-        """Arrival times are rounded up to multiples of `grain_s`, to batch messages as network cards do."""
+        """Create a simulated network with this default latency and jitter.
+
+        Arrival times are rounded up to multiples of `grain_s`, to batch messages as network cards do. A call across a
+        partition fails after `keepalive_s`.
+        """
         self.grain_s = grain_s
         self._random = rng.random
         self._latency_s = latency_s
@@ -118,7 +122,9 @@ class MemoryNetwork:
         return self._next_call
 
     def schedule_keepalive_failure(self, exchange: MemoryCall) -> None:
-        """If a new call crosses a cut link, schedule its keepalive failure in case the link does not heal."""
+        """Schedule a new call to fail after the keepalive timeout if it crosses a network partition that does not
+        heal.
+        """
         pair = (exchange.client_host, exchange.server_host)
         for cut in (pair, pair[::-1]):
             number = self.cut_links.get(cut)
@@ -183,6 +189,8 @@ class MemoryHost:
 
 
 class MemoryServer:
+    """A gRPC server on the simulated in-memory network."""
+
     def __init__(
         self, network: MemoryNetwork, host: str, address: str, key: str, methods: Methods, tls: Tls | None
     ) -> None:
@@ -232,6 +240,8 @@ class MemoryServer:
 
 
 class MemoryChannel:
+    """A gRPC client channel on the simulated in-memory network."""
+
     def __init__(self, host: MemoryHost, key: str, tls: Tls | None) -> None:
         self._host = host
         self._key = key

@@ -52,6 +52,8 @@ class HttpCredentials:
 
 @dataclass(frozen=True)
 class Sample:
+    """One series in the result of a Prometheus instant query, with its labels, value and timestamp."""
+
     labels: dict[str, str]
     value: float
     timestamp_s: float

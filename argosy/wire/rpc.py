@@ -110,7 +110,10 @@ Stream = Callable[[AsyncIterator[bytes], Call], AsyncIterator[bytes]]
 
 
 class Responder(Protocol):
-    """A call that must be completed exactly once. It has a Future's method names, so it can stand in for one."""
+    """The object through which a handler answers a unary gRPC call, exactly once, with a response or an error.
+
+    Its methods have the names of a Future's, so the two are interchangeable.
+    """
 
     def set_result(self, message: bytes, /) -> None: ...
     def set_exception(self, error: RpcError, /) -> None: ...

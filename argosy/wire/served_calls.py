@@ -73,7 +73,10 @@ class ServerCallStats:
         self._now = clock.monotonic
 
     def instrument(self, methods: Methods, self_counting: Collection[str] = ()) -> Methods:
-        """Wrap the handlers to count their calls. Direct handlers named in `self_counting` do their own counting."""
+        """Return a copy of `methods` whose handlers count their calls.
+
+        `self_counting` names the methods whose `Direct` handlers, which run without a task, do their own counting.
+        """
         unary = self.unary = {name: MethodStats() for name in methods.unary}
         stream = self.stream = {name: MethodStats() for name in methods.stream}
         return replace(
@@ -105,7 +108,10 @@ def _unary(handler: Unary, method: MethodStats, now: Callable[[], float]) -> Una
 
 
 def _direct(handler: Direct, method: MethodStats, now: Callable[[], float]) -> Direct:
-    """Wrap a direct handler. Each method gets its own class, so that the per-call objects hold less state."""
+    """Wrap a unary handler that runs without a task, so that it records its calls in `method`.
+
+    The wrapper class is defined here, once per method, so that its per-call instances hold less state.
+    """
 
     class Counted:
         __slots__ = ("_answer", "_begun_s")

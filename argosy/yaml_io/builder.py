@@ -57,7 +57,7 @@ class ParsedDocument(NamedTuple):
 
 
 class _Node(NamedTuple):
-    """A finished value, with the size that an alias to it adds."""
+    """A fully parsed YAML value with its size, which counts against the input limits for each alias to it."""
 
     value: Any
     position: Position
@@ -186,7 +186,11 @@ class ValueBuilder:
             frame.position.items[key.value] = node.position._replace(line=key.position.line)
 
     def _merge(self, mapping: dict[str, Any], position: Position, node: _Node) -> None:
-        """Apply `<<`. In go-yaml v2 it overrides the keys above it; in v3, which kind uses, it does not."""
+        """Apply a YAML merge key (`<<`) by copying the entries of `node` into `mapping`.
+
+        Merged entries override earlier keys, as in go-yaml v2. With `as_written` they do not, as in v3, which kind
+        uses.
+        """
         sources = node.value if isinstance(node.value, list) else [node.value]
         if not all(isinstance(source, dict) for source in sources):
             raise YamlError("map merge requires map or sequence of maps as the value")

@@ -63,9 +63,9 @@ class _Demand:
 def allocate_devices(
     claims: Sequence[JsonObject], pools: Sequence[Pool], cluster: AllocationContext, max_steps: int = MAX_SEARCH_STEPS
 ) -> list[list[ChosenDevice]] | None:
-    """Return the chosen devices for each claim, or None if the pools cannot satisfy all claims.
+    """Return the chosen devices for each ResourceClaim, or None if the pools cannot satisfy all claims.
 
-    Raises AllocationError if a claim cannot be evaluated, and TooManySteps if the search exceeds `max_steps`.
+    Raises AllocationError if a claim cannot be evaluated, and SearchLimitError if the search exceeds `max_steps`.
     """
     return _Search(claims, pools, cluster, max_steps).run()
 

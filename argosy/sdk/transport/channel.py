@@ -42,7 +42,7 @@ MAX_GRPC_CHANNELS: Final = 8
 
 
 def grpc_obstacle(config: ServerConfig) -> str:
-    """Return the setting that rules out gRPC, or an empty string if there is none."""
+    """Describe the connection setting that prevents using gRPC, such as `a proxy`, or return an empty string."""
     obstacles = {
         "a server without TLS": not config.is_tls,
         "a server URL with a path": bool(urlsplit(config.url).path),
@@ -56,7 +56,10 @@ class ClusterChannel:
     """A connection to one API server. Like a gRPC channel, it raises RpcError, with any Status in its metadata."""
 
     def __init__(self, config: ServerConfig, transport: str, user_agent: str, scopes: ResourceScopes) -> None:
-        """Raises ValueError if `transport` is unknown, or is `grpc` and the settings do not allow that."""
+        """Set up a channel that uses the `transport` `auto`, `grpc` or `rest`. Nothing is sent yet.
+
+        Raises ValueError if `transport` is unknown, or is `grpc` although `config` rules that out.
+        """
         if transport not in TRANSPORTS:
             raise ValueError(f"unknown transport {transport!r}; use one of {', '.join(TRANSPORTS)}")
         obstacle = grpc_obstacle(config)
@@ -224,7 +227,11 @@ class ClusterChannel:
             raise RpcError(Code.CANCELLED, "the client is closed")
 
     def _tls_context(self, credential: Credential) -> ssl.SSLContext:
-        """Return the TLS context for a credential. Connections are pooled by context, so a new one gets new ones."""
+        """Return the TLS context that presents a credential's client certificate.
+
+        A changed certificate gets a new context, and with it new connections, because connections are pooled by
+        context.
+        """
         identity = (credential.certificate, credential.key)
         if self._tls is None or self._tls[0] != identity:
             self._tls = identity, build_context(self._config, credential)

@@ -35,6 +35,8 @@ _parse_event: Final = msgspec.json.Decoder(dict).decode
 
 
 class RestTransport:
+    """Performs the SDK's API calls as Kubernetes REST requests, for servers that cannot be reached over gRPC."""
+
     def __init__(self, http: HttpSession, scopes: ResourceScopes) -> None:
         self.http = http
         self._scopes = scopes
@@ -76,7 +78,11 @@ class RestTransport:
         return message, rest_requests.translate(method, message, is_namespaced=is_namespaced)
 
     async def _trimmer(self, message: pb.ListRequest | pb.WatchRequest) -> Trim | None:
-        """Return the function that removes what `Resource.lean` or `Resource.outlines` omits, if either is used."""
+        """Return a function that strips each object as a list or watch request asks, or None if it wants whole
+        objects.
+
+        A request can ask for only metadata, or for objects without managedFields.
+        """
         if not message.metadata_only:
             return _lean if message.without_managed_fields else None
         target = message.target
@@ -85,7 +91,7 @@ class RestTransport:
         return lambda obj: meta.outline(obj) | {"apiVersion": api_version, "kind": kind}
 
     async def _watch(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
-        """Yield `{"events": ITERABLE}` for the complete lines of each read."""
+        """Run a watch over REST, and yield each batch of events that arrives together as `{"events": ITERABLE}`."""
         message = pb.WatchRequest.FromString(request)
         if message.send_initial_events:
             yield {"events": await self._initial_events(credential, message)}
@@ -102,7 +108,11 @@ class RestTransport:
                 raise RpcError(Code.UNAVAILABLE, "the watch ended in the middle of an event")
 
     async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> list[JsonObject]:
-        """List the current state as events, and move the watch's start to it. Many clusters lack streaming lists."""
+        """List the current objects, and return them as ADDED events followed by a BOOKMARK.
+
+        This emulates streaming lists, which many clusters lack. It also sets `message.resource_version` to the
+        list's, so that the watch continues from there.
+        """
         shared = ("target", "label_selector", "field_selector", "metadata_only", "without_managed_fields")
         request = pb.ListRequest(**{name: getattr(message, name) for name in shared})
         listed = await self.unary(credential, "List", request.SerializeToString(), CALL_TIMEOUT_S)

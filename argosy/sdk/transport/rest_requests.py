@@ -40,6 +40,8 @@ MESSAGES: Final[Mapping[str, Any]] = {
 
 @dataclass(slots=True)
 class RestRequest:
+    """The method, path, body and content types of one request to the Kubernetes REST API."""
+
     method: str
     path: str
     """The path and the query string, already percent-encoded."""
@@ -80,11 +82,12 @@ def with_query(path: str, parameters: Mapping[str, object]) -> str:
 
 
 def raw_get(path: str) -> RestRequest:
+    """Build a GET request for any path. For `/api` and `/apis`, it asks for aggregated discovery."""
     return RestRequest("GET", path, _AGGREGATED_DISCOVERY if path in ("/api", "/apis") else f"{JSON}, */*")
 
 
 def translate(method: str, message: Any, *, is_namespaced: bool) -> RestRequest:
-    """Return the REST request for a message of one of the `MESSAGES`."""
+    """Convert the protobuf request of an argosy.v1.Api method, such as `Get` or `Patch`, into a REST request."""
     if method == "Log":
         message.target.subresource = "log"
     path = resource_path(message.target, is_namespaced=is_namespaced, needs_name=method in ("Get", "Update", "Patch"))

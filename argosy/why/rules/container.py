@@ -42,6 +42,10 @@ def describe_exit(termination: JsonObject) -> str:
 
 
 def get_container_state(status: JsonObject, name: str, field: str = "state") -> JsonObject | None:
+    """Return the `waiting`, `running` or `terminated` entry (`name`) of a container's status, or None.
+
+    `field` is `state` or `lastState`.
+    """
     found: JsonObject | None = (status.get(field) or {}).get(name)
     return found
 
@@ -87,6 +91,7 @@ class ContainerDiagnoser:
     def build_finding(
         self, reason: FindingReason, cause: str, evidence: list[str], next_step: tuple[str, str]
     ) -> Finding:
+        """Return a Finding about this container. `next_step` is the (advice, command) pair to suggest to the user."""
         return Finding(
             reason, format_object_name(self.pod), f"{self.display_name} {cause}", tuple(evidence), *next_step
         )
@@ -202,7 +207,9 @@ class ContainerDiagnoser:
         return f"the probe runs {command[0]}" if command else ""
 
     def _read_log(self) -> tuple[str, str] | None:
-        """Return the advice and command to read the terminated run's log, or None if that is known to be empty."""
+        """Return (advice, kubectl command) for reading the terminated container's log, or None if the log is
+        empty.
+        """
         if self._logs() == [_NO_LOG]:
             return None
         flags = ["--previous"] if get_container_state(self.status, "terminated") is None else []

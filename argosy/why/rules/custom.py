@@ -71,6 +71,7 @@ def find_unobserved_change(snapshot: Snapshot, obj: JsonObject, reports: Sequenc
 
 
 def diagnose_generic(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
+    """Diagnose an object of a kind without rules of its own, from its conditions, phase and observedGeneration."""
     status = obj["status"] if isinstance(obj.get("status"), dict) else {}
     if not status:
         return _without_status(snapshot, obj) if "." in object_kind(obj) else _without_rule(obj)

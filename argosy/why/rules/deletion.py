@@ -34,6 +34,7 @@ def is_deleting_on_schedule(snapshot: Snapshot, obj: JsonObject) -> bool:
 
 
 def summarize_deletion(snapshot: Snapshot, obj: JsonObject) -> str:
+    """Return a phrase saying how long ago an object that still exists was deleted."""
     since = snapshot.format_age(meta.metadata(obj).get("deletionTimestamp"))
     return f"it was deleted {since} ago but still exists"
 

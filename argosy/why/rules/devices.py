@@ -121,7 +121,10 @@ def _inventory(snapshot: Snapshot) -> tuple[list[Sequence[Pool]], requests.Alloc
 
 
 def _unallocated(snapshot: Snapshot, claim: JsonObject, owner: JsonObject) -> list[Finding]:
-    """Explain why no node has devices for the claim, if that is so. `owner` is the finding's subject."""
+    """Return a finding if no node can supply a ResourceClaim's devices, or else an empty list.
+
+    The finding is reported against the object `owner`.
+    """
     options = [option for request in requests.request_options(claim) for option in request]
     for name in dict.fromkeys(option.class_name for option in options):
         if snapshot.is_known_missing("DeviceClass", "", name):

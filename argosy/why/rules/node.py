@@ -22,6 +22,7 @@ _PRESSURES: Final = {
 
 
 def is_node_down(snapshot: Snapshot, name: str) -> bool:
+    """Return whether the named node is not Ready or is known not to exist."""
     node = snapshot.get("Node", "", name)
     return snapshot.is_known_missing("Node", "", name) if node is None else not conditions.is_true(node, "Ready")
 

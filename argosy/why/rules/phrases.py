@@ -44,10 +44,12 @@ def format_object_name(obj: JsonObject) -> str:
 
 
 def pluralize(number: int, noun: str) -> str:
+    """Format a number with a noun, such as `1 pod` or `3 pods`."""
     return f"{number} {noun}{'' if number == 1 else 's'}"
 
 
 def format_list(words: Iterable[object]) -> str:
+    """Join the first few items with commas and count the rest. Return `none` if there are no items."""
     some = words if isinstance(words, list) else list(words)
     more = f" and {len(some) - MAX_LISTED_ITEMS} more" if len(some) > MAX_LISTED_ITEMS else ""
     return ", ".join(map(str, some[:MAX_LISTED_ITEMS])) + more or "none"
@@ -99,6 +101,7 @@ def kubectl_command(snapshot: Snapshot, verb: str, obj: JsonObject, *words: str)
 
 
 def merge_patch_command(snapshot: Snapshot, obj: JsonObject, change: JsonObject) -> str:
+    """Return the kubectl command that applies `change` to an object as a JSON merge patch."""
     return kubectl_command(snapshot, "patch", obj, "--type=merge", "-p", json.dumps(change, separators=(",", ":")))
 
 

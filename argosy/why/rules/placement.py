@@ -191,7 +191,10 @@ def _label_detail(snapshot: Snapshot, pod: JsonObject, nodes: list[JsonObject]) 
 
 
 def _untolerated(nodes: list[JsonObject], tolerations: list[JsonObject]) -> tuple[dict[str, list[str]], str]:
-    """Return the nodes by the first taint that is not tolerated, and the same as text."""
+    """Group node names by each node's first blocking taint that `tolerations` do not tolerate.
+
+    Return the names by taint, and the same information as text for a message.
+    """
     tainted: dict[str, list[str]] = {}
     for each in nodes:
         for taint in meta.spec(each).get("taints") or ():

@@ -17,6 +17,8 @@ _OF_EVERY_NAMESPACE: Final = "kube-root-ca.crt"
 
 
 class ConfigReference(NamedTuple):
+    """A pod's reference to a ConfigMap or Secret, or to one key in it."""
+
     kind: str
     name: str
     key: str

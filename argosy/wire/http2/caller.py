@@ -112,6 +112,7 @@ class Http2Channel(ConnectionOwner):
         return parse_response_headers(fields)
 
     def accept_stream(self, connection: Connection, stream_id: int, headers: Any) -> Http2Stream | bytes:
+        """Raise NotImplementedError, because a server cannot open streams to a client."""
         raise NotImplementedError("a server cannot open streams")
 
     def start_liveness_checks(self) -> None:

@@ -188,10 +188,12 @@ class ClientCall(Http2Stream):
         self.fail(_RESETS.get(code, Code.INTERNAL), f"the server reset the call with code {code}")
 
     def abandon(self) -> None:
+        """Fail the call with UNAVAILABLE, because its connection was lost."""
         self._answered = self._ended = True
         self.fail(Code.UNAVAILABLE, "the connection was lost")
 
     def stop(self) -> None:
+        """Fail the call with CANCELLED if it is still running, because its channel was closed."""
         if not self._is_over:
             self.fail(Code.CANCELLED, "the channel is closed")
 
@@ -219,7 +221,7 @@ class ClientCall(Http2Stream):
 
 @dataclass
 class PingPolicy:
-    """The ping policy that all connections to one server share."""
+    """How often HTTP/2 keepalive pings may be sent to one server. All connections to that server share it."""
 
     are_rare: bool
     """Whether to ping only every `RARE_PING_INTERVAL_S`, which is all that gRPC servers allow by default. At the
@@ -297,7 +299,11 @@ class ClientConnection(Connection):
         return RARE_PING_INTERVAL_S if self._pings.are_rare else super().ping_after_idle_s
 
     def probe_after_timeout(self, since_s: float) -> None:
-        """Handle a timed-out call. If nothing arrived since `since_s`, ping, and abort if the silence lasts."""
+        """Check whether the server is still alive after a call timed out.
+
+        If nothing has been received since the time `since_s`, send a ping, and abort the connection if it stays
+        silent.
+        """
         if self._last_received_s > since_s or self._probing or self._closing:
             return
         self._probing = True

@@ -188,6 +188,7 @@ class Connection(asyncio.Protocol):
         self.write(frames.encode_goaway(self._last_stream_id, frames.NO_ERROR))
 
     def cancel_all(self) -> None:
+        """Stop every open stream on this connection."""
         for stream in list(self._streams.values()):
             stream.stop()
 
@@ -493,7 +494,9 @@ class Connection(asyncio.Protocol):
                 self._transport.write(data)
 
     def record_sent_bytes(self, size: int) -> None:
-        """Count written response bytes, and flush early if there are many so that the transport can push back."""
+        """Count buffered response bytes, and flush once there are many, so that the transport can apply
+        backpressure.
+        """
         self.has_sent_data = True
         self._out_bytes += size
         if self._out_bytes >= WRITE_BATCH_BYTES:
@@ -522,8 +525,10 @@ class Connection(asyncio.Protocol):
             self._service.notify_closed()
 
     def acquire_large_slot(self, stream: Http2Stream) -> bool:
-        """Try to reserve a slot for receiving a stream's large message, and return whether that succeeded.
-        If not, the stream is queued, and its `replenish_window` is called once a slot is free.
+        """Return whether a stream may now receive a message larger than the initial flow control window.
+
+        Only `MAX_LARGE_REQUESTS` streams may do so at once, to bound memory. Any other is queued, and its
+        `replenish_window` is called when its turn comes.
         """
         if stream in self._large_requests:
             return True
@@ -534,10 +539,14 @@ class Connection(asyncio.Protocol):
         return True
 
     def is_waiting_for_slot(self, stream: Http2Stream) -> bool:
+        """Return whether a stream is queued for permission to receive a large request message."""
         return stream in self._large_request_queue
 
     def release_large_slot(self, stream: Http2Stream) -> None:
-        """Release the slot of a call that ended or got its first message, and admit waiting calls."""
+        """End a stream's permission to receive a large request message, and pass it to a waiting stream.
+
+        This is called when the call has ended or its first message has arrived.
+        """
         self._large_request_queue.pop(stream, None)
         self._large_requests.pop(stream, None)
         while self._large_request_queue and len(self._large_requests) < MAX_LARGE_REQUESTS:
@@ -546,6 +555,7 @@ class Connection(asyncio.Protocol):
             following.replenish_window()
 
     def task_done(self) -> None:
+        """Record that one of this connection's request handlers has finished."""
         self.tasks -= 1
         if self._service.stopping:
             self._service.notify_closed()

@@ -66,7 +66,7 @@ class ConnectionOwner(ABC):
         await self._wait_until(lambda: not self.connections, CLOSE_TIMEOUT_S)
 
     def notify_closed(self) -> None:
-        """Signal that a stream or a connection has ended."""
+        """Wake `shut_down`, which may be waiting, because a stream or a connection has ended."""
         self._changed.set()
 
     async def _wait_until(self, condition: Callable[[], bool], limit_s: float) -> None:

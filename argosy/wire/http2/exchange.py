@@ -195,4 +195,5 @@ class Http2Stream(ABC):
         self._connection.remove_stream(self)
 
     def stop_peer_sending(self) -> None:
+        """Send RST_STREAM with NO_ERROR, which tells the peer to stop sending on this stream."""
         self._connection.write(frames.encode_rst_stream(self.id, frames.NO_ERROR))

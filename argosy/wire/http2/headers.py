@@ -127,7 +127,10 @@ class HpackDecoder(hpack.Decoder):
         return at
 
     def _literal(self, data: bytes, at: int, bits: int) -> tuple[HeaderField, int]:
-        """Return a literal field and its end offset. Its name may be an index with a prefix of `bits`."""
+        """Decode the HPACK literal header field at offset `at`, and return it with the offset that follows it.
+
+        `bits` is the prefix length of the integer that holds the table index of the field's name.
+        """
         index, at = _number(data, at, bits)
         if index:
             name = self.header_table.get_by_index(index)[0]
@@ -162,7 +165,7 @@ class CachingHeaderDecoder(Generic[H]):
     """Decodes one connection's header blocks with HPACK, and caches the parsed results."""
 
     def __init__(self, parse: Callable[[HeaderFields], H]) -> None:
-        """`parse` converts decoded fields to the form that the connection's owner needs."""
+        """Create a decoder. `parse` converts a block's decoded header fields into the value that `decode` returns."""
         self._parse = parse
         self._decoder = HpackDecoder(MAX_HEADER_LIST_BYTES)
         self._cache: dict[bytes, H] = {}

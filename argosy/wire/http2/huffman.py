@@ -59,7 +59,10 @@ def _decode_prefix(opening: bytes) -> _Step:
 
 
 def _step(at: int, byte: int) -> _Step:
-    """Compute and cache the transition for one byte. Raises HPACKDecodingError if the code is invalid."""
+    """Compute and cache the Huffman decoder's (next state, decoded bytes) for one input byte in the state `at`.
+
+    Raises HPACKDecodingError if the code is invalid.
+    """
     state, flags = at >> 8, 0
     text = bytearray()
     for half in (byte >> 4, byte & 15):

@@ -66,9 +66,10 @@ class ServerStream(Http2Stream):
         *,
         has_large_response: bool = False,
     ) -> None:
-        """Exactly one of `unary` and `stream` is the handler.
+        """Set up the server side of a gRPC call. Exactly one of `unary` and `stream` must be given as its handler.
 
-        `max_bytes` limits a request message, and `has_large_response` marks a method whose response may be large.
+        `direct` is an optional handler that can answer a unary call without a task. `max_bytes` limits a request
+        message, and `has_large_response` marks a method whose response may be large.
         """
         super().__init__(connection, stream_id)
         self._most_bytes = max_bytes
@@ -178,7 +179,11 @@ class ServerStream(Http2Stream):
         self._cancel()
 
     def replenish_window(self) -> None:
-        """Extend the receive window, unless much is unread or too many large messages are already arriving."""
+        """Send WINDOW_UPDATE so that the client can send more on this stream, if it needs to.
+
+        Nothing is sent while much received data is unread, or while too many other calls are receiving large
+        messages.
+        """
         if not self._begun and (self._fits_receive_window() or not self._connection.acquire_large_slot(self)):
             return
         if self._held_bytes < WINDOW_BYTES // 2 and self.receive_window < WINDOW_BYTES // 2 and not self._ended:
@@ -222,7 +227,11 @@ class ServerStream(Http2Stream):
     # The handler
 
     def _try_direct_handler(self, direct: Direct, message: bytes) -> bool:
-        """Return whether `direct` accepts the call. It counts as a task until done, even if the client leaves."""
+        """Offer a unary call to `direct`, a handler that needs no asyncio task, and return whether it will respond.
+
+        An accepted call counts toward the connection's handler limit until it is answered, even if the client
+        disconnects.
+        """
         self._connection.tasks += 1
         if direct(message, self._head.metadata, self):
             return True

@@ -66,7 +66,10 @@ def find_dns_problems(snapshot: Snapshot) -> list[Finding]:
 
 
 def _find_rejected_corefile(snapshot: Snapshot) -> list[Finding]:
-    """Return the server's last verdict if it was a rejection. It reports each verdict on both ConfigMaps."""
+    """Return a finding if the DNS server's latest Event about the Corefile says that it was rejected.
+
+    The server records each such Event on both of its ConfigMaps, so reading one is enough.
+    """
     existing = [found for name in CONFIG_MAPS if (found := snapshot.get("ConfigMap", NAMESPACE, name))]
     events = snapshot.events_for(existing[0], "InvalidCorefile", "Reloaded") if existing else []
     if not events or events[-1]["reason"] == "Reloaded":

@@ -134,7 +134,10 @@ def diagnose_gateway(snapshot: Snapshot, gateway: JsonObject) -> RuleResult:
 
 
 def _listener_findings(snapshot: Snapshot, gateway: JsonObject, name: str = "") -> list[Finding]:
-    """Return the first bad condition of each listener, or only of the named one. Later ones follow from it."""
+    """Return a finding for the first failing condition of each Gateway listener, or only of the listener `name`.
+
+    A listener's other failing conditions are consequences of the first.
+    """
     found = []
     for listener in columns.get_list(gateway, "status", "listeners"):
         if name in ("", listener.get("name")):

@@ -30,7 +30,9 @@ def is_cni_plugin_pod(pod: JsonObject) -> bool:
 
 
 def explain_missing_cni(snapshot: Snapshot, node: JsonObject, evidence: tuple[str, ...]) -> Finding:
-    """Explain a node that is not Ready because it has no CNI configuration (`other_cni.is_waiting_for_cni`)."""
+    """Explain why a node is not Ready, given that it has no CNI configuration
+    (`third_party_cni.is_waiting_for_cni`).
+    """
     for pod in filter(is_cni_plugin_pod, snapshot.pods_on_node(meta.name(node))):
         cause = (
             f"it has no pod network: {format_object_name(pod)} has not written a CNI configuration to "

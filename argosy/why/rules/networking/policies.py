@@ -21,7 +21,7 @@ def _names(policies: Sequence[Policy]) -> list[str]:
 
 
 def _covers_port(rule: Rule, port: PolicyPort) -> bool:
-    """Return whether the rule covers `port`, which is a single port with its name if it has one."""
+    """Return whether a NetworkPolicy rule allows traffic to one port, matching it by number or by name."""
     return rule.ports is None or any(
         each.protocol == port.protocol
         and (each.name == port.name if each.name else each.first <= port.first <= each.last)
@@ -44,7 +44,10 @@ def _port_text(port: PolicyPort) -> str:
 
 
 def _may_match_builtin(snapshot: Snapshot, peer: PodPeer | IpBlock, built_in: str) -> bool:
-    """Return whether a peer may match the built-in DNS or ingress, which are not pods. Any ipBlock may match."""
+    """Return whether a NetworkPolicy peer may match Argosy's built-in DNS server or ingress controller.
+
+    `built_in` is the name of that component's EndpointSlice. An ipBlock always counts as a possible match.
+    """
     identity = IDENTITIES_BY_SLICE[built_in]
     if isinstance(peer, IpBlock):
         return True
@@ -54,7 +57,7 @@ def _may_match_builtin(snapshot: Snapshot, peer: PodPeer | IpBlock, built_in: st
 
 
 class _Admitted:
-    """The peers that some ingress rules admit. Many ports of many pods share one."""
+    """The peers that a set of NetworkPolicy ingress rules allows. Pod ports with the same rules share an instance."""
 
     def __init__(self, snapshot: Snapshot, rules: Sequence[Rule]) -> None:
         self._snapshot = snapshot

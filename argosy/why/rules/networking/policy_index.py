@@ -32,7 +32,10 @@ def compute_for_pod_policies(
 
 
 class _Index:
-    """The policies of one namespace. Each distinct selector is filed under its rarest required label."""
+    """An index of one namespace's NetworkPolicies by label, for finding those that select a pod.
+
+    Each distinct pod selector is indexed under the least common label that it requires.
+    """
 
     def __init__(self, objects: Sequence[JsonObject]) -> None:
         self._policies = [parse_policy(each) for each in objects]
@@ -55,7 +58,10 @@ class _Index:
 
 
 def _keys(requirement: Requirement) -> list[Hashable]:
-    """Return the labels, or the label key, of which a pod needs one to meet the requirement."""
+    """Return the index keys for a label selector requirement. A pod must have one of them to match.
+
+    The keys are (key, value) pairs for `=` and `in`, and the label key for `exists`. Other operators have none.
+    """
     if requirement.operator in (Operator.EQUALS, Operator.IN):
         return [(requirement.key, value) for value in requirement.values]
     return [requirement.key] if requirement.operator is Operator.EXISTS else []

@@ -42,7 +42,7 @@ def selected_pods(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
 
 
 def _cached_per_selector(snapshot: Snapshot, service: JsonObject, what: Hashable, compute: Callable[[], T]) -> T:
-    """Compute something about a Service's pods once for all Services that have the same pods."""
+    """Return `compute()`, cached across the Services that select the same pods. `what` names the cached value."""
     spec = meta.spec(service)
     same = meta.namespace(service), format_labels(spec.get("selector") or {}), spec.get("publishNotReadyAddresses")
     return snapshot.cached(("pods of a Service", *same, what), compute)
