@@ -6,7 +6,7 @@ So every task that nobody awaits starts here, in one of three ways:
 - `spawn`, for a job that others can do without: its failure is logged.
 - `spawn_restarting`, for a loop that can simply start over: its failure is logged, and it restarts after a backoff.
 - `spawn_essential`, for a task that its component cannot work without: its failure is logged and ends the enclosing
-  `@owner` function. That ends the process, which the supervisor then restarts with a clean state.
+  `@owns_essential_tasks` function. That ends the process, which the supervisor then restarts with a clean state.
 
 Nothing here uses randomness or the wall clock, so the simulator stays deterministic.
 """
@@ -41,7 +41,7 @@ class EssentialTaskFailed(RuntimeError):
 @dataclass
 class _Owner:
     task: asyncio.Task[Any] | None
-    """The task that runs the `@owner` function; None once that function has ended."""
+    """The task that runs the `@owns_essential_tasks` function; None once that function has ended."""
     parent: _Owner | None
     failure: EssentialTaskFailed | None = None
 
