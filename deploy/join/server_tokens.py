@@ -32,6 +32,8 @@ _KEY: Final = re.compile(r"[0-9a-f]{64}", re.ASCII)
 
 @dataclass(frozen=True)
 class ServerToken:
+    """A token for joining as a control plane: a node join token, plus the key that decrypts the cluster's files."""
+
     token: JoinToken
     key: bytes
 
@@ -60,6 +62,7 @@ def parse_server_token(text: str) -> ServerToken:
 
 
 def secret_path(token: ServerToken) -> str:
+    """Return the API path of the Secret that holds this token and the encrypted control plane files."""
     return f"/api/v1/namespaces/{NAMESPACE}/secrets/{SECRET_NAME_PREFIX}{token.token.token_id}"
 
 
@@ -103,7 +106,11 @@ def decrypt_bundle(secret: JsonObject, token: ServerToken) -> ControlPlaneBundle
 
 
 def _rbac_objects(secret: JsonObject, token: JoinToken) -> list[tuple[str, JsonObject]]:
-    """Return the token's Role and RoleBinding with their plurals. The Secret owns both."""
+    """Return a Role and a RoleBinding that let a join token read only its own Secret, as (resource plural, object)
+    pairs.
+
+    The Secret owns both, so they are deleted with it.
+    """
     name = f"argosy:server-token:{token.token_id}"
     owner = meta.owner_reference(secret, controller=False, block=False)
     head = {

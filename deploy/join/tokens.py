@@ -45,6 +45,7 @@ class JoinToken:
 
     @property
     def bearer_token(self) -> str:
+        """The `ID.SECRET` part of the token, which authenticates to the API server as a bootstrap token."""
         return f"{self.token_id}.{self.secret}"
 
     def __str__(self) -> str:

@@ -156,7 +156,9 @@ async def _await_crds(layout: Layout, config: ClusterConfig, kinds: Sequence[str
 
 
 async def _await_metrics(layout: Layout, config: ClusterConfig) -> None:
-    """Wait until the metrics API responds. Values need two more samples. Raises StartupTimeoutError."""
+    """Wait until the metrics API responds, although it may take two more samples to report usage. Raises
+    StartupTimeoutError.
+    """
     async with bring_up.create_client(layout, config) as api:
         await bring_up.retry_until_done(
             api.resource("metrics.k8s.io", "v1beta1", "nodes").list, "metrics are not served", READY_TIMEOUT_S
@@ -185,8 +187,10 @@ async def _is_served(api: Client, kind: str) -> bool | None:
 
 
 async def _clean_up(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -> list[str]:
-    """Clean up after removed add-ons, which `before` still has, and describe what is kept. Raises
-    StartupTimeoutError.
+    """Delete the API objects and files of the removed add-ons in `gone`, and return descriptions of the user data
+    that is kept.
+
+    `before` is the configuration from before the removal. Raises StartupTimeoutError.
     """
     stays: list[str] = []
     kept = [item for item in ALL_ADDONS if item.is_enabled(before) and item not in gone]
@@ -234,7 +238,10 @@ async def _clean_up(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]
 
 
 async def _has_no_balancers(api: Client) -> bool | None:
-    """Return True once the controller has released all Services for a cloud's to take over. Raises ApiError."""
+    """Return True once no Service has the finalizer of Argosy's load balancer controller, or None to keep polling.
+
+    A cloud's controller can then take the Services over. Raises ApiError.
+    """
     services = (await api.services.list()).items
     held = (
         load_balancer.CLEANUP_FINALIZER in meta.finalizers(item) and load_balancer.is_managed_by_argosy(item)
@@ -249,7 +256,10 @@ def _describe_pushed_images(layout: Layout) -> str:
 
 
 async def _delete(api: Client, reference: ObjectReference) -> bool:
-    """Delete an object unless a user has taken it over. Raises ApiError."""
+    """Delete an add-on's object, unless a user has replaced it with their own. Raises ApiError.
+
+    Always return True, which tells `retry_until_done` to stop.
+    """
     *resource, name, namespace = reference
     async with _ignore_not_found():
         objects = api.resource(*resource)
@@ -259,7 +269,11 @@ async def _delete(api: Client, reference: ObjectReference) -> bool:
 
 
 async def _delete_crd(api: Client, name: str, finalizers: Sequence[str]) -> str:
-    """Delete an unused CRD, or remove our finalizers from its objects and describe them. Raises ApiError."""
+    """Delete an add-on's CRD if Argosy installed it and it has no objects, and return an empty string.
+
+    If it still has objects, keep it, remove the add-on's `finalizers` from them, and return `NAME (COUNT)`. Raises
+    ApiError.
+    """
     async with _ignore_not_found():
         crd = await api.customresourcedefinitions.get(name)
         versions = [item["name"] for item in meta.spec(crd)["versions"] if item["storage"]]

@@ -67,9 +67,10 @@ def create_client(layout: Layout, config: ClusterConfig) -> Client:
 
 
 async def retry_until_done(attempt: Callable[[], Awaitable[T | None]], failure_message: str, timeout_s: float) -> T:
-    """Retry `attempt` until it returns something, also after API errors. `--wait` extends the timeout.
+    """Call `attempt` until it returns a value other than None, and return that value. An ApiError is retried too.
 
-    Raises StartupTimeoutError with the last problem.
+    `--wait` can extend the timeout. On timeout, raises StartupTimeoutError with `failure_message` and the last API
+    error.
     """
     timeout_s = time_limits.step_timeout_s(timeout_s)
     loop = asyncio.get_running_loop()
@@ -186,7 +187,7 @@ async def wait_hollow_nodes(api: Client, count: int, timeout_s: float) -> None:
 
 
 def _is_lost(node: JsonObject) -> bool:
-    """Return whether the node still has a taint from when it was considered lost."""
+    """Return whether the node still has a taint that marks it as down."""
     return any(taint.get("key") in taints.NODE_DOWN_TAINTS for taint in node["spec"].get("taints") or ())
 
 
@@ -197,7 +198,9 @@ def is_ready(obj: JsonObject) -> bool:
 
 
 async def _install_addon_crds(api: Client, config: ClusterConfig, timeout_s: float) -> list[ResourceObject]:
-    """Install the CRDs of the enabled add-ons, and return the objects of those kinds that must be created."""
+    """Install the CRDs of the enabled add-ons, and return the custom objects to create next, such as the
+    GatewayClass.
+    """
     wanted = []
     if config.has_gateway_api:
         await retry_until_done(
@@ -279,9 +282,9 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
 
 
 async def _delete_legacy_binding(api: Client, binding: str) -> bool:
-    """Delete the ClusterRoleBinding that older kubelets needed. Raises ApiError.
+    """Delete a ClusterRoleBinding that only kubelets of older releases needed, and return True. Raises ApiError.
 
-    All local kubelets are upgraded by now, and joined ones have their own permissions
+    All local kubelets have been upgraded when this is called, and those on joined machines have their own permissions
     (`cluster_info.build_rbac_objects`).
     """
     try:
@@ -293,7 +296,10 @@ async def _delete_legacy_binding(api: Client, binding: str) -> bool:
 
 
 async def _delete_legacy_metrics(api: Client, ca_pem: str) -> bool:
-    """Delete earlier releases' metrics objects, which conflict with Helm charts. Raises ApiError."""
+    """Delete the metrics server objects that earlier Argosy releases created, because they conflict with Helm charts.
+
+    Always return True, which tells `retry_until_done` to stop. Raises ApiError.
+    """
     for group, version, plural, name, namespace in addon_objects.LEGACY_METRICS_OBJECTS:
         resource = api.resource(group, version, plural)
         try:
@@ -306,7 +312,10 @@ async def _delete_legacy_metrics(api: Client, ca_pem: str) -> bool:
 
 
 async def _publish(api: Client, info: ClusterInfo) -> bool:
-    """Create or update the ConfigMap that joining machines read. Raises ApiError."""
+    """Create or update the `cluster-info` ConfigMap that joining machines read. Raises ApiError.
+
+    Always return True, which tells `retry_until_done` to stop.
+    """
     resource, obj = api.configmaps, cluster_info.build_config_map(info)
     await _create(resource, obj)
     found = await resource.get(cluster_info.CONFIG_MAP_NAME, namespace=cluster_info.NAMESPACE)
@@ -316,7 +325,11 @@ async def _publish(api: Client, info: ClusterInfo) -> bool:
 
 
 async def _create(resource: sdk.Resource, obj: JsonObject, *, corrects: bool = True) -> bool:
-    """Create an object, or fix stale addresses left by a restore or an earlier release. Raises ApiError."""
+    """Create an object unless it exists, and return True, which tells `retry_until_done` to stop. Raises ApiError.
+
+    With `corrects`, update an existing object's addresses and ports, which a restore or an upgrade may have left
+    stale.
+    """
     try:
         await resource.create(obj)
     except ApiError as error:

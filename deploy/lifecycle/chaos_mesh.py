@@ -11,7 +11,10 @@ from argosy.objects.chaos import pod_faults
 
 
 async def install(api: Client) -> bool | None:
-    """Install the CRDs and the controllers' role. Return True once the CRDs are served. Raises ApiError."""
+    """Install the Chaos Mesh CRDs and the RBAC rules for their controllers. Raises ApiError.
+
+    Return True once the CRDs are established, or None if the caller should try again.
+    """
     await api.clusterroles.apply(crds.CLUSTER_ROLE, force=True)
     await api.clusterrolebindings.apply(crds.CLUSTER_ROLE_BINDING, force=True)
     return await addon_crds.install_crds(api, crds.CRDS)
@@ -28,7 +31,10 @@ async def find_foreign_crds(api: Client) -> list[str]:
 
 
 async def heal_experiments(api: Client) -> bool | None:
-    """Delete the experiments' PodFaults. Return True once they are gone, and so healed. Raises ApiError."""
+    """End all Chaos Mesh experiments by deleting the PodFaults created for them. Raises ApiError.
+
+    Return True once those are gone, which means healed, or None if the caller should try again.
+    """
     faults = api.resource(*pod_faults.RESOURCE)
     await faults.delete_collection(labels=mesh.EXPERIMENT_LABEL)
     return None if (await faults.list(labels=mesh.EXPERIMENT_LABEL)).items else True

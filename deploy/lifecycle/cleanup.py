@@ -97,7 +97,10 @@ def _mark_logs(layout: Layout) -> None:
 
 
 def _own_processes(layout: Layout) -> list[int]:
-    """Return the process of a non-root user's cluster, found by its log path as root may use the same name."""
+    """Return the PIDs of a cluster that a non-root user runs.
+
+    They are found by the log path on their command line, because root may have a cluster with the same name.
+    """
     return [
         int(entry)
         for entry in os.listdir("/proc")

@@ -19,11 +19,13 @@ REMOVAL_TIMEOUT_S: Final = 60.0
 
 
 def crash_node(layout: Layout, name: str) -> None:
+    """Mark a node as crashed in the cluster's configuration, which makes the supervisor kill it and keep it down."""
     config = require_config(layout)
     apply_config(config.with_node(replace(config.get_node(name), crashed=True)), layout)
 
 
 def start_node(layout: Layout, name: str) -> None:
+    """Clear a node's crashed mark in the cluster's configuration, which makes the supervisor boot it again."""
     config = require_config(layout)
     apply_config(config.with_node(replace(config.get_node(name), crashed=False)), layout)
 

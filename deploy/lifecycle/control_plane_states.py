@@ -22,6 +22,8 @@ REQUEST_TIMEOUT_S: Final = 2.0
 
 @dataclass(frozen=True)
 class ControlPlaneState:
+    """The health of one control-plane machine as `argosy status` shows it, with its etcd member's name."""
+
     address: str
     member: str
     state: str

@@ -76,7 +76,10 @@ def copy_logs(layout: Layout, folder: str) -> int:
 
 
 def _copy(source: str, folder: str, place: str) -> int:
-    """Copy a tree's regular files, skipping symlinks and audit logs, and return their number."""
+    """Copy the log files under `source` to `FOLDER/PLACE` with credentials redacted, and return how many were copied.
+
+    Symlinks and audit logs are skipped.
+    """
     copied = 0
     for above, _, names in os.walk(source):
         for name in names:

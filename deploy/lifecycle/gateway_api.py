@@ -34,7 +34,10 @@ async def is_gateway_class_processed(api: Client) -> bool | None:
 
 
 async def clear_statuses(api: Client) -> bool:
-    """Reset the status of Argosy's Gateways and remove its entries from routes' status. Raises ApiError."""
+    """Reset the status of Argosy's Gateways, and remove Argosy's entries from the status of routes. Raises ApiError.
+
+    Always return True, which tells `retry_until_done` to stop.
+    """
     from argosy.control_plane.ingress.gateway import statuses
 
     for kind in PLURAL_BY_KIND:

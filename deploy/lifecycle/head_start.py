@@ -32,7 +32,11 @@ class PrestartedSupervisor:
     """
 
     def __init__(self, modules: Sequence[str] = ()) -> None:
-        """Start the process, whose zygote preloads `modules`. Raises OSError."""
+        """Start the future supervisor's process. Raises OSError.
+
+        `modules` are imported in advance by the helper process from which the supervisor forks the cluster's
+        components.
+        """
         self._is_activated = False
         self._errors = open(syscalls.memfd_create("errors"), "rb", buffering=0)  # noqa: SIM115  # closed with the context
         self._link, theirs = socket.socketpair()

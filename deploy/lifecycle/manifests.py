@@ -59,6 +59,8 @@ class ManifestError(UserError):
 
 @dataclass(frozen=True)
 class Manifest:
+    """One Kubernetes object read from a manifest file, with its location for error messages."""
+
     where: str
     """The file and line that the object came from."""
     obj: dict[str, Any]
@@ -124,6 +126,7 @@ def _objects(document: Document) -> list[Manifest]:
 
 
 def digest(found: Sequence[Manifest]) -> str:
+    """Return a SHA-256 of the manifests' objects, used to tell whether they changed since they were last applied."""
     text = json.dumps([item.obj for item in found], sort_keys=True, default=str)
     return hashlib.sha256(text.encode()).hexdigest()
 

@@ -98,7 +98,10 @@ def _api_servers(names: Iterable[str]) -> list[str]:
 
 
 def _missing_since(layout: Layout) -> float | None:
-    """Flush all writers. Return None, or the time of the API servers' last write if none of them responds."""
+    """Ask every process to flush its recorded lines, and return the time from which API server data is missing.
+
+    That is None if any API server responds. Otherwise it is the Unix time of their last write to the recording.
+    """
     if _api_servers(control_socket.notify_all_processes(layout.recording_dir)):
         return None
     found = recording_dir.list_segments(layout.recording_dir)
@@ -107,7 +110,9 @@ def _missing_since(layout: Layout) -> float | None:
 
 
 def _with_other_machines(recorded: Iterator[RecordingLine], config: ClusterConfig) -> Iterator[RecordingLine]:
-    """Insert `gap` lines before the end for the data that only other machines have."""
+    """Yield a recording's lines, adding `gap` lines before its end to note what was not recorded because it ran on
+    other machines.
+    """
     begun_s, here, nodes = 0.0, set(), set()
     for line in recorded:
         if line["type"] == "recording":

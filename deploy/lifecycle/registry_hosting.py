@@ -33,7 +33,11 @@ def local_registry_host(layout: Layout, config: ClusterConfig) -> str:
 
 
 async def sync_config_map(api: Client, registry: str) -> bool:
-    """Point the ConfigMap at `registry`, or delete it if empty, unless a user wrote it. Raises ApiError."""
+    """Make the `local-registry-hosting` ConfigMap name `registry`, or delete it if `registry` is empty.
+
+    A ConfigMap that a user wrote is left alone. Always return True, which tells `retry_until_done` to stop. Raises
+    ApiError.
+    """
     data = {CONFIG_MAP_KEY: f'host: "{registry}"\n'}
     try:
         found = await api.configmaps.get(CONFIG_MAP_NAME, namespace=NAMESPACE)

@@ -45,11 +45,13 @@ def read(path: str, config: ClusterConfig, layout: Layout) -> SchedulerSettings:
 
 
 def matches_saved(settings: SchedulerSettings, layout: Layout) -> bool:
+    """Return whether the scheduler configuration saved in the cluster's state equals `settings`."""
     kept = _saved_path(layout)
     return kept.exists() and kept.read_text(encoding="utf-8") == settings.self_contained_json
 
 
 def add_config_flag(config: ClusterConfig, layout: Layout) -> ClusterConfig:
+    """Return the cluster config with a scheduler `--config` flag that points at the saved scheduler configuration."""
     there = config.flags.get("scheduler", [])
     if _flag(layout) in there:
         return config

@@ -87,7 +87,10 @@ def unit_text(layout: Layout, kubeconfig: str, python: str = sys.executable) -> 
 
 
 def _local_control_planes(config: cluster.ClusterConfig | None) -> list[str]:
-    """Return the units that a joined node starts after and stops before, as it reports its shutdown to the API."""
+    """Return the systemd units of the control planes on this machine, if `config` is that of a joined node.
+
+    The node's unit must start after them and stop before them, because a node reports its shutdown to the API.
+    """
     if config is None or config.has_control_plane:
         return []
     units = []
@@ -155,7 +158,9 @@ def _removed_path(layout: Layout) -> str:
 
 
 def is_managed_by_systemd(layout: Layout) -> bool:
-    """Return whether the cluster has a unit of the current kind, and systemd is running."""
+    """Return whether systemd is running and the cluster has a unit, other than the forking unit that older releases
+    wrote.
+    """
     return MAIN_MODULE in _installed_text(layout) and os.path.isdir(SYSTEMD_RUNTIME_DIR)
 
 
@@ -165,7 +170,9 @@ def stop_unit(layout: Layout) -> None:
 
 
 def move_supervisor_to_unit(layout: Layout) -> None:
-    """Give a supervisor that a command has started to the cluster's unit, if it has one."""
+    """Hand a supervisor that was started from the command line over to the cluster's systemd unit, if there is
+    one.
+    """
     if not _installed_text(layout) or not (pid := supervisor_pid(layout)):
         return
     with open("/proc/self/cgroup", encoding="utf-8") as file:

@@ -24,7 +24,11 @@ EXIT_TIMEOUT_S = 10.0
 
 
 def kill_legacy_supervisor(layout: Layout) -> bool:
-    """Kill a supervisor from before `argosy.deploy`, but not its children, and return whether there was one."""
+    """Kill the supervisor if it is from an old release that predates the `argosy.deploy` package, and return whether
+    it was.
+
+    Its child processes keep running for the new supervisor to adopt, but the kubelets and proxies are restarted.
+    """
     pid = supervisor_pid(layout)
     if LEGACY_SUPERVISOR_MODULE not in children.read_command_line(pid):
         return False

@@ -42,7 +42,10 @@ class HashingWriter:
 
 
 def verify(file: IO[bytes], path: str) -> tuple[str, bool]:
-    """Return the file's digest and whether it ends with a trailer. Raises BackupError if the two do not match."""
+    """Check a backup file's checksum, and return (its SHA-256 in hex, whether it ends with a valid checksum trailer).
+
+    Raises BackupError if a trailer is present but its checksum is wrong.
+    """
     digest, left_bytes = hashlib.sha256(), file.seek(0, os.SEEK_END) - TRAILER_BYTES
     file.seek(0)
     while left_bytes > 0 and (data := file.read(min(left_bytes, _CHUNK_BYTES))):

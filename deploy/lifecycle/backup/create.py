@@ -82,7 +82,10 @@ def _add_from_members(writer: BackupWriter, layout: Layout, config: ClusterConfi
 
 
 def _add_from_process(writer: BackupWriter, layout: Layout) -> None:
-    """Add the store of an API-only cluster, by way of a file that has no name and so cannot be left behind."""
+    """Ask an API-only cluster's process for an etcd snapshot, and add that to the backup.
+
+    The snapshot passes through an unlinked temporary file, so nothing is left behind after a crash.
+    """
     with tempfile.TemporaryFile(dir=layout.state_dir) as saved:
         path = f"/proc/{os.getpid()}/fd/{saved.fileno()}"
         control_socket.call(layout, store_snapshot.SAVE_SNAPSHOT_OPERATION, timeout_s=SNAPSHOT_TIMEOUT_S, path=path)

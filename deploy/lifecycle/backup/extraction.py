@@ -94,7 +94,10 @@ class Extractor:
 
 
 def _set_attributes(member: tarfile.TarInfo, path: str) -> None:
-    """Set the owner first, because changing it clears set-user-ID bits and capabilities."""
+    """Give an extracted file the owner, extended attributes, mode and times of its tar member.
+
+    The owner is set first, because changing it clears set-user-ID bits and capabilities.
+    """
     if os.geteuid() == 0:
         os.chown(path, member.uid, member.gid, follow_symlinks=False)
     for name, value in tar_members.extended_attributes(member).items():

@@ -61,10 +61,11 @@ def open_backup(path: str, layout: Layout) -> Iterator[BackupReader]:
 
 
 def restore_files(backup: BackupReader, layout: Layout) -> ClusterConfig:
-    """Write every file that the cluster starts from, unless an interrupted restore already has.
+    """Write a backup's contents as the files of a new, stopped cluster, and return that cluster's configuration.
 
-    If that fails, nothing stays. The caller starts the cluster and then calls `mark_restore_finished`.
-    Raises BackupError, PreflightError, ConfigError, BadSnapshotFile, OSError.
+    Nothing is written if an interrupted restore already wrote everything. On failure, all files are removed again.
+    The caller starts the cluster and then calls `mark_restore_finished`. Raises BackupError, PreflightError,
+    ConfigError, BadSnapshotFile or OSError.
     """
     earlier = restore_marker.read_marker(layout)
     if earlier is not None and earlier.has_all_files:
@@ -97,7 +98,10 @@ def mark_restore_finished(layout: Layout) -> None:
 
 
 def _remove_partial_files(layout: Layout) -> None:
-    """Remove what an interrupted restore wrote. The marker stays, so that the cluster still cannot be started."""
+    """Remove the files that an interrupted restore wrote.
+
+    The marker file that says the restore is unfinished stays, so that no command starts the incomplete cluster.
+    """
     for mounted in cleanup.mounts_below((layout.state_dir,)):
         disks.delete_disk(mounted)
     for entry in list(os.scandir(layout.state_dir)):
@@ -157,9 +161,10 @@ def _configuration(found: ClusterConfig, about: BackupMetadata, layout: Layout) 
 
 
 def _address_behind(endpoint: ControlPlaneEndpoint, former: str) -> str:
-    """Return this machine's address as the first restored control plane behind `endpoint`.
+    """Choose this machine's address for restoring a cluster whose control planes share the API address `endpoint`.
 
-    Raises BackupError if the original cluster still responds there, or NoAddress.
+    That is `former`, the backed-up machine's address, if this machine has it, or else the address that routes to it.
+    Raises BackupError if the original cluster still responds at `endpoint`, or HostAddressError.
     """
     with suppress(discovery.DiscoveryError):
         discovery.fetch_certificate_chain(endpoint.host, endpoint.port)

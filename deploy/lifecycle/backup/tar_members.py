@@ -68,7 +68,9 @@ def encode_header(member: tarfile.TarInfo) -> bytes:
 
 
 def encode_sparse_header(member: tarfile.TarInfo, ranges: Sequence[tuple[int, int]]) -> bytes:
-    """Return the blocks that precede the content of a sparse file, given the start and end of each part."""
+    """Return the tar header blocks and sparse map for a sparse file. `ranges` holds the start and end offset of each
+    data region.
+    """
     numbers = [len(ranges) + 1, *(number for start, end in ranges for number in (start, end - start)), member.size, 0]
     table = "".join(f"{number}\n" for number in numbers).encode()
     table += bytes(-len(table) % tarfile.BLOCKSIZE)

@@ -60,7 +60,10 @@ async def wait_for_nodes_ready(
 
 
 async def wait_for_restarted_pods(api: Client, layout: Layout, names: Sequence[str]) -> list[str]:
-    """Wait until containers that ran before these nodes booted run again. Return the pods that are still late."""
+    """Wait until the containers that ran before the named nodes rebooted are running again.
+
+    Return `NAMESPACE/NAME` of the pods that are still not running at the timeout.
+    """
     loop = asyncio.get_running_loop()
     deadline_s = loop.time() + time_limits.attempt_timeout_s(POD_RESTART_TIMEOUT_S)
     late: list[str] = []
@@ -95,7 +98,10 @@ def is_restarting(pod: JsonObject, booted_s: float, running: Collection[str]) ->
 
 
 async def _restarting_pods(api: Client, layout: Layout, node: str) -> list[str]:
-    """Return the node's pods that are restarting, or a description of all of them if that cannot be checked."""
+    """Return `NAMESPACE/NAME` of the node's pods whose containers have not yet restarted after its reboot.
+
+    If the API or containerd cannot be queried, return the single entry "the pods of NODE".
+    """
     try:
         pods = (await api.pods.list(namespace="", fields=f"spec.nodeName={node}")).items
         if not pods:

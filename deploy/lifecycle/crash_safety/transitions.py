@@ -22,10 +22,10 @@ from argosy.deploy.spec.layout import Layout
 
 @contextlib.contextmanager
 def begin_change(layout: Layout, resumable_commands: Collection[str] = ()) -> Iterator[unfinished.ChangeTracker]:
-    """Lock the cluster, wait until it has settled, and yield the object that records this command's change.
+    """Lock the cluster for a command, and yield a tracker that records the command's progress on disk.
 
-    Raises LaunchError if another command holds the lock, and UnfinishedError if one was interrupted that the caller
-    does not name in `resumable_commands`.
+    First wait for any supervisor start or stop to finish. Raises LaunchError if another command holds the lock.
+    Raises UnfinishedError if an earlier command was interrupted, unless it is one of `resumable_commands`.
     """
     with unfinished.ChangeTracker(layout) as change, launch.lock_cluster(layout):
         unfinished.check_not_interrupted(layout, resumable_commands)
@@ -34,7 +34,10 @@ def begin_change(layout: Layout, resumable_commands: Collection[str] = ()) -> It
 
 
 def start_supervisor(layout: Layout, prestarted: PrestartedSupervisor | None = None) -> None:
-    """Start the supervisor so that the next command finds it even before it listens. Raises LaunchError."""
+    """Start the supervisor, and record its PID on disk while it starts. Raises LaunchError.
+
+    If this command is killed, the next one can then find the supervisor even before its control socket is open.
+    """
     with prestarted or PrestartedSupervisor() as head_start, record_starting_process(layout, head_start.process.pid):
         launch.start_supervisor(layout, head_start)
 

@@ -104,7 +104,9 @@ class ChangeTracker:
 
 
 def list_unfinished(layout: Layout, commands: Collection[str] = BLOCKING_COMMANDS) -> list[ChangeRecord]:
-    """Return the records of these commands whose processes were interrupted or have failed."""
+    """Return the on-disk records of earlier runs of `commands` that began to change the cluster but were killed or
+    failed.
+    """
     if not os.path.exists(layout.config_file):
         return []
     found = map(_read, sorted(glob.glob(f"{glob.escape(layout.state_dir)}/unfinished-*.json")))
@@ -117,7 +119,9 @@ def find_unfinished(layout: Layout, command: str, subject: str = "") -> ChangeRe
 
 
 def list_interrupted(layout: Layout, commands: Collection[str] = BLOCKING_COMMANDS) -> list[ChangeRecord]:
-    """Return the records of these commands whose processes ended without reporting a result."""
+    """Return the on-disk records of earlier runs of `commands` that were killed midway, leaving out those that
+    reported an error.
+    """
     return [record for record in list_unfinished(layout, commands) if not record.failed]
 
 
@@ -128,8 +132,9 @@ def discard_records(layout: Layout, commands: Collection[str]) -> None:
 
 
 def check_not_interrupted(layout: Layout, resumable_commands: Collection[str] = ()) -> None:
-    """Raise UnfinishedError if a command was interrupted, unless the caller `resumable_commands` or undoes such
-    commands.
+    """Raise UnfinishedError if an earlier command was interrupted and left the cluster half changed.
+
+    Nothing is raised if that command is in `resumable_commands`, which the caller is able to finish or undo.
     """
     records = list_interrupted(layout, ["down"]) or list_interrupted(layout)
     if not records and "up" not in resumable_commands and restore_marker.find_interrupted_restore(layout):

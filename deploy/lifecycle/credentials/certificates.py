@@ -111,7 +111,9 @@ def find_expiring(layout: Layout, config: ClusterConfig, host: Host) -> dict[str
 
 
 def _server_names(config: ClusterConfig, topology: Topology) -> dict[str, list[str]]:
-    """Return the SANs of the control plane's other servers, by certificate name."""
+    """Return the SANs for the serving certificates of components other than the API server and etcd, by certificate
+    name.
+    """
     first = ipaddress.ip_address(first_hollow_ips(config)[0])
     hollow = [str(first + number) for number in range(config.hollow_nodes)]
     return {
@@ -149,7 +151,10 @@ def api_server_sans(config: ClusterConfig, topology: Topology) -> list[str]:
 
 
 def _api_server(ca: pki.CertificateAuthority, hosts: list[str], *, key: bytes, lifetime_s: float) -> pki.KeyPair:
-    """Issue the API server's certificate with the CA appended, as a joining machine knows only the CA's key hash."""
+    """Issue the API server's serving certificate, with the CA certificate appended to form a chain.
+
+    A joining machine knows only the hash of the CA's key, so it must get the CA certificate from the TLS handshake.
+    """
     identity = ca.issue("kube-apiserver", hosts=hosts, server=True, client=False, key=key, lifetime_s=lifetime_s)
     return pki.KeyPair(identity.certificate + ca.certificate, identity.key)
 

@@ -60,7 +60,10 @@ def _renew_in_subprocess(layout: Layout, environment: Mapping[str, str]) -> bool
 
 
 def renew_due_certificates(layout: Layout) -> None:
-    """Renew what is due. Raises BlockingIOError while a command holds the lock, ConfigError or OSError."""
+    """Reissue the cluster's certificates that are due for renewal, and update the administrator's in the kubeconfigs.
+
+    Raises BlockingIOError if an `argosy` command holds the cluster's lock, ConfigError or OSError.
+    """
     from argosy.deploy.lifecycle.credentials import certificates, user_kubeconfigs
     from argosy.deploy.network.network import build_topology
 

@@ -45,7 +45,11 @@ def merge(environment: Mapping[str, str], added: kubeconfig.KubeconfigData) -> N
 
 
 def add_cluster_context(environment: Mapping[str, str], layout: Layout, server: str) -> None:
-    """Add a cluster's context to both kubeconfigs and remember their location. Raises KubeconfigError or OSError."""
+    """Add a cluster's context to the kubeconfig of the current user, and to that of the user who ran sudo.
+
+    Their locations are saved, so that renewed certificates can be written there later. Raises KubeconfigError or
+    OSError.
+    """
     merge(environment, kubeconfig.build_admin_kubeconfig(layout.name, server, layout))
     clear_discovery_cache(environment, server)
     here = {

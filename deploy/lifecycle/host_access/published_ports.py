@@ -61,7 +61,9 @@ def allocate_lan_and_ports(config: ClusterConfig) -> ClusterConfig:
 
 
 def with_ingress_port(config: ClusterConfig) -> ClusterConfig:
-    """Choose an ingress port if the ingress needs one, or release it if the ingress is disabled."""
+    """Return the config with a free host port for the ingress if it is enabled and has none, or with no port if it is
+    disabled.
+    """
     if config.ingress and not config.ingress_port:
         return replace(config, ingress_port=_free_port(config))
     return config if config.ingress else replace(config, ingress_port=0)
@@ -91,7 +93,11 @@ def resolve_port_mappings(texts: Iterable[str], before: Iterable[PortMapping] = 
 
 
 def check_ports_before_start(layout: Layout, config: ClusterConfig) -> None:
-    """Check the ports before a supervisor starts, unless it will adopt their processes. Raises ConfigError."""
+    """Raise ConfigError if a host port that the cluster needs is in use.
+
+    The check is skipped if a killed supervisor left processes behind, because those still hold the ports and will be
+    adopted.
+    """
     if os.path.exists(layout.children_file):
         return
     advice = "run `ss -lntup` to see which process uses it"

@@ -38,7 +38,11 @@ class LoadedImagesFailed(LaunchError):
 def locked_catalog(
     layout: Layout, *, exclusive: bool = False, should_abort: Callable[[], bool] = lambda: False
 ) -> Iterator[Catalog]:
-    """Yield the catalog, which nobody else changes during the block. Raises CatalogError, LockTimeout, OSError."""
+    """Lock and yield the catalog of the images loaded into the cluster, so that it cannot change during the block.
+
+    Pass `exclusive` in order to change it. Waiting for the lock ends once `should_abort` returns true. Raises
+    CatalogError, LockTimeout or OSError.
+    """
     with contextlib.suppress(FileExistsError):
         os.mkdir(layout.images_dir)  # not its parents: a cluster that was just removed must stay removed
     exclusive = exclusive or catalog.needs_migration(layout.loaded_images_dir)
@@ -95,9 +99,11 @@ def run_on_nodes(nodes: Sequence[str], work: Callable[[str], list[ImportFailed]]
 
 
 def sync_node(layout: Layout, wanted: Catalog, node: str, should_abort: Callable[[], bool]) -> list[ImportFailed]:
-    """Sync one node and return the imports that failed. The caller holds the catalog's lock.
+    """Import and remove images on one node until it matches the image catalog `wanted`, and return the imports that
+    failed.
 
-    Nothing is done once `should_abort` returns true. Raises LaunchError, OSError.
+    The caller must be inside `locked_catalog`. Nothing is done once `should_abort` returns true. Raises LaunchError
+    or OSError.
     """
     failures: list[ImportFailed] = []
 

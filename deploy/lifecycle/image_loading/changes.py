@@ -79,7 +79,10 @@ def remove_images(layout: Layout, images: Sequence[str], nodes: Sequence[str] = 
 
 
 def _check_pulled(layout: Layout, name: str, nodes: Sequence[str]) -> None:
-    """Raise LaunchError unless a running node has this image, which is not in the catalog, and can do without it."""
+    """Check that an image which `argosy image load` did not load can be removed.
+
+    Raises LaunchError if it is one of Argosy's built-in images, or if none of the running `nodes` has it.
+    """
     if name in builtin.image_names():
         raise LaunchError(
             f"{name} comes with Argosy and cannot be removed; loading an image of that name replaces it"
@@ -102,7 +105,10 @@ def _targets(layout: Layout, nodes: Sequence[str]) -> list[str]:
 
 
 def _apply(layout: Layout, wanted: Catalog, nodes: Sequence[str]) -> list[ImportFailed]:
-    """Sync the nodes that are running or booting. The others catch up when they boot."""
+    """Make the running or booting `nodes` match the image catalog `wanted`, and return the imports that failed.
+
+    Stopped nodes are skipped, and catch up when they boot.
+    """
 
     def is_stopped(name: str) -> bool:
         is_wanted = any(node.name == name and node.should_run for node in require_config(layout).nodes)

@@ -160,9 +160,10 @@ def finish_member_setup(layout: Layout, config: ClusterConfig) -> None:
 
 
 def leave_cluster(layout: Layout, config: ClusterConfig) -> bool:
-    """Hand over to the other control planes and remove this machine's etcd member. Return False for the last one.
+    """Remove this machine's etcd member from a cluster with several control planes, and return True.
 
-    Raises EtcdMembershipError, with nothing changed, if the member cannot be removed.
+    Return False and change nothing if this is the last control plane. Raises EtcdMembershipError, with nothing
+    changed, if the member cannot be removed.
     """
     try:
         planes = fetch_planes(layout, config)

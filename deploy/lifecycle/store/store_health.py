@@ -31,6 +31,8 @@ _MIB: Final = 1 << 20
 
 @dataclass(frozen=True)
 class EtcdProblem:
+    """A reason why etcd rejects writes, such as an alarm or a lost quorum, with the names of the affected members."""
+
     members: tuple[str, ...]
     """The affected members."""
     text: str

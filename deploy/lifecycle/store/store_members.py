@@ -221,9 +221,10 @@ def _call_etcd(layout: Layout, topology: Topology, body: Callable[[EtcdClusterCl
 
 
 def _wait_for_api_servers(layout: Layout) -> None:
-    """Wait until all running API servers use the current members, so that the next change cannot strand them.
+    """Wait a limited time until every running API server uses etcd's current member list.
 
-    Listing ComponentStatuses makes them refresh. One that does not respond gets the members from its flags.
+    Otherwise the next membership change could leave one with no reachable member. Listing ComponentStatuses makes an
+    API server refresh its list. One that does not respond gets the members from its flags when it restarts.
     """
     config = launch.require_config(layout)
     serving = sum(item.serves for item in config.etcd_members)
