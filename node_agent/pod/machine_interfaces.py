@@ -158,10 +158,13 @@ class PodFiles(Protocol):
         """Return the size of the container's logs, including rotated ones."""
 
     def id_range(self, uid: str) -> IdRange:
-        """Return the ID range of the pod's user namespace, reserved until `remove`. Raises ConfigError or OSError."""
+        """Return the host user and group IDs for the pod's user namespace, which stay reserved until `remove`.
+
+        Raises ContainerConfigError or OSError on failure.
+        """
 
     def node_dns(self) -> DnsConfig:
-        """Return the node's resolver configuration. Raises ConfigError if it cannot be read."""
+        """Return the node's resolver configuration. Raises ContainerConfigError if it cannot be read."""
 
     def delete_attempt_log(self, pod: JsonObject, container_name: str, attempt: int) -> None:
         """Delete a removed container's log."""

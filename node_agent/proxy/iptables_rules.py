@@ -70,6 +70,7 @@ def _hash(*parts: str) -> str:
 
 
 def service_hash(port: ServicePort) -> str:
+    """Return the hash of a Service port's name and protocol, which ends the names of its iptables chains."""
     return _hash(port.name, port.protocol)
 
 
@@ -201,8 +202,10 @@ class _Writer:
             self._endpoint(port, endpoint)
 
     def _refuse(self, port: ServicePort) -> None:
-        """Add REJECT rules if there are no endpoints, or DROP if only other nodes have some, so load balancers try
-        those.
+        """Add the rules that refuse traffic to a Service port for which this node has no endpoint to use.
+
+        They REJECT if the port has no endpoints at all. They DROP if only other nodes have some, so that load
+        balancers try those nodes.
         """
         if not port.has_endpoints:
             verdict, reason = "REJECT", "has no endpoints"

@@ -51,6 +51,12 @@ CommandRunner = Callable[[Sequence[str], str], Awaitable[str]]
 
 
 def index_by_announcing_node(service: JsonObject) -> Iterable[str]:
+    """Return a Service's informer index values, by which a node finds the load balancers whose addresses it must
+    announce.
+
+    Every load balancer that Argosy manages gets `ANY_NODE_INDEX_VALUE`. It also gets its assigned node's name, unless
+    it is leaving that node.
+    """
     if not lb.is_managed_by_argosy(service):
         return ()
     node, leaving = lb.assigned_node(service)
@@ -75,7 +81,9 @@ class LoadBalancerAddressManager:
         self._device = ""
 
     async def assign(self, addresses: Sequence[str], lifetime_s: int) -> None:
-        """Add or refresh the addresses with a lifetime of `container_lifetime_s`. Raises CommandError on failure."""
+        """Add or refresh the addresses, which the kernel drops again after `lifetime_s`. Raises CommandError on
+        failure.
+        """
         device = await self._find()
         four = f"label {device}:{ADDRESS_LABEL} valid_lft {lifetime_s} preferred_lft {lifetime_s}"
         # Deprecate it at once, so that it is not used as a source. The lease makes duplicate detection unnecessary.
@@ -207,7 +215,11 @@ class LoadBalancerAnnouncer:
             self._changed(new)
 
     async def _step(self) -> None:
-        """Release old addresses, then renew the lease, which lists the held ones, then add or refresh those."""
+        """Bring this node's load balancer addresses and its Lease up to date once.
+
+        It first removes the addresses that are no longer assigned here, then renews the Lease, which lists the
+        assigned ones. Only then does it add or refresh those on the interface.
+        """
         if not self._is_needed():
             return
         names = balancer_addresses(self._services.by_index(BALANCER_INDEX, self._node))

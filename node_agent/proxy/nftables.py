@@ -1,6 +1,6 @@
 """Applies Service rules with nftables (`--proxy-mode=nftables`): one table, one transaction per change.
 
-It implements the `Applier` of iptables.py. `nftables_rules.py` builds the rules.
+It implements the `RuleApplier` of iptables.py. `nftables_rules.py` builds the rules.
 """
 
 from __future__ import annotations
@@ -46,10 +46,11 @@ class NftablesApplier:
         self._held = held
 
     async def _present(self) -> list[Mapping[str, Mapping[str, object]]]:
-        """Return the table's chains, maps and sets, or nothing if it does not exist.
+        """Return nft's JSON listing of the chains, maps and sets in the proxy's table, or an empty list if there is
+        no table.
 
-        They are listed by kind, because listing the table reads all of its rules. That also reads other tables,
-        though, and an old nft crashes on sets that 1.1.3 created there, so listing the table is the fallback.
+        It lists each kind of object across all tables, because listing one table reads all of its rules. An old nft
+        crashes on sets that nft 1.1.3 created in other tables, so it falls back to listing the table.
         """
         family, table = self._table
         for questions in ([(kind, family) for kind in ("chains", "maps", "sets")], [("table", family, table)]):

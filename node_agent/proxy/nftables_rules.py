@@ -23,7 +23,7 @@ ElementsByMap = Mapping[str, Mapping[str, str]]
 
 @dataclass(frozen=True)
 class ServiceRules:
-    """One Service's contribution to the table."""
+    """The map elements, chains and sets that one Service adds to the proxy's nftables table."""
 
     elements: ElementsByMap = field(default_factory=dict)
     chains: Mapping[str, Sequence[str]] = field(default_factory=dict)
@@ -37,6 +37,9 @@ NO_RULES: Final = ServiceRules()
 
 
 def selection_chain_name(kind: str, size: int) -> str:
+    """Return the name of the shared chain that picks one of `size` endpoints. `kind` is `vip` for addresses or `port`
+    for NodePorts.
+    """
     return f"{kind}-{size}"
 
 
@@ -343,7 +346,11 @@ class ServiceTableState:
         removed: dict[str, dict[str, str]],
         added: dict[str, dict[str, str]],
     ) -> None:
-        """Diff the elements, counting references to each key. The last writer sets a key's value."""
+        """Record in `removed` and `added` the nftables map elements that differ between one Service's `old` and `new`
+        elements.
+
+        Services may share an element, so elements are reference-counted and removed only with their last user.
+        """
         for name in {**old, **new}:
             before, after = old.get(name, {}), new.get(name, {})
             drop, put = removed.setdefault(name, {}), added.setdefault(name, {})

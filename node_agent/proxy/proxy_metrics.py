@@ -40,7 +40,11 @@ class ProxyMetrics:
         """Functions that count iptables rules by family and table, called at each scrape."""
 
     def record_slice_change(self, item: JsonObject) -> None:
-        """Record a slice's trigger time, unless it predates the proxy's start and would distort the latency."""
+        """Note when an EndpointSlice's change was triggered, to measure how long it takes to reach the kernel's
+        rules.
+
+        A time before the proxy's start is ignored, because it would distort that latency.
+        """
         text = meta.annotations(item).get(TRIGGER_TIME_ANNOTATION)
         with contextlib.suppress(ValueError):
             at = parse_rfc3339(text) if text else 0.0

@@ -36,6 +36,7 @@ class ServiceHealthServer:
 
     @property
     def ports(self) -> Mapping[str, int]:
+        """The healthCheckNodePort that is being served for each Service, by `namespace/name`."""
         return {key: port for key, (port, _) in self._servers.items()}
 
     async def update_service(self, key: str, port: int, local_endpoints: int) -> None:

@@ -233,10 +233,11 @@ def _service_port(
 def _source_ranges(
     service: JsonObject, addresses: Sequence[str], node: ProxyNodeInfo, family: IpFamily
 ) -> tuple[str, ...]:
-    """Return the allowed source CIDRs. The annotation counts only for our own load balancers.
+    """Return the source CIDRs that may reach a Service's load balancer in one IP family. An empty result allows all.
 
-    For those, these rules are the only firewall, so a family without CIDRs of its own is blocked. Upstream's proxy
-    leaves it open for the cloud to block.
+    The source ranges annotation counts only for load balancers that Argosy manages. For those, these rules are the
+    only firewall, so a family is blocked if only the other one has CIDRs. Upstream's proxy leaves it open for the
+    cloud to block.
     """
     given = [text.strip() for text in service["spec"].get("loadBalancerSourceRanges") or ()]
     if not given and load_balancer.is_managed_by_argosy(service):

@@ -24,6 +24,8 @@ ADMISSION_BUCKETS_MS: Final = tuple(0.05 * 2**step for step in range(15))
 
 
 class ResourceAdmission:
+    """Assigns devices, exclusive CPUs and memory to a pod's containers at admission, aligned on NUMA nodes."""
+
     def __init__(self, policies: ResourcePolicies, devices: DeviceManager, clock: Clock) -> None:
         self._policies = policies
         self._devices = devices

@@ -129,7 +129,11 @@ class ResourceManagers(ResourceAssigner):
         return [policy.assignments for policy in (self.policies.cpus, self.policies.memory) if policy is not None]
 
     def _keep_only(self, uids: Collection[str] | None, ledgers: list[dict[str, Any]]) -> bool:
-        """Drop the entries of pods that are not in `uids`, and return whether there were any."""
+        """Delete the pods that are not in `uids` from each of `ledgers`, which are dicts by pod UID. Return whether
+        any was deleted.
+
+        If `uids` is None, the node's pods are not known yet and nothing is deleted.
+        """
         if uids is None:
             return False
         gone = [(held, uid) for held in (*ledgers, self._waiting_since) for uid in held if uid not in uids]
@@ -143,8 +147,10 @@ class ResourceManagers(ResourceAssigner):
             file.save()
 
     def _changed(self) -> None:
-        """Save the state and update the shared pool. A failed write only leaves extra entries for the next kubelet to
-        free.
+        """Write the checkpoints after pods' resources have changed, and schedule an update of running containers'
+        cpusets.
+
+        A failed write is only logged: it leaves extra entries, which the next kubelet frees.
         """
         try:
             self._save()

@@ -32,6 +32,9 @@ class CpusetReconciler:
         self._sync_needed.set()
 
     def on_container_started(self, container_id: str, cpus: str) -> None:
+        """Record the cpuset `cpus` with which a container started, and schedule a check in case it is already
+        outdated.
+        """
         self._applied[container_id] = cpus
         self._sync_needed.set()
 

@@ -73,7 +73,9 @@ def _failure(detail: str) -> rt.RuntimeFailure:
 
 
 def _describe(spec_dirs: Sequence[str], names: Sequence[str]) -> tuple[dict[str, _Described], list[str]]:
-    """Return the named devices that have a spec, and the problems that may explain the missing ones."""
+    """Return the CDI specs of the named devices by name, and messages about problems that may explain any that are
+    missing.
+    """
     known: dict[str, _Described] = {}
     remarks: list[str] = []
     for directory in spec_dirs:
@@ -123,9 +125,10 @@ def _read(file: str) -> JsonObject:
 
 
 def _edited(config: rt.ContainerConfig, edits: JsonObject, made: str) -> rt.ContainerConfig:
-    """Apply CDI edits, which override settings with the same name or path.
+    """Return the container config with a CDI spec's `containerEdits` applied, overriding settings with the same name
+    or path.
 
-    Raises ValueError or OSError on failure.
+    `made` is the directory in which to create missing device files. Raises ValueError or OSError on failure.
     """
     for name, value in edits.items():
         if value and name not in _EDITS:
@@ -182,7 +185,11 @@ def _make_node(node: JsonObject, directory: str) -> str:
 
 
 def _node(node: JsonObject, made: str) -> rt.Device:
-    """Convert a CDI device node. CRI can only copy an existing one, so one given by numbers is created in `made`."""
+    """Convert a CDI device node to a CRI device.
+
+    CRI can only pass on an existing device file, so one that is given only by its major and minor numbers is first
+    created in the directory `made`.
+    """
     source = node.get("hostPath") or node["path"]
     if node.get("type") in _NODE_TYPES and node.get("major") and not os.path.exists(source):
         source = _make_node(node, made)

@@ -45,7 +45,10 @@ class SnapshotsClient:
         self._snapshotter = snapshotter
 
     async def create_view(self, layers: str, pod_uid: str, volume: str) -> FilesystemMount:
-        """Create or reuse a view of the layers for a pod's volume. Raises RpcError on failure."""
+        """Create or reuse a read-only snapshot of an image for a pod's volume, and return how to mount it.
+
+        `layers` is the image's chain ID. Raises RpcError on failure.
+        """
         key = f"argosy-{pod_uid}-{volume}"
         request = pb.ViewSnapshotRequest(snapshotter=self._snapshotter, key=key, parent=layers)
         request.labels[GC_ROOT_LABEL] = "argosy"

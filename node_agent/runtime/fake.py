@@ -81,9 +81,10 @@ class FakeRuntime:
         times: FakeLatencies | None = None,
         lifetime_s: Callable[[str, str], float | None] = lambda _pod, _container: None,
     ) -> None:
-        """Create the runtime. `container_lifetime_s` sets when a container without an annotation exits.
+        """Create a fake runtime that already has `images`, and whose calls take as long as `times` says.
 
-        It takes the pod's `NAMESPACE/NAME` and the container's name, and returns seconds, or None for never.
+        `lifetime_s` sets when a container without an annotation exits. It takes the pod's `NAMESPACE/NAME` and the
+        container's name, and returns seconds, or None for never.
         """
         self._host = host
         self._lifetime_s = lifetime_s

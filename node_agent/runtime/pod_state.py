@@ -61,7 +61,9 @@ class PodState:
 def build_pod_state(
     sandboxes: Sequence[Sandbox], containers: Sequence[ContainerStatus], sandbox_of: Mapping[str, str]
 ) -> PodState:
-    """Build a PodState, sorting sandboxes and containers newest first."""
+    """Build a PodState, sorting sandboxes and containers newest first. `sandbox_of` maps container IDs to sandbox
+    IDs.
+    """
     return PodState(
         tuple(sorted(sandboxes, key=lambda item: (item.created_at, item.attempt), reverse=True)),
         tuple(sorted(containers, key=lambda item: (item.created_at, item.attempt), reverse=True)),

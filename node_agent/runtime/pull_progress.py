@@ -46,8 +46,10 @@ async def active_downloads(channel: Channel) -> dict[str, int] | None:
 async def await_unless_stalled(
     call: Coroutine[Any, Any, T], channel: Channel, unpacking: UnpackingCheck, on_no_progress: Callable[[float], None]
 ) -> T:
-    """Await a pull, calling `on_no_progress` with the seconds of any stall. Raises RuntimeFailure if it stalls too
-    long.
+    """Await the image pull `call` and return its result. Raises RuntimeFailure if it makes no progress for too long.
+
+    Progress means that containerd, reached through `channel`, is downloading, or that `unpacking` reports a layer
+    being unpacked. During a stall, `on_no_progress` is called periodically with the seconds so far.
     """
     task = asyncio.get_running_loop().create_task(call)
     try:

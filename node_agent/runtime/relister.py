@@ -45,7 +45,11 @@ class _Awaited:
     """The number of relists since the last event."""
 
     def seen(self, state: object) -> bool:
-        """Return whether `state` reflects the events. After both a start and an exit, only a stopped state does."""
+        """Return whether the listed `state` of this container or sandbox shows the change that its runtime events
+        announced.
+
+        After two events, a start and an exit, only a stopped state does.
+        """
         return state != self.before and (
             self.events < 2 or state not in (ContainerState.CREATED, ContainerState.RUNNING, True)
         )
@@ -105,7 +109,9 @@ class Relister:
         return self._snapshot.get(pod_uid, {})
 
     async def _settle(self) -> None:
-        """Relist until every event is reflected or has used up its retries."""
+        """List the runtime's containers repeatedly, until the lists show the change behind each runtime event or the
+        retries run out.
+        """
         while self._awaited:
             await asyncio.sleep(RELIST_DELAYS_S[min(each.lists for each in self._awaited.values())])
             await self.relist()

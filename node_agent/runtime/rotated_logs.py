@@ -60,7 +60,11 @@ def rotation_number(fd: int, log_path: str) -> int:
 
 
 def find_next_log(fd: int, log_path: str, number: int) -> tuple[int, str]:
-    """Return (number, path) of the log that follows the open one. The path is empty if there is none yet."""
+    """Return (rotation number, path) of the log file that follows the open file `fd`, whose rotation number is
+    `number`.
+
+    The number 0 stands for the current file, `log_path`. The path is empty if there is no later file yet.
+    """
     if number:
         for other, path in list_rotated_logs(log_path).items():
             if other > number:

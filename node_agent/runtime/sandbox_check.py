@@ -53,7 +53,11 @@ class SandboxCheckSettings:
 
 
 def _is_broken(failure: rt.RuntimeFailure) -> bool:
-    """Return whether the OCI runtime is at fault. A shortage must not take a node's running pods out of service."""
+    """Return whether a sandbox failure shows that the OCI runtime is broken.
+
+    A resource shortage does not count, because it must not make the node NotReady and take its running pods out of
+    service.
+    """
     message = failure.message
     return not failure.reason and bool(_OF_OCI_RUNTIME.search(message)) and not _SHORTAGE.search(message)
 
@@ -125,7 +129,12 @@ class SandboxCheck:
         return True
 
     async def _try_handlers(self) -> tuple[str, rt.RuntimeFailure | None]:
-        """Return the handler for pods to use, and the default handler's failure if none works."""
+        """Start a test sandbox with the default runtime handler and, if its OCI runtime is broken, with the fallback
+        handler.
+
+        Return the name of the handler for pods to use ("" is the default), and the default handler's failure if none
+        works, else None.
+        """
         failure = await self._start("", 0)
         if failure is None:
             return "", None

@@ -20,8 +20,9 @@ CHECKS_BEFORE_KILL: Final = 3
 
 
 async def reap_shims(runtime: Runtime, shims: ShimManager, expected_running: Callable[[], Mapping[str, str]]) -> None:
-    """Reap shims until cancelled. `expected_running` maps the IDs that should keep running to their sandboxes'
-    IDs.
+    """Periodically kill the containerd shims that have no containers or are stuck on a lost one, until cancelled.
+
+    `expected_running` returns the sandbox ID of each container and sandbox that should be running, by ID.
     """
     suspects: Counter[tuple[int, str]] = Counter()
     while True:

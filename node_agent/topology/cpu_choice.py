@@ -46,7 +46,10 @@ class _Choice:
         return found
 
     def fullest_first(self, *levels: str) -> list[int]:
-        """Return the free CPUs, ordered by how few are free in their part at each level in turn."""
+        """Return the free CPUs, starting with those in the socket, NUMA node or core that has the fewest free CPUs.
+
+        `levels` names the topology levels to compare, such as `socket` and `core`, most significant first.
+        """
         parts = [(level, self._parts(self.free, level)) for level in levels]
 
         def rank(number: int) -> list[tuple[int, int]]:
@@ -56,13 +59,20 @@ class _Choice:
         return sorted(sorted(self.free), key=rank)
 
     def parts(self, *levels: str) -> list[int]:
-        """Return the parts at the last level that have free CPUs, fullest first."""
+        """Return the IDs of the sockets, NUMA nodes, caches or cores that have free CPUs, in the order of
+        `fullest_first`.
+
+        The last of `levels` says which of these to return.
+        """
         return list(
             dict.fromkeys(getattr(self._layout.cpus[each], levels[-1]) for each in self.fullest_first(*levels))
         )
 
     def take_whole(self, *levels: str) -> None:
-        """Take the entirely free parts at the last level that fit within the remaining count."""
+        """Select each socket, NUMA node or core whose CPUs are all free, as long as that many CPUs are still needed.
+
+        The last of `levels` says which of these to select.
+        """
         whole = self._parts(self._layout.cpus, levels[-1])
         for part in self.parts(*levels):
             if len(whole[part]) <= self.lacking and self.free.issuperset(whole[part]):
@@ -120,7 +130,11 @@ def take_distributed_cpus(layout: MachineTopology, free: CpuSet, count: int, ste
 
 
 def _shares(nodes: Sequence[int], room: dict[int, int], count: int, step: int) -> Iterator[dict[int, int]]:
-    """Yield each way to take an even share from all `nodes`, with the remainder taken round-robin from some."""
+    """Yield each way to spread `count` CPUs evenly over the NUMA `nodes`, as a CPU count by node.
+
+    CPUs are taken in multiples of `step`, and `room` holds each node's free CPUs. What does not divide evenly is
+    taken round-robin from some of the nodes.
+    """
     even = count // len(nodes) // step * step
     if any(room[node] < even for node in nodes):
         return

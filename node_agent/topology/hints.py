@@ -38,6 +38,8 @@ class UnexpectedAdmissionError(AdmissionError):
 
 @dataclass(frozen=True)
 class TopologyHint:
+    """A set of NUMA nodes on which a resource request can be satisfied, and whether that placement is preferred."""
+
     numa_nodes: NumaNodeSet | None
     """The NUMA nodes; None means any."""
     preferred: bool

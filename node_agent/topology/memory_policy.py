@@ -26,6 +26,8 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class MemoryBlock:
+    """An amount of memory or huge pages that is assigned to a container on a set of NUMA nodes."""
+
     resource: str
     size_bytes: int
     numa_nodes: NumaNodeSet

@@ -44,7 +44,11 @@ def read_payload(volume: str) -> dict[str, ProjectedFile]:
 
 
 def write_payload(volume: str, payload: Payload, group: int | None, now: float) -> bool:
-    """Make the volume hold exactly `payload`, and return whether anything changed. Raises OSError on failure."""
+    """Atomically make the directory `volume` hold exactly the files in `payload`, and return whether anything
+    changed.
+
+    `group` is the pod's fsGroup, if any, and `now` names the timestamped data directory. Raises OSError on failure.
+    """
     wanted = {path: _with_group(entry, group) for path, entry in payload.items()}
     if is_written(volume) and read_payload(volume) == wanted:
         _link_names(volume, wanted)  # A previous kubelet may have died before linking.

@@ -25,7 +25,11 @@ _pending_calls: Final[dict[tuple[object, ...], asyncio.Future[Any]]] = {}
 async def call_with_timeout(
     path: str, timeout_s: float, call: Callable[P, T], *args: P.args, **kwargs: P.kwargs
 ) -> T:
-    """Run `call` on `path` in a thread, sharing an identical pending call. Raises OSError after `timeout_s`."""
+    """Run the filesystem function `call(*args, **kwargs)` in a thread and return its result. Raises OSError after
+    `timeout_s`.
+
+    `path` names the accessed file in errors. If an identical call is still running, its result is awaited instead.
+    """
     call_key = (path, call, *args, *sorted(kwargs.items()))
     pending = _pending_calls.get(call_key)
     if pending is None:

@@ -161,7 +161,12 @@ async def _grow_local(context: VolumeContext, claim: JsonObject, volume: JsonObj
 
 
 async def _share(context: VolumeContext, source: str, files: str) -> None:
-    """Apply only the first pod's fsGroup, since a later one would take the files away from a running pod."""
+    """Apply the pod's fsGroup to a local volume's directory `files`, unless another pod on this node used the volume
+    first.
+
+    Changing the group again would take the files away from that pod, so a different fsGroup only causes a warning
+    event.
+    """
     uid, group = meta.uid(context.pod), context.fs_group
     users = context.local_users.setdefault(source, {})
     users[uid] = group

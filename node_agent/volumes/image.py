@@ -1,4 +1,8 @@
-"""The image volume source: an image's files, read-only. They are pulled and mounted for the first container."""
+"""The image volume source, which exposes an image's files read-only.
+
+This module only creates the mount point. The image is pulled and mounted when the first container that uses the
+volume starts.
+"""
 
 from __future__ import annotations
 

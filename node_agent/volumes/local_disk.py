@@ -31,7 +31,10 @@ _turns: Final[weakref.WeakValueDictionary[int, asyncio.Lock]] = weakref.WeakValu
 
 @finish_despite_cancel
 async def format_and_mount(context: VolumeContext, device: str, fs_type: str, options: Sequence[str]) -> None:
-    """Mount the device at `setting.path` unless it already is. Raises VolumeError or OSError on failure."""
+    """Mount a block device at `context.path` unless it is mounted, first formatting it if it is empty.
+
+    Raises VolumeError or OSError on failure.
+    """
     if mounts.is_mounted(context.path):
         return
     fs_type = fs_type or DEFAULT_FS_TYPE

@@ -57,9 +57,10 @@ class UnsupportedFeature(Exception):
 
 @dataclass(frozen=True)
 class NodeScope:
-    """The nodes to provision for.
+    """The nodes for which a local-path provisioner creates volumes.
 
-    `includes` tests a node's name; `selector` is a field selector's operator and value.
+    `includes` returns whether a node name is one of them. `selector` says the same as the operator and value of a
+    field selector.
     """
 
     selector: str
@@ -73,6 +74,12 @@ def single_node_scope(name: str) -> NodeScope:
 
 
 class VolumeDirectory(Protocol):
+    """Creates and removes the directories of local-path volumes.
+
+    A directory is marked as pending from before its creation until its PersistentVolume exists, so that a crash
+    cannot leak it.
+    """
+
     def path_for(self, claim: JsonObject) -> str: ...
 
     def create(self, path: str) -> None: ...
@@ -120,7 +127,11 @@ class LocalVolumeDirectory:
             raise PermissionError(f"{path!r} is not a volume directory")
 
     def mark_pending(self, path: str) -> None:
-        """Record that a directory is about to be created. One that exists may hold data, and is never marked."""
+        """Write a marker file saying that the volume directory `path` is about to be created and has no
+        PersistentVolume yet.
+
+        An existing directory may hold data and is never marked, because marked directories may be removed.
+        """
         if not os.path.lexists(path):
             os.makedirs(self.root, mode=0o755, exist_ok=True)
             os.close(os.open(self._marker(path), os.O_WRONLY | os.O_CREAT, 0o600))
@@ -308,7 +319,10 @@ class LocalPathProvisioner:
         return None
 
     async def _sweep(self) -> float | None:
-        """Remove marked directories that will never get a PersistentVolume. Raises ApiError and OSError."""
+        """Remove the directories left by interrupted provisioning, which will never get a PersistentVolume.
+
+        Return the seconds until the next sweep, or None if no directory is still pending. Raises ApiError or OSError.
+        """
         for path in self._directory.pending_paths():
             await self._claim_cache.wait_synced()
             wanted = (self._directory.path_for(claim) for claim in self._claim_cache.list() if self._is_wanted(claim))
@@ -398,7 +412,10 @@ class LocalPathProvisioner:
         return True
 
     def _original(self, name: str) -> tuple[JsonObject, str]:
-        """Return a bound volume to copy and its directory. Raises OSError if this node has none by that name."""
+        """Return the bound PersistentVolume `name` and its directory, as the source of a clone or snapshot.
+
+        Raises OSError if this node has no such volume.
+        """
         volume = self._volume_cache.get(name)
         if volume is None or meta.status(volume).get("phase") != "Bound":
             raise FileNotFoundError(f"there is no bound volume {name} on this node")

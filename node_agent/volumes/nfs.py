@@ -69,9 +69,10 @@ def _is_mounted(target: str) -> bool:
 
 
 async def _run(mount_args: list[str]) -> tuple[str, str]:
-    """Run mount and return its outcome and error output. Raises OSError if it cannot be started.
+    """Run mount(8), and return how it ended (`exit status N` or `timed out after N s`) and its error output.
 
-    The process never outlives this call, or it could mount into a directory that is being emptied.
+    Raises OSError if it cannot be started. The process never outlives this call, or it could mount into a directory
+    that is being emptied.
     """
     pipe, nothing = asyncio.subprocess.PIPE, asyncio.subprocess.DEVNULL
     starting = asyncio.create_task(
@@ -96,9 +97,9 @@ async def _run(mount_args: list[str]) -> tuple[str, str]:
 
 
 def _lacking() -> str:
-    """Return an error prefix naming the NFS support that is missing.
+    """Return the start of an error message that names the NFS support which this node lacks, or "" if it lacks none.
 
-    Call it after a mount, which loads the module.
+    Call this only after trying a mount, because that loads the kernel's NFS module.
     """
     with open(PROC_FILESYSTEMS, encoding="ascii") as file:
         has_client = "nfs" in file.read().split()

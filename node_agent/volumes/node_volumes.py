@@ -70,7 +70,9 @@ def _has_begun(pod: JsonObject) -> bool:
 
 
 class _FileSystems:
-    """Measures the usage of a group of volumes in a single thread, so that at most that one can hang."""
+    """Measures the filesystem usage of a group of volumes in one thread, so that a hung filesystem blocks only that
+    thread.
+    """
 
     def __init__(self, paths: Callable[[], list[str]]) -> None:
         self._paths = paths

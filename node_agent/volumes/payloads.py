@@ -22,7 +22,12 @@ def default_mode(source: JsonObject) -> int:
 def project_keys(
     context: VolumeContext, content: Mapping[str, bytes], source: JsonObject, mode: int, what: str
 ) -> dict[str, ProjectedFile]:
-    """Return files for all keys, or for the source's `items`. Raises VolumeError if a required key is missing."""
+    """Return the files, by path, for the data of a ConfigMap or Secret: every key, or only the `items` that `source`
+    lists.
+
+    `mode` is the default file mode, and `what` names the kind of object in errors. Raises VolumeError if a required
+    key is missing.
+    """
     items: list[JsonObject] = source.get("items") or []
     if not items:
         return {key: ProjectedFile(value, mode) for key, value in content.items()}
@@ -52,6 +57,7 @@ async def config_map_payload(context: VolumeContext, source: JsonObject, mode: i
 async def secret_payload(
     context: VolumeContext, source: JsonObject, mode: int, name: str
 ) -> dict[str, ProjectedFile]:
+    """Return the files, by path, for the Secret `name`. Raises VolumeError if it is missing and not optional."""
     found = await context.objects.secret(meta.namespace(context.pod), name)
     if found is None:
         if source.get("optional"):

@@ -71,6 +71,7 @@ class VolumeContext:
         return next(iter(users)) if len(users) == 1 else None
 
     def error(self, message: str, *, final: bool = False) -> VolumeError:
+        """Return a VolumeError for this volume, for the caller to raise. Set `final` if retrying cannot help."""
         return VolumeError(self.name, message, final=final)
 
     async def set_up_via_csi(self, claim: JsonObject | None, volume: JsonObject | None) -> str:

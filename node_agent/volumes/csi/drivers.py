@@ -125,8 +125,10 @@ class CsiDriverRegistry:
                         await self._sync_needed.wait()
 
     def _due_in_s(self, name: str) -> float | None:
-        """Return the seconds until a driver's info is republished: after a failure, for a new Node, or to renew its
-        limit.
+        """Return the seconds until a CSI driver's node info must be published again, or None if it need not be.
+
+        That is needed after a failed attempt, after the Node was recreated, and every
+        `nodeAllocatableUpdatePeriodSeconds`.
         """
         now_s = self._links.host.clock.monotonic()
         if name in self._publish_failed_at:

@@ -50,7 +50,11 @@ class NodeExpander:
         )
 
     async def expand(self, spec: MountSpec, paths: VolumePaths, staging: str, driver: CsiNodeClient) -> None:
-        """Expand the volume if it is the node's turn. Raises CsiError on failure."""
+        """Have the CSI driver grow the volume on this node if its PVC is waiting for that, and update the PVC's
+        status.
+
+        `staging` is the volume's staging path. Raises CsiError on failure.
+        """
         claims, known = self._links.client.persistentvolumeclaims, spec.claim or {}
         try:
             claim = await claims.get(meta.name(known), namespace=meta.namespace(known))

@@ -26,8 +26,9 @@ class VolumesInUseReporter:
     def __init__(
         self, links: NodeContext, volumes: Callable[[], Mapping[str, bool]], on_attached: Callable[[str], None]
     ) -> None:
-        """Create the writer. `volumes` maps each volume's unique name to whether it is known to need attachment.
+        """Create the reporter.
 
+        `volumes` returns this node's CSI volumes by unique name, each with whether it is known to need attachment.
         `on_attached` is called with a volume's name when `is_attached` becomes true for it.
         """
         self._links = links
@@ -72,9 +73,10 @@ class VolumesInUseReporter:
             await self._sync_needed.wait()
 
     async def _write(self, *, anyway: bool) -> None:
-        """Write the list if it changed, or `anyway`, since a failed write may have been applied.
+        """Write the Node's `status.volumesInUse` if it has changed, and report the volumes that are newly attached.
 
-        May raise ApiError.
+        Set `anyway` to write it regardless, as after a failed write that may still have been applied. May raise
+        ApiError.
         """
         links = self._links
         listed = self._status().get("volumesInUse") or []

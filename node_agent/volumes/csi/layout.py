@@ -81,10 +81,16 @@ class VolumePaths:
     # All of these raise OSError on failure.
 
     def prepare_staging(self, node: str) -> None:
+        """Write the volume's checkpoint and create its staging directory, before NodeStageVolume. `node` is the
+        node's name.
+        """
         self._write(self._staging_checkpoint, node)
         os.makedirs(self.staging_path, mode=0o750, exist_ok=True)
 
     def prepare_publishing(self, node: str) -> None:
+        """Write the volume's checkpoint, and a block volume's symlink, before NodePublishVolume. `node` is the node's
+        name.
+        """
         self._write(
             self._staging_checkpoint if self.is_block else os.path.join(self._in_pod, CHECKPOINT_FILE_NAME), node
         )

@@ -80,7 +80,11 @@ class CsiManager:
             await asyncio.gather(*self._tasks, return_exceptions=True)
 
     async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
-        """Publish a volume and return its path. A live one is refreshed in the background. May raise VolumeError."""
+        """Have the CSI driver publish a volume for a pod, wait until it is mountable, and return its path.
+
+        If it is already published, return at once and refresh it in the background. `claim` and `volume` are the PVC
+        and PersistentVolume, or None for an inline volume. May raise VolumeError.
+        """
         key = (meta.uid(context.pod), context.name)
         use = MountSpec(context, claim, volume)
         place = use.volume_paths(self._root)
@@ -113,7 +117,9 @@ class CsiManager:
         return VolumeLocation(name, plugin, path if publication.is_mountable else "", True, publication.usage)
 
     async def refresh_usage(self) -> None:
-        """Refresh the usage that `place` reports."""
+        """Ask the CSI drivers for the usage of volumes whose figures are outdated, waiting only briefly. `location`
+        reports it.
+        """
         now_s, measuring = self._clock.monotonic(), []
         for item in self._named.values():
             if item.is_mountable and (item.measured_at_s is None or now_s - item.measured_at_s >= USAGE_CACHE_TTL_S):
@@ -132,7 +138,7 @@ class CsiManager:
             log.info("a volume was not measured", volume=place.name, error=error)
 
     def start_unpublishing(self, pod_uid: str) -> list[Publication]:
-        """Start unpublishing a pod's volumes, and return the publications that remain."""
+        """Start unpublishing a pod's CSI volumes, and return the record of each one that is not unpublished yet."""
         for key in [key for key in self._named if key[0] == pod_uid]:
             del self._named[key]
         found = []

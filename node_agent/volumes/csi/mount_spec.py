@@ -49,6 +49,8 @@ class DriverInfo:
 
 @dataclass(frozen=True)
 class MountSpec:
+    """How one pod uses a CSI volume, from which the requests to the volume's driver are built."""
+
     context: VolumeContext
     claim: JsonObject | None
     volume: JsonObject | None

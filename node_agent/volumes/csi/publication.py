@@ -12,6 +12,10 @@ from argosy.node_agent.volumes.csi.mount_spec import MountSpec
 
 @dataclass
 class Publication:
+    """The state of one CSI volume for one pod: whether the pod wants it, and whether the driver has published
+    (mounted) it.
+    """
+
     paths: VolumePaths
     requested_at_s: float
     spec: MountSpec | None = None

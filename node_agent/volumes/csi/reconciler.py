@@ -98,8 +98,10 @@ class VolumeReconciler:
             pause_s = min(RETRY_MAX_S, pause_s * 2)
 
     async def _round(self) -> bool:
-        """Reconcile once and return whether all succeeded. Unpublish first, as the next pod may need exclusive
-        access.
+        """Make the driver calls that the volume's pods currently need, and return whether all of them succeeded.
+
+        Unpublishing comes first, because the next pod may need exclusive access. The volume is unstaged once no pod
+        uses it.
         """
         worked = True
         for publication in sorted(self.publications.values(), key=lambda item: item.is_desired):

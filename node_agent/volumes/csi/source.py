@@ -32,6 +32,10 @@ class InlineCsiVolume:
 
 
 class LazyCsiManager:
+    """Creates the `CsiManager` only when a CSI driver or volume first appears, so that other nodes never import
+    it.
+    """
+
     def __init__(self, root_dir: str, links: NodeContext, plugins: PluginRegistry, metrics: KubeletMetrics) -> None:
         self._root_dir = root_dir
         self._links = links

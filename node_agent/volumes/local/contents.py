@@ -50,8 +50,9 @@ class SnapshotContentReconciler:
         self._cache.add_handler(added=lambda content: self._queue.add(meta.name(content)), updated=self._changed)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        """Enqueue a content unless its status changed, since our own error report would cause a retry without
-        backoff.
+        """Queue an updated VolumeSnapshotContent for reconciling, unless its status changed and it is not released.
+
+        Otherwise this node's own error report in the status would trigger a retry without backoff.
         """
         if meta.status(old) == meta.status(new) or snapshots.is_released(new):
             self._queue.add(meta.name(new))
@@ -62,7 +63,10 @@ class SnapshotContentReconciler:
             group.create_task(run_workers(self._queue, self._reconcile, count=1, name="local snapshots"))
 
     def snapshot_dir(self, name: str, snapshot_key: str) -> str:
-        """Return the named content's directory. Raises OSError unless it is ready and belongs to that snapshot."""
+        """Return the directory that holds the data of the VolumeSnapshotContent `name`.
+
+        Raises OSError unless it is ready and belongs to the VolumeSnapshot `snapshot_key`.
+        """
         content = self._cache.get(name) or {}
         if snapshots.snapshot_key(content) != snapshot_key or not snapshots.is_ready(content):
             raise FileNotFoundError(f"snapshot {snapshot_key} is not on node {self._node}")

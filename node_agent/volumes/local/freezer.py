@@ -75,7 +75,9 @@ class PodFreezer:
             thaw(self.pod_cgroup_dirs(uid))
 
     def _users(self, claim_key: str) -> dict[str, tuple[str, _Interface]]:
-        """Return the cgroup to freeze, by UID, for each of the PVC's pods that has processes."""
+        """Return (cgroup directory, its freezer files) by pod UID, for each pod that uses the PVC and has
+        processes.
+        """
         space, name = meta.split_key(claim_key)
         uids = [
             meta.uid(pod)
@@ -101,7 +103,11 @@ def thaw(directories: Iterable[str]) -> None:
 
 
 def _freezable(folders: Iterable[str]) -> tuple[str, _Interface] | None:
-    """Return the cgroup to freeze, preferring v2, as v1-frozen processes cannot be killed. May raise OSError."""
+    """Choose which of a cgroup's directories to freeze, and return it with its freezer files, or None if it has no
+    processes.
+
+    cgroup v2 is preferred, because processes frozen under v1 cannot be killed. Raises OSError if there is no freezer.
+    """
     used = [directory for directory in folders if _has_processes(directory)]
     for interface in (_V2, _V1):
         for directory in used:

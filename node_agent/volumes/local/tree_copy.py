@@ -108,7 +108,9 @@ class TreeCopy:
             _copy_attributes(dir_fd, os.fstat(dir_fd), proc_fd_path(made), follow=True)
 
     def _current(self, descriptor: int, status: os.stat_result) -> str:
-        """Return the pool's path for a file, recopying it if it has changed."""
+        """Return the path of an open source file's copy in the scratch directory, copying it first if it is new or
+        has changed.
+        """
         pooled = self._pooled(status)
         if pooled in self._renewed:
             return pooled
