@@ -1,9 +1,11 @@
 """Keep the served custom resources in sync with the CustomResourceDefinitions in etcd.
 
 Each API server follows the CRDs through its own watch cache. It accepts a CRD's names, compiles and serves the CRD,
-and only then marks it Established. A changed CRD is replaced; a deleted one is emptied (`definition_cleanup`) and
-dropped. All servers would write the same status, so the first write wins. Upstream: apiextensions-apiserver
-`pkg/apiserver/customresource_handler.go` and `pkg/controller/{status,establish,finalizer}`.
+and only then marks it Established. A changed CRD is replaced. When a CRD is deleted, its objects are deleted
+(`crd_finalizer.py`) and it is no longer served. All servers would write the same status, so the first write wins.
+
+Upstream: apiextensions-apiserver `pkg/apiserver/customresource_handler.go` and
+`pkg/controller/{status,establish,finalizer}`.
 """
 
 from __future__ import annotations

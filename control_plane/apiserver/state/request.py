@@ -1,6 +1,7 @@
 """The protocol-independent form of an API request and its result.
 
-REST and gRPC build a `ApiRequest`, and the pipeline returns an `ObjectResult`, a `ListResult` or a `WatchResult`.
+REST and gRPC build an `ApiRequest`, and the request pipeline returns an `ObjectResult`, a `ListResult` or a
+`WatchResult`.
 """
 
 from __future__ import annotations
@@ -152,6 +153,8 @@ class ListResult:
 
 @dataclass(frozen=True)
 class WatchResult:
+    """The result of a watch request: the watched resource and an asynchronous stream of event batches."""
+
     resource: ServedResource
     batches: AsyncIterator[Sequence[WatchItem]]
 

@@ -35,7 +35,11 @@ class CustomResourceConverter(Protocol):
     terminating: bool
     """True while the CRD is being deleted, when no new objects can be created."""
 
-    async def preconvert_entries(self, entries: Iterable[CacheEntry], api_version: str) -> None: ...
+    async def preconvert_entries(self, entries: Iterable[CacheEntry], api_version: str) -> None:
+        """Convert the entries to `api_version` in advance and cache the results, so that serving them needs no
+        webhook call.
+        """
+        ...
 
     async def convert_entry(self, entry: CacheEntry, api_version: str) -> CacheEntry: ...
 
@@ -43,7 +47,9 @@ class CustomResourceConverter(Protocol):
 
     async def to_storage(self, obj: JsonObject) -> JsonObject: ...
 
-    def build_entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> CacheEntry: ...
+    def build_entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> CacheEntry:
+        """Return the cache entry for an object that has just been written to etcd."""
+        ...
 
 
 @dataclass(frozen=True)
@@ -68,7 +74,10 @@ class ServedResource:
 
     @cached_property
     def is_storage_version(self) -> bool:
-        """Whether objects are served unconverted. Never true of custom ones, which may be stored in any version."""
+        """Whether objects are served in this version without conversion.
+
+        This is never true for custom resources, whose objects may be stored in any version.
+        """
         return self.conversion is None and self.custom_codec is None
 
     @cached_property
@@ -96,11 +105,13 @@ class ServedResource:
         return {sub.name: sub for sub in self.kind.subresources}
 
     def to_storage(self, obj: JsonObject) -> JsonObject:
+        """Convert an object from this API version to its kind's storage version."""
         if self.conversion is None:
             return obj
         return {**self.conversion.to_storage(obj), "apiVersion": self.kind.api_version, "kind": self.kind.kind}
 
     def from_storage(self, obj: JsonObject) -> JsonObject:
+        """Convert an object from its kind's storage version to this API version."""
         if self.conversion is None:
             return obj
         return {**self.conversion.from_storage(obj), "apiVersion": self.api_version}
@@ -179,7 +190,7 @@ class ResourceRegistry:
         return found
 
     def caches(self) -> Iterator[ResourceCache]:
-        """Yield the caches that the feeder must fill, one for each kind that is stored in etcd."""
+        """Yield the watch caches, one for each kind that is stored in etcd."""
         for served in self._stored.values():
             if not served.kind.virtual:
                 yield served.cache
@@ -188,6 +199,7 @@ class ResourceRegistry:
         return iter(self._table.values())
 
     def discoverable(self) -> Iterator[ServedResource]:
+        """Iterate over the resources that are listed in the discovery documents."""
         return (served for served in self._table.values() if served.is_discoverable)
 
     def versions_by_group(self) -> Mapping[str, Sequence[str]]:

@@ -61,6 +61,11 @@ class FairExecutor:
         self._running_callers: set[str] = set()
 
     def submit(self, caller: str, request: int, work: Callable[[], T]) -> Future[T]:
+        """Queue `work` for the user `caller` and return its future.
+
+        `request` is the sequence number of the API request. Of one user's jobs, those of the oldest request run
+        first.
+        """
         future: Future[T] = Future()
         with self._lock:
             heapq.heappush(self._waiting.setdefault(caller, []), (request, next(_numbers), future, work))
@@ -110,7 +115,7 @@ _turn_locks: Final[WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], as
 
 
 async def wait_for_turn(caller: str) -> None:
-    """Wait before doing heavy work on the event loop, so that each caller runs one such task per loop iteration.
+    """Yield to the event loop before heavy work, so that each user runs at most one such task per loop iteration.
 
     No lock is held after this returns, so a client that reads slowly blocks no other request.
     """

@@ -1,6 +1,6 @@
 """Encodes responses and watch events in protobuf, for clients that prefer it.
 
-Each object's protobuf is cached next to its JSON (`Entry.protobuf_list_item`), so lists and watches only join
+Each object's protobuf is cached next to its JSON (`CacheEntry.protobuf_list_item`), so lists and watches only join
 existing bytes. PartialObjectMetadata is encoded for each request.
 """
 

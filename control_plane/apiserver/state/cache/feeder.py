@@ -5,7 +5,7 @@ report that same revision, and code that reads several resources, such as admiss
 another. Upstream has one watch per resource and must request each one's progress before it can serve from its cache.
 
 `server` runs the feeder, `verbs.reads` and `verbs.watching` wait on it, `verbs.create` and `verbs.update` hand it the
-objects they wrote, and `background.definitions` adds and removes the caches of custom resources.
+objects they wrote, and `crd_controller` adds and removes the caches of custom resources.
 
 The feeder lists everything at one revision and then watches for changes. It keeps these invariants:
 
@@ -73,7 +73,11 @@ class CacheListener(Protocol):
     """An observer, such as a recording, that is notified after the caches have been updated."""
 
     def on_events(self, events: Sequence[pb.Event]) -> None:
-        """Receive events for all keys, in etcd's order. A partly delivered revision may repeat after a reconnect."""
+        """Receive the etcd watch events for all keys, in etcd's order, after they have been applied to the watch
+        caches.
+
+        A partly delivered revision may repeat after a reconnect.
+        """
 
     def on_reload(self) -> None:
         """Handle a full reload of the caches, before which changes may have been missed."""
@@ -130,17 +134,19 @@ class CacheFeeder:
         return self._caches.values()
 
     def add_cache(self, cache: ResourceCache) -> None:
-        """Register a cache. Call this before `run`, and use `add_and_load_cache` afterwards."""
+        """Register a watch cache to be filled from etcd. Once `run` has started, use `add_and_load_cache` instead."""
         self._caches[cache.prefix] = cache
 
     def add_key_set(self, keys: KeySet) -> None:
+        """Register a set of key names to be kept up to date with the etcd keys under its prefix."""
         self._sets[keys.prefix] = keys
         keys.revision = lambda: self.revision
 
     async def add_and_load_cache(self, cache: ResourceCache) -> None:
-        """Add a cache while the feeder is running, and return once it is loaded.
+        """Add a watch cache while `run` is running, and return once it is loaded from etcd.
 
-        An existing cache with the same prefix is fed until then and is then retired, so its watchers reconnect.
+        An existing cache with the same key prefix keeps receiving changes until then. It is then retired, so its
+        watchers reconnect.
         """
         prefix = cache.prefix
         old = self._caches.get(prefix)
@@ -225,7 +231,10 @@ class CacheFeeder:
 
     @background.essential_callback
     def _schedule_progress_request(self) -> None:
-        """Schedule a progress request, since a revision that changed no registry key produces no event."""
+        """Schedule a progress request on the etcd watch, so that etcd reports its current revision.
+
+        Readers may be waiting for a revision that changed no watched key and therefore produces no event.
+        """
         if not self._progress_scheduled:
             self._progress_scheduled = True
             asyncio.get_running_loop().call_later(FIRST_PROGRESS_DELAY_S, self._request_progress)
@@ -248,7 +257,10 @@ class CacheFeeder:
         asyncio.get_running_loop().call_later(PROGRESS_INTERVAL_S, self._request_progress)
 
     async def _probe(self) -> None:
-        """Write a dummy key, whose event follows all earlier ones, when progress notifications are unreliable."""
+        """Write a dummy key to etcd, as a substitute for a progress notification where those are unreliable.
+
+        When the write's watch event arrives, all earlier changes have arrived too.
+        """
         request = pb.TxnRequest()
         put = request.success.add().request_put
         put.key, put.value = (REGISTRY_PREFIX + "argosy.progress").encode(), b"1"
@@ -271,9 +283,10 @@ class CacheFeeder:
     async def _read(
         self, prefix: str, cache: ResourceCache | None = None
     ) -> tuple[list[tuple[str, CacheEntry]], int]:
-        """List all objects under a prefix at one revision, page by page, and return them with that revision.
+        """List all objects under an etcd prefix at one revision, and return ([(etcd key, entry), …], that revision).
 
-        If `cache` is given, all keys belong to it. Otherwise each key is routed by its prefix.
+        If `cache` is given, it decodes all values. Otherwise each is decoded by the watch cache to which its key
+        belongs.
         """
         found: list[tuple[str, CacheEntry]] = []
         revision = 0
@@ -355,8 +368,10 @@ class CacheFeeder:
             return None
 
     async def _follow(self) -> None:
-        """Apply changes after `revision`, restarting broken watches. Raises RevisionCompacted when a reload is
-        needed.
+        """Watch etcd from `revision` on and apply the changes to the watch caches, restarting the watch whenever it
+        breaks.
+
+        Raises RevisionCompacted if everything must be listed again.
         """
         clock, backoff_s = asyncio.get_running_loop().time, 0.0
         while True:

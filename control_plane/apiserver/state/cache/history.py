@@ -37,7 +37,10 @@ class ChangeHistory:
         """The oldest revision to resume from for each (user, user agent) whose watch an ApiFault has expired."""
 
     def expire_for(self, client: tuple[str, str], revision: int) -> None:
-        """Keep one client from resuming before `revision`, as if the history began there."""
+        """Keep one client from resuming a watch from before `revision`, as if the history began there.
+
+        `client` is (user name, user agent). Fault injection uses this to force the client to list again.
+        """
         self.expired_for.pop(client, None)
         self.expired_for[client] = revision
         if len(self.expired_for) > MAX_EXPIRED_CLIENTS:
@@ -80,7 +83,7 @@ class ChangeHistory:
 
 
 class HistoryRetention:
-    """Applies the limits of age and size to all histories.
+    """Limits the age and total size of the recent changes that all resources' watch caches keep for resuming watches.
 
     It needs no timer: history grows only when changes arrive, and the limits are checked then.
     """
@@ -94,7 +97,9 @@ class HistoryRetention:
         """
 
     def record_growth(self, size_bytes: int) -> None:
-        """Count a new change, and shorten the largest histories if all of them together are over the limit."""
+        """Count a new change of `size_bytes`, and trim the largest change histories if their total exceeds
+        MAX_TOTAL_BYTES.
+        """
         self._unchecked_bytes += size_bytes
         if self._unchecked_bytes < TRIM_STEP_BYTES:
             return

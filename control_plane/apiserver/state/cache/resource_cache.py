@@ -1,7 +1,8 @@
 """The watch cache of one resource: its objects, field indexes, recent changes and watchers.
 
 Watchers are indexed too. A change is offered only to those that watch everything, its namespace, its name, or the old
-or new value of an indexed field (such as a pod's spec.nodeName). The feeder is the only writer.
+or new value of an indexed field (such as a pod's spec.nodeName). Only `CacheFeeder`, which watches etcd, writes to
+the cache.
 """
 
 from __future__ import annotations
@@ -71,6 +72,7 @@ class ResourceCache:
 
     @property
     def oldest_revision(self) -> int:
+        """The oldest revision from which a watch can resume."""
         return self.history.oldest_revision
 
     def get(self, key: str) -> CacheEntry | None:
@@ -130,7 +132,11 @@ class ResourceCache:
         self.close_watchers()
 
     def close_watchers(self) -> None:
-        """Close all watchers. The objects stay, for requests that are in flight when another cache takes over."""
+        """Close all watchers, so that their clients reconnect.
+
+        The cached objects are kept, because requests in flight may still read them after another cache has replaced
+        this one.
+        """
         for watcher in list(self.iter_watchers()):
             watcher.close()
 
@@ -195,9 +201,10 @@ class ResourceCache:
     # Methods for watchers
 
     def add_watcher(self, watcher: CacheWatcher, bucket: tuple[str, str], since: int | None) -> None:
-        """Register a watcher, first replaying the changes after `since` unless that is None.
+        """Register a watcher, first replaying the changes after revision `since` unless that is None.
 
-        Raises ResourceVersionTooOld if the history does not reach back to `since`.
+        `bucket` is the result of `watcher_bucket`, and decides which changes are offered to the watcher. Raises
+        ResourceVersionTooOld if the history does not reach back to `since`.
         """
         if since is not None:
             if since < self.history.oldest_revision:
@@ -219,7 +226,12 @@ class ResourceCache:
     def watcher_bucket(
         self, namespace: str, name: str, exact_field_value: Callable[[str], str | None]
     ) -> tuple[str, str]:
-        """Return the narrowest bucket that covers every object that a watch with these selectors can see."""
+        """Return the (index, value) pair under which to register a watch, so that it is offered as few changes as
+        possible.
+
+        An example is `("spec.nodeName", "node-1")`. `exact_field_value` returns the value that the watch's field
+        selector requires for a field, or None.
+        """
         if name and namespace:
             return INDEX_BY_KEY, f"{namespace}/{name}"
         for field in self._indexed:

@@ -19,7 +19,11 @@ MAX_UNANSWERED_PROBES: Final = 2
 
 
 class WatchKeepalive:
-    """Monitors one watch until `stop` is called. The request that creates the watch counts as the first probe."""
+    """Checks that one etcd watch is alive, until `stop` is called.
+
+    It calls `send_probe` when the watch is idle, and `on_dead` if several probes get no response. The request that
+    creates the watch counts as the first probe.
+    """
 
     def __init__(self, send_probe: Callable[[], None], on_dead: Callable[[], None]) -> None:
         self._loop = asyncio.get_running_loop()
@@ -34,6 +38,7 @@ class WatchKeepalive:
         self._busy = True
 
     def end_response(self) -> None:
+        """Record that a response of the etcd watch has been processed, and restart the idle timeout."""
         self._busy = False
         self._unanswered = 0
         self._last_response_s = self._loop.time()

@@ -27,7 +27,9 @@ ObjectPredicate = Callable[[JsonObject], bool]
 
 
 class WatchTap(Protocol):
-    """Takes a watcher's events in place of its connection, so that a fault can hold them back or end the watch."""
+    """An interceptor between a watcher's event buffer and its connection, with which an ApiFault delays or ends the
+    watch.
+    """
 
     has_ended: bool
     error: JsonObject | None
@@ -41,9 +43,10 @@ class WatchTap(Protocol):
 
 
 class CacheWatcher:
-    """Buffers one client's events. `match` is None if the client wants everything in its bucket.
+    """Filters and buffers the events of one client's watch.
 
-    Changes up to revision `after` are skipped, since a client may come from an API server that is ahead of this one.
+    `match` is the filter on objects, and None accepts all that the watch cache offers. Changes up to revision `after`
+    are skipped, since a client may come from an API server that is ahead of this one.
     """
 
     def __init__(
@@ -110,9 +113,10 @@ class CacheWatcher:
         return len(self._initial) + len(self._pending)
 
     def take_initial_events(self) -> Iterator[CachedEvent]:
-        """Take the initial state, as lazily created ADDED events, followed by the buffered events.
+        """Remove and return the watch's initial objects, as lazily created ADDED events, followed by the buffered
+        events.
 
-        If there is a tap, the buffered events are left for it.
+        If fault injection intercepts this watch (`tap` is set), the buffered events stay in the buffer for it.
         """
         entries, self._initial = self._initial, []
         buffered = self.take_events() if self.tap is None else []

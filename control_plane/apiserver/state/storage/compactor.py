@@ -31,7 +31,11 @@ async def run(client: EtcdClient, period_s: float = COMPACTION_INTERVAL_S) -> No
 
 
 async def compact_once(client: EtcdClient, version: int, revision: int) -> tuple[int, int]:
-    """Run one round, and return the counter key's version and the revision to compact to in the next round."""
+    """Compact etcd up to `revision`, unless another API server has already compacted in this period.
+
+    `version` is the last seen version of the counter key through which the servers coordinate. Return (that key's
+    version, etcd's current revision), which are the arguments for the next call.
+    """
     request = pb.TxnRequest()
     compare = request.compare.add()
     compare.key, compare.target, compare.result = COMPACT_REV_KEY, pb.Compare.VERSION, pb.Compare.EQUAL

@@ -18,6 +18,8 @@ log = logs.get("apiserver.state.storage.endpoints_file")
 
 @dataclass(frozen=True)
 class StoredEndpoints:
+    """The etcd member addresses and the cluster ID that an API server saves for its next start."""
+
     members: tuple[str, ...] = ()
     """The `host:port` addresses that were last in use."""
     cluster_id: int = 0

@@ -79,8 +79,8 @@ class EtcdClient:
     async def range(self, request: pb.RangeRequest) -> pb.RangeResponse:
         """Read a range of keys.
 
-        Raises RevisionCompacted or FutureRevision if the revision is unavailable, TooLarge if a smaller page is
-        needed, and ApiError for other failures.
+        Raises RevisionCompacted or FutureRevision if the revision is unavailable, ResponseTooLarge if a smaller page
+        is needed, and ApiError for other failures.
         """
         is_page = request.limit > 1
         body, _ = await self._call("/etcdserverpb.KV/Range", request.SerializeToString(), is_page=is_page)
@@ -125,7 +125,11 @@ class EtcdClient:
             self._fence = max(self._fence, there)
 
     async def _move_fence(self, passed: int) -> None:
-        """Advance the fence, so that attempts guarded by `passed` can no longer apply. Raises ApiError on failure."""
+        """Write CREATE_FENCE_KEY, so that create transactions still in flight that expect it at revision `passed`
+        fail.
+
+        Do nothing if that key is known to be newer already. Raises ApiError on failure.
+        """
         async with self._fencing:
             if self._fence > passed:
                 return
@@ -241,10 +245,10 @@ class _RetryBudget:
 
 @lru_cache(16)
 def _fenced(fence: int) -> bytes:
-    """Return bytes to append to an encoded transaction so that it succeeds only while `CREATE_FENCE_KEY` is at this
-    revision.
+    """Return bytes to append to an encoded transaction so that it succeeds only if CREATE_FENCE_KEY is at revision
+    `fence`.
 
-    If the transaction fails, its last response holds the current `CREATE_FENCE_KEY` key.
+    If the transaction fails, its last response holds the current state of that key.
     """
     request = pb.TxnRequest()
     request.compare.add(key=CREATE_FENCE_KEY, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=fence)
@@ -283,7 +287,7 @@ async def _probe_endpoint(channel: Channel) -> str:
 
 
 def _raise_known(error: RpcError) -> None:
-    """Raise the matching exception for a definitive error, or return if another endpoint might succeed."""
+    """Raise the exception that corresponds to an etcd error, unless retrying on another endpoint might succeed."""
     if error.code is Code.OUT_OF_RANGE:
         raise (RevisionCompacted if "compacted" in error.message else FutureRevision)(error.message) from None
     if error.code is Code.RESOURCE_EXHAUSTED and "larger than max" in error.message:

@@ -70,8 +70,9 @@ class EtcdMemberSyncer:
                 continue
 
     async def refresh(self) -> None:
-        """Sync now, retrying unverified addresses, for at most `REFRESH_TIMEOUT_S`. Concurrent callers share a
-        round.
+        """Update the client's endpoints from etcd's member list now, taking at most `REFRESH_TIMEOUT_S`.
+
+        Addresses that could not be verified earlier are tried again. Concurrent callers share one update.
         """
         self._prove_at_s = 0.0
         with contextlib.suppress(TimeoutError):
@@ -121,13 +122,20 @@ class EtcdMemberSyncer:
         return found[0] if found else None
 
     def _former(self) -> list[str]:
-        """Return the saved and configured addresses, except those of members that have left."""
+        """Return the etcd addresses from the saved endpoints file and the flags, except those of members that have
+        left.
+        """
         return [one for one in dict.fromkeys((*self._learned.members, *self._flags)) if one not in self._departed]
 
     async def _replace_endpoints(
         self, responder: EtcdEndpoint, listed: frozenset[str], used: dict[str, EtcdEndpoint]
     ) -> None:
-        """Switch to all addresses that lead to the cluster of `responder`. Keep listed ones in use even if down."""
+        """Replace the client's endpoints with the known addresses that prove to be in the same etcd cluster as
+        `responder`.
+
+        `listed` holds the addresses in etcd's member list, and `used` the current endpoints by address. A current
+        endpoint that is listed is kept even if it is down.
+        """
         known = {**used, responder.address: responder}
         wanted = list(dict.fromkeys((*known, *sorted(listed), *self._former())))[:MAX_ENDPOINTS]
         candidates = [known.get(address) or self._endpoints.dial(address) for address in wanted]

@@ -43,6 +43,8 @@ the timeout, even on a busy machine.
 
 @dataclass(frozen=True)
 class StoredValue:
+    """An etcd key with its decrypted value and the revision of its last change."""
+
     key: str
     value: bytes
     revision: int
@@ -50,6 +52,8 @@ class StoredValue:
 
 @dataclass(frozen=True)
 class RangePage:
+    """One page of the keys and decrypted values in an etcd range, read at `revision`."""
+
     items: list[StoredValue]
     has_more: bool
     count: int
@@ -119,18 +123,20 @@ class EtcdStorage:
         return self._client
 
     async def fetch_decryption_keys(self, kvs: Iterable[pb.KeyValue]) -> None:
-        """Fetch the keys that `decrypt` needs to decrypt these values."""
+        """Fetch from the KMS plugins any key material that `decrypt` needs for these etcd values."""
         for kv in kvs:
             if kv.value.startswith(ENCRYPTED_PREFIX):
                 await self._transformer.fetch_keys(kv.key.decode(), kv.value)
 
     def decrypt(self, kv: pb.KeyValue) -> StoredValue:
-        """Decrypt a value that has been passed to `prepare`. Raises DecryptionError if it cannot be decrypted."""
+        """Decrypt an etcd value that has been passed to `fetch_decryption_keys`. Raises DecryptionError on
+        failure.
+        """
         key = kv.key.decode()
         return StoredValue(key, self._transformer.decrypt(key, kv.value), kv.mod_revision)
 
     async def _open(self, kv: pb.KeyValue) -> StoredValue:
-        """Prepare and decrypt one value. Raises ApiError 500 if it cannot be decrypted."""
+        """Fetch the key material for one etcd value and decrypt it. Raises ApiError 500 if it cannot be decrypted."""
         await self.fetch_decryption_keys((kv,))
         try:
             return self.decrypt(kv)
@@ -146,18 +152,18 @@ class EtcdStorage:
         self._transformer.forget_key(key)
 
     async def create(self, key: str, value: bytes, allocations: Allocations = NO_ALLOCATIONS) -> int:
-        """Create a key and return its revision.
+        """Create an etcd key and return its revision. `allocations` are applied in the same transaction.
 
-        Raises RevisionConflict if the key exists, ClaimTaken if a claimed key exists, and ApiError for other
-        failures.
+        Raises RevisionConflict if the key exists, AllocationConflict if a Service IP or port is already allocated,
+        and ApiError for other failures.
         """
         return await self._put(key, value, 0, allocations)
 
     async def replace(self, key: str, value: bytes, revision: int, allocations: Allocations = NO_ALLOCATIONS) -> int:
-        """Replace a key that is at `revision`, and return its new revision.
+        """Replace an etcd key that is at `revision`, and return its new revision.
 
-        Raises RevisionConflict if it is not at `revision`, ClaimTaken if a claimed key exists, and ApiError for other
-        failures.
+        `allocations` are applied in the same transaction. Raises RevisionConflict if the key is not at `revision`,
+        AllocationConflict if a Service IP or port is already allocated, and ApiError for other failures.
         """
         return await self._put(key, value, revision, allocations)
 

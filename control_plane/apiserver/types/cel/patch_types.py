@@ -31,7 +31,10 @@ def flatten_type_names(text: str) -> str:
 
 
 def embed_type_names(text: str) -> str:
-    """Rename types like `flatten_type_names`, and add each object's type name as a hidden field, for evaluation."""
+    """Rewrite a mutation expression for evaluation, so that each object that it constructs carries its type name.
+
+    The name is added as a hidden field. Dots in type names also become underscores, as in `flatten_type_names`.
+    """
 
     def replaced(match: re.Match[str]) -> str:
         name = match["type"]
@@ -43,7 +46,11 @@ def embed_type_names(text: str) -> str:
 
 
 def add_message_types(pool: Any, text: str) -> None:
-    """Add a renamed expression's message types to a descriptor pool that already has protobuf's well-known types."""
+    """Define a protobuf message in `pool` for each object type that the mutation expression `text` constructs.
+
+    The type names in `text` must already be flattened (see `flatten_type_names`), and the descriptor pool must
+    already have protobuf's well-known types.
+    """
     from google.protobuf import descriptor_pb2
 
     named = dict.fromkeys(match["field"] for match in _FIELDS.finditer(text) if match["field"])

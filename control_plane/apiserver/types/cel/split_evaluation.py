@@ -88,7 +88,11 @@ def _split_and_evaluate(text: str, data: Variables, charge: Callable[[], None]) 
 
 
 def _chunks(text: str, items: list[Any], data: Variables, charge: Callable[[], None]) -> Iterator[Callable[[], Any]]:
-    """Yield functions that each evaluate a loop over the next chunk, halving the chunk until it fits the limit."""
+    """Yield functions that each evaluate the CEL loop `text` over the next chunk of `items`.
+
+    A chunk that exceeds the CEL library's iteration limit is halved and tried again. `charge` is called before each
+    attempt.
+    """
     compiled = _compile(text, tuple(sorted({*data, _CHUNK})))
     at, size = 0, max(len(items) // 2, 1)
 
@@ -110,7 +114,9 @@ def _chunks(text: str, items: list[Any], data: Variables, charge: Callable[[], N
 
 
 def _plain(item: Any) -> Any:
-    """Unwrap a list item. The library returns items as handles, but does not accept handles as input."""
+    """Return the Python value of a CEL list item. The CEL library returns wrappers that it does not accept as
+    input.
+    """
     return item.plain_value() if hasattr(item, "plain_value") else item
 
 

@@ -37,6 +37,8 @@ MAX_DEPTH = yaml_io.MAX_DEPTH
 
 @dataclass(slots=True)
 class DecodedBody:
+    """A decoded request body: its object, and messages about any duplicate fields."""
+
     obj: JsonObject
     """The decoded object, which the caller owns and may modify."""
     duplicates: list[str] = field(default_factory=list)

@@ -141,6 +141,7 @@ class ServerSideApply:
         self._preserved_metadata = preserved_metadata
 
     def run(self, force: bool) -> JsonObject:
+        """Perform the apply and return the resulting object. `force` takes conflicting fields from their owners."""
         try:
             return self._run(force)
         except ListKeyError:
@@ -230,7 +231,10 @@ class ServerSideApply:
         return remove_fields(merged, intersection(gone, last), root)
 
     def _find_conflicts(self, merged: JsonObject, managed: ManagedFields) -> Conflicts:
-        """Return the changed fields that other managers own, and record in `_losses` what each would lose."""
+        """Return, by field manager, the fields that this apply would change but that another manager owns.
+
+        Also record in `_losses` the changed and removed fields that each other manager would stop owning.
+        """
         differences = compare_objects(self._live, merged, self._type)
         changed = self._writable(union(differences.added, differences.modified))
         removed = self._writable(differences.removed)

@@ -52,6 +52,8 @@ class OwnedFields:
 
 @dataclass(slots=True)
 class ManagedFields:
+    """The decoded form of metadata.managedFields: the fields that each field manager owns."""
+
     owners: dict[FieldManager, OwnedFields] = field(default_factory=dict)
 
 

@@ -28,6 +28,7 @@ _SELF_NODE: FieldSetNode = {MEMBER_MARKER: LEAF_NODE}
 
 
 def is_member(node: FieldSetNode) -> bool:
+    """Return whether a FieldsV1 node's own path is in the set, as opposed to being only a prefix of other paths."""
     return not node or MEMBER_MARKER in node
 
 

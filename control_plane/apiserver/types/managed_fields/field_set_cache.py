@@ -22,7 +22,10 @@ _SETS: Final = BoundedCache[tuple[object, bytes], FieldSetNode](MAX_CACHED_SETS)
 
 
 def cached_field_set(scope: object, inputs: object, compute: Callable[[], FieldSetNode]) -> FieldSetNode:
-    """Return the cached result of `compute`, which must depend only on `scope` and the JSON value `inputs`."""
+    """Return the field set that `compute` returns, cached under `scope` and the JSON value `inputs`.
+
+    The result of `compute` must depend on nothing else.
+    """
     try:
         text = orjson.dumps(inputs)
     except orjson.JSONEncodeError:

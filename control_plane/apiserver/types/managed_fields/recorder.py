@@ -44,7 +44,10 @@ ChangesByVersion = Callable[[str], FieldChanges | None]
 
 
 def no_version_differences(_api_version: str) -> None:
-    """Return None. This is the `ChangesByVersion` for a kind whose versions all have the same fields."""
+    """Return None, to say that a write's changed fields need no translation into another API version.
+
+    This is the `changes_in_version` callback for a kind whose versions all have the same fields.
+    """
 
 
 _STRIPPED = frozenset(("f:apiVersion", "f:kind"))
@@ -122,7 +125,11 @@ def update_managed_fields(
 
 
 def _starting_point(given: object, before: object, creating: bool, subresource: bool) -> ManagedFields | None:
-    """Return the managers to start from, or None if this object's fields are not tracked."""
+    """Return the field managers to which a write's changes are added, or None if the object's fields are not tracked.
+
+    `given` is the managedFields that the client sent, and `before` the stored one. The client's is used if it is
+    valid and not empty, except in a write to a subresource.
+    """
     if not subresource and is_reset_request(given):
         return ManagedFields() if creating else None
     managed = None if subresource or given == before else decode_managed_fields(given)

@@ -195,7 +195,10 @@ def _compare_maps(
 
 
 def _is_held_by_value(owner: SchemaType, key: str) -> bool:
-    """Return whether Go holds this struct by value, so that only its fields can be added or removed, never itself."""
+    """Return whether field `key` of `owner` is a non-pointer struct in Go.
+
+    Such a struct always exists, so only its fields can be added or removed, never the struct itself.
+    """
     found = owner.fields.get(key)
     return found is not None and found.is_held_by_value
 
@@ -210,7 +213,10 @@ def _compare(
     modified: FieldSetNode,
     removed: FieldSetNode,
 ) -> None:
-    """Record the differences between two unequal values under `element` in the three parent nodes."""
+    """Record how `value` differs from `before` in the field set nodes `added`, `modified` and `removed`.
+
+    The differences go under the path element `element`. The two values must be unequal.
+    """
     if type(before) is not type(value) and value_type.untyped:
         modified[element] = _all_paths(value, value_type, leaf)
         below = {key: node for key, node in _all_paths(before, value_type, leaf).items() if key != MEMBER_MARKER}

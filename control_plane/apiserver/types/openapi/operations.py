@@ -122,7 +122,11 @@ class _Resource:
             yield from self._connections(sub) if sub.name in _CONNECT else self._subresource_operations(sub)
 
     def _lists(self, path: str, noun: str, where: str) -> Iterator[PathOperation]:
-        """Yield the list operation and, for built-in kinds only, the deprecated `watch/` operations."""
+        """Yield the kind's OpenAPI list operation at `path` and, for built-in kinds only, the deprecated `watch/`
+        operations.
+
+        `noun` and `where` are parts of the operation IDs. `where` is empty unless the list spans all namespaces.
+        """
         kind, is_watched = self.kind, "watch" in self.kind.verbs
         listing = PathOperation(
             self._root + path,

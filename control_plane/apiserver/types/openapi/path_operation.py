@@ -47,6 +47,7 @@ class PathOperation:
 
     @property
     def parameters(self) -> set[Parameter]:
+        """The operation's path and query parameters, each as (name, `path` or `query`)."""
         in_path = {(part[1:-1], "path") for part in self.path.split("/") if part.startswith("{")}
         return in_path | {(name, "query") for name in self.query_parameters}
 

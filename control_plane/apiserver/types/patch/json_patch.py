@@ -118,7 +118,11 @@ def _resolve_negative_indices(obj: Any, operation: JsonObject) -> JsonObject:
 
 
 def _index(obj: Any, pointer: str, step: str, more: int) -> str:
-    """Resolve `step` if it is a negative index into the list at `pointer`, which is about to gain `more` items."""
+    """Return the JSON pointer segment `step` with a negative list index converted to a position from the start.
+
+    `pointer` locates the list in `obj`, and `more` is the number of items that it is about to gain. Any other segment
+    is returned unchanged.
+    """
     if not _FROM_END.fullmatch(step):
         return step
     holder = jsonpatch.JsonPointer(pointer).resolve(obj, None)

@@ -128,7 +128,10 @@ def _is_directive(key: str) -> bool:
 
 
 def _target(key: str, prefix: str, error_message: str) -> str:
-    """Return FIELD from the directive `$prefix/FIELD`."""
+    """Return FIELD from a strategic merge directive's key `PREFIX/FIELD`, such as `$setElementOrder/containers`.
+
+    Raises ApiError 400 with `error_message` if the key has another form.
+    """
     head, slash, name = key.partition("/")
     if not slash or head != prefix:
         raise malformed_patch_error(error_message)
@@ -195,7 +198,11 @@ def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: Schema
 
 
 def _live_order(present: JsonList, merged: JsonList, change: JsonList, merge_key: str) -> JsonList:
-    """Return the live order for placing server-only items. As upstream, new items fill the slots of deleted ones."""
+    """Return the live list's items in the order used to position those that `$setElementOrder` does not mention.
+
+    `present` is the live list, `change` the patch's list and `merged` their merge. As upstream, deleted items are
+    left out, and up to as many new items are appended.
+    """
     if not merge_key:
         return present
     before = {element_key(item, merge_key) for item in present}

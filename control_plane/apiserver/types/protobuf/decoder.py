@@ -79,7 +79,11 @@ def _decode(data: bytes, field: ProtoField, depth: int) -> Any:
 
 
 def _union_value(found: JsonObject, message_type: Message) -> Any:
-    """Return a choice message's JSON value: its highest-numbered field that is set. A plain bool always counts."""
+    """Return the JSON value of a decoded union message, whose JSON form is just one of its fields.
+
+    That is the highest-numbered field that is set. If none is, the result is False for a union with a plain bool, and
+    otherwise None.
+    """
     options = [message_type.fields[number] for number in sorted(message_type.fields, reverse=True)]
     absent = False if options[-1].encoding is FieldEncoding.BOOL else None
     return next((found[option.name] for option in options if option.name in found), absent)

@@ -48,7 +48,9 @@ ValueEncoder = Callable[[Any], bytes]
 
 
 class _Step(NamedTuple):
-    """One step of a plan, which writes one field that is present."""
+    """Precomputed instructions for writing one present field of a protobuf message, and the absent fields before
+    it.
+    """
 
     before: bytes
     """The encoding of the preceding absent fields, plus this field's tag unless `write` emits it."""
@@ -92,9 +94,9 @@ def wrap_in_envelope(api_version: str, kind: str, raw: bytes) -> bytes:
 
 
 def encode_list_parts(api_version: str, kind: str, metadata: JsonObject, items: Sequence[bytes]) -> Iterator[bytes]:
-    """Return the parts of an enveloped list, which has the same two fields for every kind.
+    """Return the protobuf encoding of a Kubernetes list, including its envelope, as byte strings to be joined.
 
-    `items` must come from `wrap_list_item`.
+    `metadata` is the ListMeta, and `items` must come from `wrap_list_item`.
     """
     first = length_delimited(1, _writer("meta.ListMeta")(metadata))
     size = len(first) + sum(map(len, items))
@@ -258,7 +260,9 @@ def _item_writer(number: int, field: ProtoField) -> ValueEncoder:
 
 
 def _choice_writer(message_type: Message) -> ValueEncoder:
-    """Return the encoder for a choice message, whose JSON is just one of its fields: an object, a list or a bool."""
+    """Return the encoder for a union message, whose JSON form is just one of its fields: an object, a list or a
+    bool.
+    """
     fields = [
         (field, (_many_writer if field.repeated else _item_writer)(number, field))
         for number, field in sorted(message_type.fields.items())

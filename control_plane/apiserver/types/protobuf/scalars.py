@@ -173,7 +173,7 @@ def encode_special_type(form: FieldEncoding, value: Any) -> bytes:
 
 
 def encode_special_zero(form: FieldEncoding) -> bytes:
-    """Return the encoding of an unset Time, Quantity or similar message that Go holds by value."""
+    """Return the protobuf bytes that Go writes for an unset, non-pointer Time, Quantity or similar field."""
     match form:
         case FieldEncoding.QUANTITY:
             return length_delimited(1, b"0")

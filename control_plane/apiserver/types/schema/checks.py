@@ -66,9 +66,10 @@ _PLAIN: dict[ScalarType, type] = {
 
 @dataclass(slots=True)
 class ValueCheck:
-    """How to check one value.
+    """The compiled check for JSON values of one schema type.
 
-    `expected` is its Python type, or None if `convert` decides. `nested` checks its contents.
+    `expected` is the Python type that a value must have, or None if `convert` validates and normalizes it instead.
+    `nested` checks the value's contents.
     """
 
     expected: type | None
@@ -100,7 +101,11 @@ class CheckCompiler:
         return check
 
     def _empty(self, value_type: SchemaType) -> Callable[[], object]:
-        """Return a factory for an absent field that Go always writes. A struct gets its own always-written fields."""
+        """Return a function that builds the value for a field that is absent but that Go would serialize even when
+        empty.
+
+        For a struct, that value contains the struct's own such fields.
+        """
         if value_type.shape is not TypeKind.STRUCT:
             return list if value_type.shape is TypeKind.LIST else zero_value_factory(value_type)
 
@@ -112,6 +117,7 @@ class CheckCompiler:
         return fill
 
     def value_check(self, value_type: SchemaType) -> ValueCheck:
+        """Compile and return the check for JSON values of this type."""
         match value_type.shape:
             case TypeKind.ANY:
                 return ValueCheck(None, None, _anything, value_type)
@@ -178,7 +184,10 @@ def _mismatch(value: object, value_type: SchemaType) -> DecodeProblem:
 def _convert_or_reject(
     value: object, value_type: SchemaType, nested: CheckFunction | None, convert: ValueConverter | None
 ) -> tuple[object, DecodeProblems]:
-    """Convert or reject a value that lacks the expected Python type, and return (value to keep, findings)."""
+    """Handle a value that lacks the expected Python type, and return (value to keep, decoding problems or None).
+
+    The value is passed through `convert` if there is one, and is otherwise reported as a type mismatch.
+    """
     if convert is not None:
         try:
             return convert(value), None
@@ -197,7 +206,11 @@ FieldEntry = tuple[type | None, CheckFunction | None, ValueConverter | None, Sch
 def _add_nested_problems(
     findings: DecodeProblems, found: list[DecodeProblem], part: str | int, struct: str = ""
 ) -> list[DecodeProblem]:
-    """Prefix the paths in `found` with `part` and add them to `findings`. An undecodable value replaces all."""
+    """Add a child value's decoding problems, `found`, to its parent's `findings`, and return the combined list.
+
+    `part` is the child's key or index, which is prepended to each path. If a value is undecodable, only that problem
+    is returned.
+    """
     if found[-1].is_undecodable:
         findings, found = None, found[-1:]
     elif findings is not None:

@@ -177,7 +177,10 @@ def _prefix(module: str) -> str:
 
 
 def _table_fields(table: str, name: str) -> dict[str, ProtoField]:
-    """Return a type's fields in `argosy.api_types`; none for list kinds and other types that have no message."""
+    """Return the protobuf fields, by name, of the type `name` in one of the field tables of `argosy.api_types`.
+
+    The result is empty for list kinds and other types that have no protobuf message there.
+    """
     message = messages.load_table(table).get(name) if table in messages.TABLE_BY_API_VERSION.values() else None
     return {field.name: field for field in messages.json_fields(message)} if message else {}
 

@@ -97,6 +97,7 @@ def _canonical(text: str) -> str:
 
 
 def check_int_or_string(value: object) -> object:
+    """Validate an IntOrString, which must be a string or an int32, and return it."""
     if isinstance(value, str):
         return value
     if isinstance(value, bool) or not isinstance(value, int | float):

@@ -106,6 +106,7 @@ def dedup_owner_references(obj: JsonObject, *, patched: bool) -> str:
 
 
 def validate_name(kind: Kind, name: str) -> list[str]:
+    """Return the reasons why `name` is not a valid name for an object of this kind, or [] if it is valid."""
     if kind.name_validator is not None:
         problem = kind.name_validator(name)
         return [problem] if problem else []

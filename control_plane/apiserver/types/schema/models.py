@@ -30,6 +30,8 @@ _WRAP_COLUMNS: Final = 78
 
 
 class ModelField(NamedTuple):
+    """One field of an API type, as read from the lightkube-models package."""
+
     name: str
     """The name in JSON."""
     type: str
@@ -41,6 +43,8 @@ class ModelField(NamedTuple):
 
 @dataclass(frozen=True, slots=True)
 class Model:
+    """One API type with its fields and description, as read from the lightkube-models package."""
+
     fields: list[ModelField]
     api_version: str
     """Empty unless the model is a kind of one API group."""
@@ -48,7 +52,10 @@ class Model:
 
 
 class ModelReader:
-    """The models of the installed package. A module is read on first use and kept as long as this object."""
+    """Reads API type definitions from the source files of the installed lightkube-models package.
+
+    A module is read on first use and kept as long as this object.
+    """
 
     def __init__(self, *, descriptions: bool) -> None:
         """Locate the package. Raises RuntimeError if it is not installed."""
@@ -106,7 +113,10 @@ def _parse_docstring(text: str) -> tuple[str, dict[str, str]]:
 
 
 def _unwrap(text: str, indent: int) -> str:
-    """Undo the package's word wrap: a line break is kept only where the next word would have fitted on the line."""
+    """Return a description from a lightkube-models docstring with its word wrap undone.
+
+    A line break is kept only where the next word would have fitted on the line, since the wrap cannot have caused it.
+    """
     if text.strip() == "*no description*":
         return ""
     previous, *lines = text.split("\n")

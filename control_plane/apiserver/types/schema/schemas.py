@@ -23,7 +23,7 @@ from argosy.objects.types import JsonObject
 
 @dataclass(slots=True)
 class CheckResult:
-    """The findings of one check. The object itself has been pruned and normalized in place."""
+    """The undecodable values and unknown fields that checking an object against its schema found."""
 
     errors: list[FieldError] = field(default_factory=list)
     """Errors for undecodable values, with the JSON path in `field` and the decoder's text in `message`."""

@@ -1,8 +1,7 @@
 """The NodeRestriction and TaintNodesByCondition admission plugins.
 
 NodeRestriction (plugin/pkg/admission/noderestriction) limits a kubelet to its own Node and the pods bound to it, and
-forbids changes that could attract other pods. NodeTaint implements TaintNodesByCondition, which taints new nodes as
-not ready.
+forbids changes that could attract other pods. TaintNodesByCondition taints new nodes as not ready.
 """
 
 from __future__ import annotations

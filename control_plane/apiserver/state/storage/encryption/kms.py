@@ -64,7 +64,10 @@ def _derive_key(seed: bytes, info: bytes) -> bytes:
 
 
 class KmsProvider:
-    """A KMS v2 provider. Call `refresh` periodically: it creates the seed, and replaces it when the key changes."""
+    """A KMS v2 encryption provider, which derives each value's key from a random seed that the KMS plugin encrypts.
+
+    Call `refresh` periodically: it creates the seed, and replaces it when the plugin's key changes.
+    """
 
     def __init__(self, settings: KmsSettings, channel: Channel, host: Host) -> None:
         self.settings = settings
@@ -80,6 +83,7 @@ class KmsProvider:
 
     @property
     def key_id(self) -> str:
+        """The ID of the KMS key that encrypted the current seed, or "" if there is no seed yet."""
         return self._seed.key_id if self._seed else ""
 
     @property
@@ -220,7 +224,10 @@ class KmsProvider:
 
 
 def _seed_cache_key(body: pb.EncryptedObject) -> bytes:
-    """Return a seed's cache key, which covers everything that the plugin is sent to decrypt it."""
+    """Return the key under which the decrypted seed (DEK source) of an encrypted value is cached.
+
+    The key covers everything that the KMS plugin is sent to decrypt that seed.
+    """
     kept = pb.EncryptedObject(
         key_id=body.key_id,
         encrypted_dek_source=body.encrypted_dek_source,

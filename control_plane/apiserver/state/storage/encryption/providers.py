@@ -112,6 +112,10 @@ class _NamedKeyProvider:
 
 
 def gcm_encrypt(secret: bytes, nonce: bytes, value: bytes, key: str) -> bytes:
+    """Encrypt `value` with AES-GCM under `secret`, and return the nonce followed by the ciphertext.
+
+    `key` is the value's etcd key, which is used as additional authenticated data.
+    """
     from cryptography.hazmat.primitives.ciphers.aead import AESGCM
 
     return nonce + AESGCM(secret).encrypt(nonce, value, key.encode())

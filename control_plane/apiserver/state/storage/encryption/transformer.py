@@ -1,7 +1,8 @@
-"""Encrypts values on their way into etcd and decrypts them on the way out, according to the configuration file.
+"""Encrypts values on their way into etcd and decrypts them on the way out, according to the EncryptionConfiguration.
 
-`Store` calls `encrypt` to encrypt. To decrypt it calls `prepare`, which fetches missing keys from a KMS plugin, and
-then `decrypt`. `run` reloads the file and polls the plugins. Without a file, nothing is encrypted.
+`EtcdStorage` calls `encrypt` to encrypt. To decrypt it calls `fetch_keys`, which fetches missing keys from a KMS
+plugin, and then `decrypt`. `run` reloads the configuration file and polls the plugins. Without a file, nothing is
+encrypted.
 """
 
 from __future__ import annotations
@@ -44,9 +45,9 @@ NO_ENCRYPTION: Final[tuple[EncryptionProvider, ...]] = (IdentityProvider(),)
 
 
 class EncryptionTransformer:
-    """Applies the encryption rules to etcd keys.
+    """Encrypts and decrypts etcd values with the providers that the EncryptionConfiguration sets for their resources.
 
-    `core` lists the core group's resources, whose keys have no group.
+    `core_resources` lists the core group's resources, whose etcd keys contain no group.
     """
 
     def __init__(
@@ -96,11 +97,15 @@ class EncryptionTransformer:
             self._current.pop(key, None)
 
     def is_stale(self, key: str) -> bool:
-        """Return whether a rule covers the key and its value is not known to use the current encryption key."""
+        """Return whether an etcd key's value may need rewriting to use the current encryption key.
+
+        That is so if an encryption rule covers the etcd key, and its value is not known to use that encryption key.
+        """
         providers = self._providers_for(key)
         return providers is not NO_ENCRYPTION and self._current.get(key) != providers[0].current_key_id
 
     def forget_key(self, key: str) -> None:
+        """Forget whether a deleted etcd key's value used the current encryption key."""
         self._current.pop(key, None)
 
     def decrypt(self, key: str, value: bytes) -> bytes:
@@ -121,6 +126,7 @@ class EncryptionTransformer:
         raise DecryptionError(why)
 
     async def fetch_keys(self, key: str, value: bytes) -> None:
+        """Fetch from the KMS plugin any key material that `decrypt` needs for the value of the etcd key `key`."""
         for provider in self._providers_for(key):
             if provider.prefix and value.startswith(provider.prefix):
                 await provider.fetch_key(value)

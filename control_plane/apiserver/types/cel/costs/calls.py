@@ -51,6 +51,8 @@ class Operand:
 
 
 class CallEstimate(NamedTuple):
+    """The estimated cost of a CEL function call, and the estimated size of its result."""
+
     cost: CostRange
     result_size: CostRange | None = None
     """The size of the result, or None if the function's rule does not estimate it."""
@@ -62,13 +64,20 @@ _Rule = Callable[[CallTarget, Arguments], CallEstimate | None]
 
 
 def estimate_call_cost(function: str, target: CallTarget, arguments: Arguments) -> CallEstimate:
+    """Estimate the cost and result size of one CEL function call, excluding the cost of evaluating its arguments.
+
+    A function without a cost rule costs 1.
+    """
     rule = _RULES.get(function)
     found = rule(target, arguments) if rule is not None else None
     return CallEstimate(UNIT_RANGE) if found is None else found
 
 
 def _scan(factor: float = TRAVERSAL_COST_FACTOR, *, sized: bool = False) -> _Rule:
-    """Return a rule that costs `factor` per character of the text. If `sized`, the result is as long as the text."""
+    """Return the cost estimator for a CEL function that scans a string once, at a cost of `factor` per character.
+
+    If `sized`, the result is estimated to be as long as that string.
+    """
 
     def cost(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
         text = target or (arguments[0] if arguments else None)
@@ -110,7 +119,12 @@ def _replace(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _replacement_size(text: int, old: int, new: int, *, unchanged: bool) -> int:
-    """Return the length of a string after `replace`. An empty `old` matches around every character."""
+    """Estimate the length of the result of CEL's `replace`, from the lengths of the text and the old and new
+    substrings.
+
+    An empty old substring matches around every character. Otherwise `unchanged` selects the case in which nothing is
+    replaced.
+    """
     if old == 0:
         return min((min(text + 1, MAX_UINT64)) * new + text, MAX_UINT64)
     return text if unchanged else min(math.ceil(float(text) / float(old)) * new, MAX_UINT64)
@@ -175,7 +189,9 @@ def _address(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _containment_rule(*, mask: bool) -> _Rule:
-    """Return the rule for containsIP, or with `mask` for containsCIDR, which also applies a mask."""
+    """Return the cost estimator for CEL's containsIP or, if `mask` is set, for containsCIDR, which also applies a
+    netmask.
+    """
 
     def cost(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
         if not arguments:
@@ -270,7 +286,10 @@ def _quote(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _widen_if_dynamic(cost: CallEstimate, kind: str) -> CallEstimate:
-    """Widen a cost to include constant-cost overloads if the operand's type is known only at runtime."""
+    """Return `cost` with its range extended to include 1 if the operand's type `kind` is `dyn`.
+
+    Such a type is known only at runtime, when the call may resolve to a constant-cost overload.
+    """
     return CallEstimate(cost.cost.union(UNIT_RANGE), cost.result_size) if kind == "dyn" else cost
 
 

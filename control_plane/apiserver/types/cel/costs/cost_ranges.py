@@ -33,6 +33,7 @@ class CostRange(NamedTuple):
 
 
 def exact_range(number: int) -> CostRange:
+    """Return the range whose minimum and maximum are both `number`."""
     return CostRange(number, number)
 
 

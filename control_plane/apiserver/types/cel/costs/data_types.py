@@ -57,7 +57,7 @@ _RESOURCE_TEXT: Final = SizedType("string", MAX_REQUEST_BYTES - 2, 2)
 
 
 class SizedTypeCache:
-    """Builds and caches the DataType of each node of one schema."""
+    """Builds and caches the CEL type, with its size bounds, of each node of one schema."""
 
     def __init__(self) -> None:
         self._known: dict[tuple[int, bool], SizedType | None] = {}

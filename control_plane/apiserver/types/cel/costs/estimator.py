@@ -64,7 +64,10 @@ class _MacroVariable(NamedTuple):
 
 
 class CostEstimator:
-    """Estimates expressions over values of type `root`. `messages` has the object types by their compiler names."""
+    """Estimates the cost of CEL expressions in which `self` has the type `root`.
+
+    `messages` maps the names that the CEL compiler uses for the schema's object types to their size bounds.
+    """
 
     def __init__(self, root: SizedType, messages: Mapping[str, SizedType]) -> None:
         self._root = root
@@ -174,7 +177,11 @@ class _Estimate:
         return costs[0].plus(costs[1].union(costs[2]))
 
     def _join_entries(self, expr: pb.Expr) -> None:
-        """Set a call's entry sizes to the union of those of its last two arguments, if both are known."""
+        """Record the key and value sizes of the list or map that a call returns, as the union of its last two
+        arguments' sizes.
+
+        Nothing is recorded unless both are known.
+        """
         left, right = (self._entries_of(each) for each in expr.call_expr.args[-2:])
         joined = left and left.union(right)
         if joined is not None:
@@ -353,7 +360,9 @@ class _Estimate:
         return self._compiler_type(self._types.get(expr.id))
 
     def _result(self, call: pb.Expr.Call) -> SizedType | None:
-        """Return the result type of a function for which this compiler knows less than upstream's, or else None."""
+        """Return a call's result type if it is one that our CEL compiler infers less precisely than cel-go, or else
+        None.
+        """
         if call.function in _RESULTS:
             return SizedType(_RESULTS[call.function])
         if call.function.startswith("format."):

@@ -23,6 +23,9 @@ class ValuePath:
 
     @property
     def lookup_steps(self) -> tuple[str, ...]:
+        """The steps under which upstream would look up the value's size, which Go's slice aliasing may have
+        overwritten.
+        """
         return tuple(self._memory[: self._length])
 
     def with_step(self, step: str) -> ValuePath:

@@ -33,7 +33,7 @@ _NOTHING: Final = SchemaNode({})
 
 
 def _prune(value: Any, node: SchemaNode, path: str, unknown: list[str], keep: bool) -> None:
-    """Prune an object or a list.
+    """Drop the fields that the schema lacks from an object or a list, in place, and append their paths to `unknown`.
 
     `keep` is set if an enclosing list preserves unknown fields. It is not inherited by declared properties.
     """
