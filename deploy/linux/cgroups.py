@@ -182,7 +182,9 @@ def remove_cgroup(group: str) -> bool:
 
 
 def _update_cpu_weights(group: str) -> None:
-    """Update the CPU weights above a group that was made or removed."""
+    """Recompute the CPU weights of a node cgroup's ancestors after it was created or removed, as they depend on the
+    node count.
+    """
     top, _, below = group.partition("/")
     for item in node_hierarchies(list_hierarchies()) if below else ():
         if item.version == 2 or "cpu" in item.options.split(","):

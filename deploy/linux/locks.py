@@ -67,9 +67,10 @@ def hold_kubectl_style_lock(path: str, timeout_s: float) -> Iterator[None]:
 
 
 def _create_marked(path: str) -> int:
-    """Create a lock file that is locked and marked as ours, and return its descriptor. Raises FileExistsError.
+    """Create a lock file, lock it, mark its content as Argosy's, and return its descriptor. Raises FileExistsError.
 
-    The file gets its name last: an empty one left by a killed process could not be told from kubectl's.
+    The file gets its name only after it is marked. An empty file left by a killed process would look like kubectl's
+    lock, and could never be removed as stale.
     """
     with contextlib.ExitStack() as opened:
         try:

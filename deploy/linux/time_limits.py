@@ -41,7 +41,9 @@ def extended_timeouts(requested_s: float) -> Iterator[None]:
 
 
 def step_timeout_s(default_s: float) -> float:
-    """Return the timeout for a step that startup cannot do without: `default_s`, or `--wait` if that is longer."""
+    """Return the timeout for a required startup step: `default_s`, or the command's `--wait` value if that is
+    longer.
+    """
     return max(default_s, _wait_s)
 
 

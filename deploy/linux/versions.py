@@ -15,7 +15,10 @@ Version = tuple[int, ...]
 
 
 def program_version(path: str | None) -> Version | None:
-    """Return what `--version` prints as numbers: empty if it prints none, None if the program does not run."""
+    """Run a program with `--version` and return its version as a tuple of numbers.
+
+    The tuple is empty if the output has no version. Return None if `path` is None or the program does not run.
+    """
     if path is None:
         return None
     try:

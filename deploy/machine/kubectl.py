@@ -41,6 +41,8 @@ class ChecksumMismatch(ValueError):
 
 @dataclass(frozen=True)
 class KubectlBinary:
+    """A kubectl executable on this machine, with its Kubernetes minor version."""
+
     path: str
     minor: int
 

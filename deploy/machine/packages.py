@@ -112,7 +112,10 @@ def detect_distribution(path: str = OS_RELEASE) -> Distribution:
 
 
 def missing_requirements(*, uplink: bool = True, optional: bool = False, tests: bool = False) -> list[str]:
-    """Return the keys of NAMES that this machine lacks."""
+    """Return the names of the required programs and files that this machine lacks.
+
+    The flags add those needed for outbound network access, for optional features and for Argosy's tests.
+    """
     wanted = (
         *NODE_REQUIREMENTS,
         *(UPLINK_REQUIREMENTS if uplink else ()),
@@ -127,7 +130,7 @@ def missing_requirements(*, uplink: bool = True, optional: bool = False, tests: 
 
 
 def is_installed(name: str) -> bool:
-    """Return whether this machine has the requirement with this key in NAMES."""
+    """Return whether a requirement, such as a program's name or "the CNI plugins", is installed on this machine."""
     if name == "the CNI plugins":
         return any(os.path.exists(f"{folder}/bridge") for folder in CNI_BIN_DIRS)
     if name == "nginx's stream module":

@@ -85,7 +85,9 @@ def run_all_checks() -> list[tuple[str, CheckResult]]:
 
 
 def _check(plan: CheckScope) -> None:
-    """Print the warnings. Raises PreflightError with the problems."""
+    """Run the host checks for `plan` and print their warnings. Raises PreflightError listing any problems, including
+    not being root.
+    """
     problems = [] if os.geteuid() == 0 else [_ROOT]
     for _, result in checks.run(plan):
         if result.status is CheckStatus.PROBLEM:

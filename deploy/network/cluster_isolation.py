@@ -29,7 +29,9 @@ class ClusterIsolation:
     """
 
     def __init__(self, layout: Layout, lan: str, *, ipv6: bool = False) -> None:
-        """Take the cluster's own CIDR as `lan`. Without `ipv6`, the LAN forwards no IPv6 to block."""
+        """Set up isolation for the cluster whose own LAN has the CIDR `lan`. IPv6 routes are only blocked if `ipv6`
+        is set.
+        """
         self._layout = layout
         self._lan = lan
         self._ipv6 = ipv6

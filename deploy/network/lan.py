@@ -133,7 +133,9 @@ class Lan:
             self._set_nginx_source_ip(own, address)
 
     def _set_nginx_source_ip(self, namespace: str, address: str) -> None:
-        """Route the traffic of nginx's workers to pods through a separate table that sets this source address."""
+        """Make nginx's connections to pods use `address` as their source, through a routing table that applies only
+        to nginx's user.
+        """
         import pwd
 
         try:
@@ -278,7 +280,11 @@ class Lan:
         netns.run_ip_batch([f"netns del {name}" for name in wanted if name in existing], force=True)
 
     def _is_complete(self, member: str) -> bool:
-        """Return whether a member's namespace was set up completely, which a marker with its inode records."""
+        """Return whether the network namespace of a LAN host was set up completely.
+
+        Setup ends by writing a marker file with the namespace's inode, so a marker for an earlier namespace does not
+        count.
+        """
         with contextlib.suppress(OSError), open(f"{self._marks}/{member}", encoding="ascii") as file:
             return file.read() == str(os.stat(self._layout.netns_path(member)).st_ino)
         return False
@@ -294,7 +300,10 @@ class Lan:
 
 
 def _on_loopback(verb: str, ip: str) -> str:
-    """Return the `ip` command for an address or CIDR on `lo`. An IPv6 CIDR needs a local route."""
+    """Return the `ip -batch` line that adds or removes (per `verb`) an address or CIDR on `lo`.
+
+    An IPv6 CIDR is handled as a local route instead of an address.
+    """
     if ip_family(ip) == IPV6 and "/" in ip:
         return f"route {verb} local {ip} dev lo"
     return f"addr {verb} {ipaddress.ip_interface(ip)} dev lo"

@@ -40,6 +40,9 @@ class ClusterNetwork(Protocol):
 
 
 def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:
+    """Return the object that manages the cluster's network: a private LAN of namespaces, or the host's own
+    network.
+    """
     if config.is_on_lan:
         return Lan(
             layout,

@@ -61,7 +61,9 @@ def _load_br_netfilter() -> None:
 
 
 def _is_on(inside: list[str], switch: str) -> bool:
-    """Return whether a br_netfilter sysctl is enabled in the target network namespace."""
+    """Return whether the br_netfilter sysctl file `switch` is 1. `inside` is the command prefix that enters the
+    namespace to check.
+    """
     with contextlib.suppress(netns.CommandError):
         return netns.run_command([*inside, "cat", switch]).strip() == "1"
     return False

@@ -106,7 +106,10 @@ class RegistryGateway:
 
 
 def _read(head: bytes, key: str) -> _Pull:
-    """Authorize and parse a request. Raises _Refusal if it is not an allowed pull."""
+    """Parse the head of an HTTP request from a node's containerd, and return the registry request to forward.
+
+    Raises _Rejected unless it carries the secret `key` and reads a manifest or blob from a registry on loopback.
+    """
     line, _, rest = head.partition(b"\r\n")
     try:
         headers = http.client.parse_headers(io.BytesIO(rest))
@@ -140,7 +143,10 @@ async def _until_client_disconnects(transfer: asyncio.Task[None], client: asynci
 
 
 async def _forward_pull(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> None:
-    """Forward a pull, retrying with TLS if plain HTTP is rejected. Raises _Refusal or OSError."""
+    """Send an image pull request to the registry, and copy the response to `client`.
+
+    If plain HTTP is rejected, retry with TLS. Raises _Rejected or OSError.
+    """
     for tls in (None, _unverified()):
         sock = await _dial(pull, namespace)
         try:
@@ -176,7 +182,10 @@ def _unverified() -> ssl.SSLContext:
 
 
 async def _dial(pull: _Pull, namespace: str) -> socket.socket:
-    """Connect on the node first, where a node port may serve the registry, then on the host. Raises _Refusal."""
+    """Connect to the registry's loopback port, first in the node's network `namespace` and then on the host.
+
+    The node comes first because a NodePort may serve the registry. Raises _NoRegistry if neither accepts.
+    """
     addresses = (LOOPBACK, "::1") if pull.host == "localhost" else (pull.host.strip("[]"),)
     for where in (namespace, ""):
         for address in addresses:

@@ -102,6 +102,9 @@ class UdpRelay(asyncio.DatagramProtocol):
             self._transport.sendto(data, client)
 
     def drop_client(self, client: SocketAddress, *, failed: bool = False) -> None:
+        """Close a client's socket to the target. With `failed`, also make later clients try the target's next address
+        first.
+        """
         outer = self._clients.pop(client, None)
         if outer is None:
             return

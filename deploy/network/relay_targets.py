@@ -74,6 +74,7 @@ class TargetResolver:
         return [address for found in (nodes, others) for address in sorted(found, key=lambda one: one != last)]
 
     def record_success(self, host: str, address: str) -> None:
+        """Record that `address` responded, so that it is tried first for `host` from now on."""
         self._preferred[host] = address
 
     def record_failure(self, host: str, address: str) -> None:
@@ -108,7 +109,11 @@ class TargetResolver:
 
 
 async def connect(addresses: TargetResolver, host: str, port: int, end: Callable[[], ProtocolT]) -> ProtocolT:
-    """Connect to the first address of `host` that responds. Raises OSError or TimeoutError."""
+    """Connect to the first address of `host` that responds, and return the asyncio protocol that the factory `end`
+    created.
+
+    Raises OSError or TimeoutError.
+    """
     loop = asyncio.get_running_loop()
 
     async def dial(address: str) -> ProtocolT:

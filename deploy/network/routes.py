@@ -49,9 +49,10 @@ def routes_to_node(node: JsonObject) -> dict[str, str]:
 
 
 def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
-    """Map each address of a running pod to its node's address.
+    """Return the routes to a running pod, as a map from each pod address to its node's address.
 
-    The node reports both, so it is not trusted with addresses inside the LAN or, on a host, outside the pod CIDR.
+    The kubelet reports these addresses and is not trusted. So pod addresses inside the cluster's private LAN are
+    ignored, and on the host's network so are those outside the pod CIDR.
     """
     status = meta.status(pod)
     if meta.spec(pod).get("hostNetwork") or status.get("phase") in ("Succeeded", "Failed"):
@@ -68,7 +69,11 @@ def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
 
 
 class RouteTable:
-    """The routes derived from objects. An object may take over a route before its previous owner is deleted."""
+    """Keeps the pod routes that are derived from Nodes or Pods installed in the cluster's network.
+
+    Each route remembers which object it came from, because a new object may take it over before the old one is
+    deleted.
+    """
 
     def __init__(self, network: ClusterNetwork, routes_of: Callable[[JsonObject], dict[str, str]]) -> None:
         self._network = network
@@ -182,7 +187,10 @@ class PodRouteReconciler:
 async def _follow(
     resource: Resource, labels: str, known: set[str], apply: Callable[[ObjectChanges], Coroutine[None, None, None]]
 ) -> None:
-    """List, then watch until the watch ends. Keys in `known` that are no longer listed count as deleted."""
+    """List a resource and then watch it until the watch ends, passing each change to `apply`.
+
+    `apply` gets objects by key, with None for a deleted one. Keys in `known` that the list lacks count as deleted.
+    """
     listed = await resource.list(labels=labels)
     await apply({**dict.fromkeys(known), **{meta.key(item): item for item in listed.items}})
     version = listed.resource_version

@@ -20,6 +20,8 @@ LEASE_NAME: Final = "argosy-virtual-ip"
 
 
 class VirtualIp:
+    """The control planes' shared virtual IP, which this machine can add to and remove from its network device."""
+
     def __init__(self, address: str, own: str) -> None:
         """Take this machine's address as `own`. Raises HostAddressError unless both share a subnet, or
         CommandError.
@@ -40,8 +42,10 @@ class VirtualIp:
         return self._is_here or floating_ip.is_address_in_use(self._device, self._address)
 
     def assign(self, lifetime_s: int) -> None:
-        """Hold the address for `container_lifetime_s`, and announce it again in case a neighbour missed it. Raises
+        """Add the virtual IP to this machine for `lifetime_s` seconds, after which the kernel removes it. Raises
         CommandError.
+
+        It is announced on the network each time, in case a neighbour missed an earlier announcement.
         """
         preferred = "0 nodad noprefixroute" if ":" in self._address else lifetime_s
         netns.run_ip_batch([f"addr replace {self._named} valid_lft {lifetime_s} preferred_lft {preferred}"])

@@ -149,8 +149,10 @@ def mount_disk(path: str, private_dir: str, target: str) -> None:
 
 
 def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
-    """Mount the node's private directories (`covers` in the spec) on existing mount points under `root`, keeping
-    their writes in `writes_dir`.
+    """Cover host directories under `root` with the node's own private ones, as listed in the spec's `covers`.
+
+    Each is an overlay of a source directory or starts empty, and its writes are kept in `writes_dir`. The mount
+    points must exist.
     """
     for path, first in spec.get("covers", ()):
         private_dir = f"{writes_dir}/covers/{path.strip('/').replace('/', '-')}"
@@ -170,7 +172,11 @@ def write_in_place(path: str, text: str, mode: int) -> None:
 
 
 def remove_stale_files(upper: str, record_path: str, files: Iterable[str], below: str = "") -> None:
-    """Remove the files that the last boot wrote and this one will not. `upper` is the overlay's layer for `below`."""
+    """Delete the files that the node's previous boot generated and this boot will not, then save `files` to
+    `record_path`.
+
+    They are deleted from `upper`, the writable layer of the overlay that is mounted at the path `below` in the node.
+    """
     # A full disk may have truncated the last boot's list.
     with contextlib.suppress(FileNotFoundError, ValueError), open(record_path, encoding="utf-8") as file:
         for path in set(json.load(file)).difference(files):
@@ -260,7 +266,11 @@ def mount_on_host_root(spec: BootSpec) -> None:
 
 
 def list_private_var_dirs(private_dir: str) -> list[str]:
-    """Return the directories in a joined node's private /var, including pod directories from the first release."""
+    """Return the relative paths of the directories in `private_dir`, which holds a joined node's private part of
+    /var.
+
+    This includes pod directories that Argosy's first release created there.
+    """
     found = []
     for parent in sorted(os.listdir(private_dir)):
         names = sorted(os.listdir(f"{private_dir}/{parent}")) if parent in SHARED_VAR_DIRS else [""]
@@ -374,7 +384,12 @@ def become_init(spec: BootSpec) -> None:
 
 
 def main(path: str, *, execute: bool = True) -> list[str] | None:
-    """Boot the node and return None. Without `execute`, also return in PID 1, with the command line to run."""
+    """Boot a node from the JSON specification at `path`, by forking its PID 1. The parent prints that PID and returns
+    None.
+
+    By default the child executes the node's init program. If `execute` is false, it instead returns init's command
+    line for the caller to run.
+    """
     with open(path, encoding="utf-8") as file:
         spec: BootSpec = json.load(file)
     enter_namespaces(spec)

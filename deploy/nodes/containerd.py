@@ -80,7 +80,10 @@ def cni_bin_dir() -> str:
 
 
 def third_party_cni_dirs() -> list[tuple[str, str]]:
-    """Return the directories that a node needs for a third-party CNI, each with the source of its contents."""
+    """Return the private directories that a node needs for a third-party CNI, as (path in the node, host directory).
+
+    The host directory provides the initial contents, and is an empty string for a directory that starts empty.
+    """
     return [(CNI_CONF_DIR, ""), (THIRD_PARTY_CNI_BIN_DIR, cni_bin_dir())]
 
 

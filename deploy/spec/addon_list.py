@@ -72,12 +72,16 @@ class ProcessFlagSwitch:
         return self.flag, self.flag.replace("--", "--no-", 1)
 
     def _given(self, config: ClusterConfig) -> dict[str, list[str]]:
-        """Return the extra flags for this kind of process and for its individual instances."""
+        """Return the user's `--flag` values for this kind of process and for its instances, keyed by kind or instance
+        name.
+        """
         return {name: flags for name, flags in config.flags.items() if name.partition("-")[0] == self.process}
 
 
 @dataclass(frozen=True)
 class Addon:
+    """An optional cluster component that `argosy addons` can enable, with what it requires and what it installs."""
+
     name: str
     description: str
     switch: AddonSwitch
@@ -95,8 +99,8 @@ class Addon:
     """The finalizers that it sets, which nothing would remove once it is gone."""
 
     def is_enabled(self, config: ClusterConfig) -> bool:
-        """Return whether the add-on is enabled. None is on an API-only cluster or on a machine without a control
-        plane.
+        """Return whether the add-on is enabled. This is always False on an API-only cluster or a machine without a
+        control plane.
         """
         return config.has_control_plane and not config.api_only and self.switch.is_enabled(config)
 

@@ -90,9 +90,11 @@ def build_gateway_class() -> ResourceObject:
 def build_ingress_endpoint_slice(
     listen_ips: Sequence[str], client_ips: Sequence[str], family_index: int = 0
 ) -> ResourceObject:
-    """Return the EndpointSlice by which network policies find the ingress, which has no Service.
+    """Build the EndpointSlice through which network policies learn the addresses of the built-in ingress, which has
+    no Service.
 
-    A slice holds one IP family. `family_index` is 1 for the cluster's second.
+    The ingress listens on `listen_ips` and connects to pods from `client_ips`. A slice holds one IP family:
+    `family_index` is 0 for the cluster's primary family and 1 for its second.
     """
     metadata: JsonObject = {
         "name": INGRESS_SLICE_NAMES[family_index],

@@ -139,7 +139,7 @@ def ingress_client_ip(number: int, lan: str = LAN_CIDR) -> str:
 
 
 def gateway_api_cidr(number: int, lan: str = LAN_CIDR) -> str:
-    """Return the CIDR on which a control-plane group serves Gateways."""
+    """Return the CIDR of the Gateway addresses that control plane `number` serves on the cluster's LAN."""
     return translate_to_lan(lan, f"10.77.{100 + number}.0/24")
 
 
@@ -245,7 +245,10 @@ class Layout:
         return f"{self.run_dir}/chaos"
 
     def fault_controls_path(self, process: str) -> str:
-        """Return the directory of a node's fault control files, or the path prefix of another process's."""
+        """Return where the files are that tell a process about injected clock and disk faults.
+
+        For a node this is a directory, and for any other process it is a path prefix.
+        """
         return f"{self.run_dir}/controls/{process}"
 
     def fault_controls_file(self, process: str) -> str:
@@ -289,6 +292,7 @@ class Layout:
         return f"{self.run_dir}/registry-{port}.yml"
 
     def api_socket(self, number: int = 1) -> str:
+        """Return the path of the Unix socket of API server `number`."""
         return f"{self.run_dir}/api.sock" if number == 1 else f"{self.run_dir}/api-{number}.sock"
 
     def api_sockets(self, apiservers: int) -> list[str]:

@@ -236,7 +236,10 @@ def _api_server(
 def _client(
     layout: Layout, config: ClusterConfig, topology: Topology, nearest: ControlPlaneLocation, name: str, kind: str
 ) -> list[str]:
-    """Return the flags for a client of the API servers, listing its own group's server first."""
+    """Return the connection, certificate and log flags for a process that is a client of the API servers.
+
+    The API server of `nearest`, the control plane that the process belongs to, is listed first.
+    """
     order = sorted(topology.control_planes, key=lambda other: (other != nearest, other.name))
     servers = ",".join(join_host_port(other.ip, other.grpc_port) for other in order)
     return [
@@ -271,9 +274,11 @@ def _controllers(
 
 
 def _unproven_address_flags(config: ClusterConfig) -> tuple[str, ...]:
-    """Return the flag that keeps nodes from getting certificates that could impersonate the API server.
+    """Return the `--unproven-addresses` flag, which lists IP addresses that no node may get a certificate for, or
+    nothing.
 
-    Behind a load balancer, nodes appear at unknown addresses that clients may also connect to, so all are listed.
+    With a certificate for one of the API's addresses, a node could impersonate the API server. Behind a load balancer
+    those addresses are unknown, so the flag covers all addresses.
     """
     found = [name for name in config.api_names if _is_address(name)]
     if config.endpoint is not None:
@@ -422,14 +427,21 @@ def _port_relay(layout: Layout, name: str, targets: Mapping[str, str]) -> Proces
 
 
 def _target(config: ClusterConfig, topology: Topology, mapping: PortMapping) -> str:
-    """Return a mapping's relay target. A named node is tried before the ingress, as a pod may use that `hostPort`."""
+    """Return where the port-forwarding relay sends a published host port, in the syntax of `relay_targets`.
+
+    For a port that the ingress serves, a node named in the mapping is tried first, because a pod there may use it as
+    a `hostPort`.
+    """
     if not is_ingress_mapping(config, mapping):
         return f"@{mapping.node}:{mapping.port}"
     return (f"@{mapping.node}|" if mapping.node else "") + _ingress_target(topology, mapping.port)
 
 
 def _ingress_target(topology: Topology, port: int) -> str:
-    """Return a relay target for any group's ingress. The HTTP one also takes TLS, as they share a host port."""
+    """Return a port-forwarding destination, in the syntax of `relay_targets`, for the ingress on any control plane.
+
+    For the HTTP port, TLS connections are sent to the HTTPS port, because both share one host port.
+    """
     hosts = "|".join(item.ip for item in topology.control_planes)
     return f"{hosts}:{port}" + (f"/{HTTPS_PORT}" if port == HTTP_PORT else "")
 

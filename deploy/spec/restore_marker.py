@@ -20,6 +20,10 @@ from argosy.files import atomic_file, open_files
 
 @dataclass(frozen=True)
 class RestoreMarker:
+    """The contents of the file that marks an `argosy restore` as unfinished: which backup, and whether all files are
+    written.
+    """
+
     file: str = "FILE"
     """The backup's path, for messages."""
     digest: str = ""

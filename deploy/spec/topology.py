@@ -178,7 +178,7 @@ class HostDnsConfig:
 
 
 def port_socket_name(mapping: PortMapping) -> str:
-    """Return the socket name for a published port."""
+    """Return the name under which the supervisor holds the listening socket of a published host port."""
     return f"{PORT_SOCKET_PREFIX}{mapping.address}:{mapping.host_port}/{mapping.protocol}"
 
 
@@ -254,6 +254,7 @@ def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
 
 
 def node_network_member(config: ClusterConfig, node: NodeConfig) -> NetworkMember:
+    """Return a node's name and IP address as a member of the cluster's network."""
     return NetworkMember(node.name, config.address or node_ip(node.number, config.lan, config.segments), is_node=True)
 
 
@@ -291,7 +292,10 @@ def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlaneLocatio
 
 
 def _stores(config: ClusterConfig, at: Callable[[int], EtcdMemberLocation]) -> tuple[EtcdMemberLocation, ...]:
-    """Return the locations of the etcd members. `at` locates any member number, even a removed one."""
+    """Return the address and initial cluster of each configured etcd member.
+
+    `at` returns the location for a member number, even for a member that has been removed.
+    """
     return tuple(
         replace(
             at(item.number),

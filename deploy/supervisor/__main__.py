@@ -18,7 +18,11 @@ log = logs.get("deploy.supervisor")
 
 
 def main(zygote: Zygote | None = None) -> None:
-    """Run the supervisor. Without a zygote, every process is started with exec instead of being forked."""
+    """Run the supervisor for the cluster named on the command line.
+
+    `zygote` is a helper process with preloaded modules, from which the cluster's processes are forked. Without it,
+    they are started with exec.
+    """
     flags = parse(Config, "argosy.deploy.supervisor", "Supervise a cluster's processes.")
     logs.setup(flags.log_level, flags.log_file)
     time_limits.extend_timeouts(flags.wait_s)

@@ -20,7 +20,9 @@ log = logs.get("deploy.adoption")
 
 
 def save_children(layout: Layout, units: Mapping[str, Unit]) -> None:
-    """Atomically save the list of running children."""
+    """Atomically save the PID, start time and sockets of each supervised process, so that a new supervisor can adopt
+    them.
+    """
     found = {
         name: {"pid": unit.running.pid, "ticks": unit.running.start_ticks, "fds": dict(unit.running.listen_fds)}
         for name, unit in units.items()

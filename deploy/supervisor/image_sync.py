@@ -43,7 +43,9 @@ class ImageSync:
         """Nodes whose kubelet waits for nothing else."""
 
     async def before_boot(self, name: str) -> None:
-        """Hold the node's kubelet back if the node has missed a load or a removal."""
+        """Keep a node's kubelet from starting at boot if images were loaded or removed that the node has not yet
+        applied.
+        """
         if await asyncio.to_thread(self._is_behind, name):
             self._held.add(name)
             node.block_kubelet_start(self._layout, name)

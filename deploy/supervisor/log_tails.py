@@ -35,6 +35,8 @@ class _Tail:
 
 
 class ContainerLogTailer:
+    """Follows the container log files on the nodes' disks, and turns new output into lines for a recording."""
+
     def __init__(self) -> None:
         self._tails: dict[tuple[str, int], _Tail] = {}
         """The tails by path and inode, so that a rotated log counts as a new one."""

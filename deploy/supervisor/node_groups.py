@@ -44,8 +44,9 @@ class LocalNodeGroups:
         units: dict[str, Unit],
         reload: Callable[[], Awaitable[None]],
     ) -> None:
-        """Take the supervisor's `units` and its `reload` callback, which starts and removes nodes to match the
-        configuration.
+        """Create the provider. `units` holds the supervised processes and nodes by name.
+
+        `reload` makes the supervisor start and remove nodes to match the configuration.
         """
         self._layout = layout
         self._units = units
@@ -128,6 +129,9 @@ class LocalNodeGroups:
         self._spawn(self._apply_config())
 
     async def decrease_target_size(self, group: str, count: int) -> None:
+        """Always raise NodeGroupError: nodes are created as soon as they are requested, so no request is left to
+        cancel.
+        """
         self._group(self._config(), group)
         raise NodeGroupError(
             f"cannot decrease the target size of group {group} by {count}: all requested nodes already exist"
@@ -184,7 +188,7 @@ class LocalNodeGroups:
 
 @contextlib.contextmanager
 def _reported_errors() -> Iterator[None]:
-    """Translate errors from reading or changing the configuration into GroupsError."""
+    """Translate errors from reading or changing the cluster's configuration into NodeGroupError."""
     try:
         yield
     except config_change.ConfigBusyError as error:

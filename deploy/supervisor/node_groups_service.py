@@ -39,10 +39,14 @@ class NodeGroupProvider(Protocol):
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None: ...
 
-    async def decrease_target_size(self, group: str, count: int) -> None: ...
+    async def decrease_target_size(self, group: str, count: int) -> None:
+        """Cancel the request for `count` nodes that have not been created yet, without deleting any node."""
+        ...
 
 
 def build_rpc_methods(groups: NodeGroupProvider) -> Methods:
+    """Return the gRPC handlers of the NodeGroups service, which forward each call to `groups`."""
+
     async def refresh(_body: bytes) -> Message:
         return pb.RefreshResponse()
 

@@ -42,7 +42,11 @@ def kill_orphans(layout: Layout, specs: Iterable[ProcessSpec], adoptees: Collect
 
 
 def _mark(spec: ProcessSpec) -> Sequence[str]:
-    """Return the arguments that uniquely identify a process, even if another release started it."""
+    """Return the part of a command line by which a running process can be recognized, even if another release started
+    it.
+
+    That is its `--log-file` flag, or the whole command line if it has none.
+    """
     if "--log-file" not in spec.arguments:
         return spec.arguments
     at = spec.arguments.index("--log-file")

@@ -26,6 +26,11 @@ log = logs.get("deploy.spawner")
 
 
 class Spawner:
+    """Starts the supervisor's processes and nodes.
+
+    It forks them from the zygote, a helper process with their modules already imported, and otherwise uses exec.
+    """
+
     def __init__(self, layout: Layout, zygote: Zygote | None) -> None:
         self.environment = children.child_environment()
         """The environment of every process."""
@@ -33,7 +38,9 @@ class Spawner:
         self._zygote = zygote
 
     def preload_modules(self, specs: Sequence[ProcessSpec], *, with_nodes: bool) -> None:
-        """Send the zygote the modules to preload, in startup order."""
+        """Tell the zygote (the helper process from which components are forked) to import the modules of `specs` in
+        startup order.
+        """
         if self._zygote is None:
             return
         own = [spec for spec in specs if processes.is_argosy_process(spec)]
@@ -45,13 +52,20 @@ class Spawner:
         self._zygote.preload_modules(self._layout.error_log_file("zygote"), list(dict.fromkeys(modules)))
 
     async def stop_zygote(self) -> None:
-        """Stop the zygote, freeing its memory and letting later starts use the currently installed code."""
+        """Stop the zygote, the helper process from which components are forked during startup.
+
+        This frees its memory, and later starts then use exec and so run the currently installed code.
+        """
         zygote, self._zygote = self._zygote, None
         if zygote is not None:
             await asyncio.to_thread(zygote.close)
 
     def spawn(self, spec: ProcessSpec, sockets: Mapping[str, socket.socket]) -> RunningProcess:
-        """Start a process, by forking the zygote if possible. Raises SpawnError on failure."""
+        """Start a process and pass it the listening `sockets`. Raises SpawnError on failure.
+
+        If possible it is forked from the zygote, a helper process with its modules already imported, and otherwise
+        executed.
+        """
         line = (*spec.arguments, *self._controls(spec))
         output, zygote = self.output_path(spec), self._zygote
         if zygote is not None and processes.is_argosy_process(spec):
@@ -64,7 +78,11 @@ class Spawner:
         )
 
     def boot_node(self, spec_file: str, errors: int) -> str:
-        """Boot a node, by forking the zygote if possible, and return the boot's output. Raises BootError."""
+        """Boot a node from `spec_file` with stderr on the descriptor `errors`, and return the boot script's output.
+
+        That output is the host PID of the node's PID 1. The script is forked from the zygote, a helper process with
+        preloaded modules, if possible. Raises BootError.
+        """
         zygote = self._zygote
         if zygote is not None:
             try:

@@ -192,7 +192,9 @@ class Supervisor:
         return {**await collect_status(self, bool(request.get("memory", True))), "steps": self.startup_steps}
 
     async def _failing(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
-        """Return the crash-looping units and their last exits. This is polled during startup, so it must be cheap."""
+        """Return how each crash-looping process or node last exited, by name. This is polled during startup, so it
+        must be cheap.
+        """
         units = self.units.values()
         return {unit.name: unit.last_exit for unit in units if not unit.pid and unit.restarts >= CRASH_LOOP_RESTARTS}
 
@@ -324,7 +326,8 @@ class Supervisor:
             self.units[name].start(adoptable.get(name))
 
     async def _remove(self, name: str) -> None:
-        """Stop and forget a unit: with SIGKILL for a crashed node, and gracefully otherwise.
+        """Stop a process or node and stop supervising it. A node marked as crashed gets SIGKILL, and anything else
+        stops gracefully.
 
         Draining a node is the caller's responsibility.
         """
@@ -350,7 +353,7 @@ class Supervisor:
         return UnitHooks(start, ended, lambda: self._is_held(first.name))
 
     def _is_held(self, name: str) -> bool:
-        """Return whether a fault is keeping this unit down."""
+        """Return whether an injected fault is keeping the named process or node from being restarted."""
         return os.path.exists(self.layout.hold_file(name))
 
     def _reassert_faults(self) -> None:
@@ -448,10 +451,10 @@ class Supervisor:
         log.info("stopped")
 
     def _stop_signal_and_grace(self, name: str) -> tuple[signal.Signals, float]:
-        """Return the signal that stops a unit and its grace period before SIGKILL.
+        """Return the signal that stops the named process or node, and the seconds to wait before sending SIGKILL.
 
-        If etcd's data is being deleted, etcd and the API servers are killed, as they would only wait for their
-        clients.
+        If the cluster is being deleted along with its etcd data, etcd and the API servers are killed at once, because
+        they would only wait for their clients.
         """
         is_node = any(item.name == name for item in self.config.nodes)
         if self._removing:

@@ -37,6 +37,10 @@ class _StopRequested(BaseException):
 
 
 class SystemdService:
+    """The main process of a cluster's systemd unit, which starts the cluster and stays alive as long as its
+    supervisor.
+    """
+
     def __init__(self, layout: Layout, notify_socket: str) -> None:
         self._layout = layout
         self._notify_socket = notify_socket

@@ -30,6 +30,10 @@ log = logs.get("deploy.unit")
 
 
 class UnitState(Enum):
+    """The state of a supervised process or node. `WAITING` means that it is in restart backoff or held down by a
+    fault.
+    """
+
     STARTING = "starting"
     RUNNING = "running"
     WAITING = "waiting"
@@ -112,7 +116,10 @@ class Unit:
             self._hooks.on_kill()
 
     async def _supervise(self) -> None:
-        """Restart the process whenever it is down. If this fails, the next call resumes with the running process."""
+        """Start the process and restart it with backoff whenever it exits, until it is stopped.
+
+        If this method raises, calling it again continues with the process that is already running.
+        """
         loop = asyncio.get_running_loop()
         try:
             while self._wanted or self.running is not None:

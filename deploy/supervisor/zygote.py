@@ -42,10 +42,14 @@ NODE_MODULES: Final = ("argosy.node_agent", "argosy.node_agent.proxy", "argosy.n
 
 
 class Zygote:
-    """The supervisor's handle on the zygote. Its methods block, and concurrent calls are serialized."""
+    """The supervisor's client for the zygote, a helper process that imports modules once and forks the cluster's
+    processes.
+
+    Its methods block, and concurrent calls are serialized.
+    """
 
     def __init__(self, link: socket.socket, pid: int) -> None:
-        """Wrap the child `pid`, which is executing `run` with the other end of `link`."""
+        """Wrap the child process `pid`, which serves fork requests on the other end of the socket `link`."""
         self._lock = threading.Lock()
         self._link, self._pid = link, pid
 
@@ -60,7 +64,11 @@ class Zygote:
     def spawn(
         self, arguments: Sequence[str], *, namespace: str, log: str, sockets: Mapping[str, socket.socket]
     ) -> RunningProcess:
-        """Fork a `python -m MODULE FLAG…`, like `children.spawn`. Raises SpawnError, at once if a fork has failed."""
+        """Start the command `python -m MODULE FLAG…` as `children.spawn` does, but as a fork with its modules already
+        imported.
+
+        Raises SpawnError on failure. After one fork has failed, all later calls fail at once.
+        """
         with ExitStack() as opened:
             try:
                 output = opened.enter_context(open(log, "ab")).fileno()
@@ -91,7 +99,11 @@ class Zygote:
     def _fork(
         self, arguments: Sequence[str], loads: Sequence[str], fds: Sequence[int], names: Sequence[str], enters: bool
     ) -> RunningProcess:
-        """Request a fork. `fds` holds stdout, stderr, a network namespace if `enters`, and the sockets of `names`."""
+        """Ask the zygote process to import the modules in `loads` and fork a child that runs `arguments`.
+
+        `fds` holds the child's stdout and stderr, then a network namespace to enter if `enters` is set, then one
+        listening socket for each of `names`.
+        """
         order = json.dumps({"arguments": arguments, "loads": loads, "enters": enters}).encode()
         with self._lock:
             try:
@@ -126,7 +138,11 @@ def _clear_attribute_cache() -> None:
 
 
 def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str] | None:
-    """Fork once per request. Return the command line in each fork, and None in the zygote when the link closes."""
+    """Fork a child for each request on the socket `link`, importing `modules` while idle.
+
+    Like `fork`, this returns in several processes: each child gets the command line that it must run, and the parent
+    gets None once the socket closes.
+    """
     waiting, pause_s, prepared = deque(modules), 0.0, 0
     while True:
         while waiting and not select.select([link], [], [], pause_s)[0]:
@@ -167,7 +183,11 @@ def serve_fork_requests(link: socket.socket, modules: Sequence[str]) -> list[str
 
 
 def _redirect_output(log: str, output: int) -> None:
-    """Redirect output to the log and show its path in the command line, by which cleanup finds the zygote."""
+    """Send this process's stdout and stderr to the descriptor `output`, and put the path `log` in its visible command
+    line.
+
+    Cluster cleanup finds the process by that path.
+    """
     os.setsid()
     forked.set_proc_cmdline([sys.executable, "-m", __name__, "--log-file", log])
     for number in (1, 2):
@@ -205,7 +225,9 @@ def _fork_orphan() -> int:
 
 
 def run(link: socket.socket, modules: Sequence[str]) -> NoReturn:
-    """Run the zygote, preloading `modules`. In each fork, run the requested program instead."""
+    """Run the zygote's main loop, which imports `modules` and forks on request. Each forked child runs its requested
+    program.
+    """
     gc.disable()
     arguments = serve_fork_requests(link, modules)
     if arguments is not None and forked.module_from_command(arguments) == BOOT_MODULE:

@@ -97,7 +97,11 @@ def _resource_definitions(catalog: DefinitionCatalog) -> dict[str, str]:
 
 
 def _type_names(definitions: dict[str, JsonObject], preferred: set[str]) -> dict[str, str]:
-    """Name each definition that has fields. Where names collide, all but the most common get their group's name."""
+    """Return a Python class name for each OpenAPI definition that has fields.
+
+    If several share a short name, one keeps it, with those in `preferred` coming first. The others are prefixed with
+    their API group and version.
+    """
     packages = {name.rpartition(".")[0] for name in preferred}
     namesakes = defaultdict(list)
     for name, definition in definitions.items():

@@ -56,7 +56,10 @@ HOST_CHECKS: Final = (
 
 
 def run(plan: CheckScope) -> Iterator[tuple[str, CheckResult]]:
-    """Yield each result with the name of its check. A check that cannot read something is reported as not checked."""
+    """Run the host checks that apply to `plan`, and yield (check name, result) pairs.
+
+    A check that fails with an OSError is reported as not checked.
+    """
     for check in HOST_CHECKS:
         if (check.runs_at_start or not plan.is_start) and (plan.has_nodes or not check.is_for_nodes):
             try:

@@ -55,7 +55,10 @@ def _existing() -> Iterator[tuple[str, ClusterConfig]]:
 
 
 def _defaults() -> list[tuple[str, ClusterConfig]]:
-    """Return what the two commands would start without flags. Raises HostAddressError."""
+    """Return the default cluster configs of `argosy server` and `argosy join`, each with the command's name.
+
+    Raises HostAddressError if this machine's address cannot be found.
+    """
     server = ClusterConfig("argosy", address=machine_network.find_source_address())
     node = replace(server, apiservers=0, nodes=(NodeConfig("node", 1, 0, 0),))
     return [("`argosy server`", server), ("`argosy join`", node)]

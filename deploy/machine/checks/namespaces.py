@@ -10,7 +10,7 @@ from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckSt
 
 
 def check(_plan: CheckScope) -> Iterator[CheckResult]:
-    """Create the namespaces for a process that exits at once."""
+    """Report whether a node's namespaces can be created, by running a trivial command under `unshare`."""
     unshare = programs.find_program("unshare")
     if os.geteuid() != 0:
         yield CheckResult(
