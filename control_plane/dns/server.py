@@ -1,9 +1,7 @@
 """The cluster DNS server. It serves UDP and TCP on one port from an index that informers keep up to date.
 
-    await Dns(Config(listen="10.77.2.1:53", ...), host, client).run()
-
-Nodes reach it through the kube-dns Service (10.96.0.10). The Corefile determines how each query is handled
-(`reloader.py`).
+Create a `DnsServer` and await its `run` method to start it. Nodes reach it through the kube-dns Service (10.96.0.10).
+The Corefile determines how each query is handled (`reloader.py`).
 """
 
 from __future__ import annotations

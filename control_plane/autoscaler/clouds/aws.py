@@ -53,7 +53,7 @@ def open_provider(config: Config, host: Host) -> CloudProvider:
 
 
 class AutoScalingGroups:
-    """The `Cloud` implementation for EC2 Auto Scaling groups."""
+    """The `CloudApi` implementation for EC2 Auto Scaling groups."""
 
     gpu_label = "k8s.amazonaws.com/accelerator"
 

@@ -54,7 +54,7 @@ def open_provider(config: Config, host: Host) -> CloudProvider:
 
 
 class ScaleSets:
-    """The `Cloud` implementation for Azure virtual machine scale sets."""
+    """The `CloudApi` implementation for Azure virtual machine scale sets."""
 
     gpu_label = "kubernetes.azure.com/accelerator"
 

@@ -81,7 +81,7 @@ def _discovery(spec: str) -> AutoDiscoverySpec:
 
 
 class ManagedInstanceGroups:
-    """The `Cloud` implementation for Compute Engine managed instance groups."""
+    """The `CloudApi` implementation for Compute Engine managed instance groups."""
 
     gpu_label = "cloud.google.com/gke-accelerator"
 

@@ -1,10 +1,8 @@
 """The node autoscaler's main loop, which scans the cluster every scan interval and adds or removes nodes.
 
-This module reads the provider and the cluster and cleans up failed scale-ups. `up.growth` and `down.shrinking` do the
-scaling, using rules kept in separate modules without I/O. If the provider is unreachable or reports an invalid group,
-the affected groups are not touched and the status ConfigMap says why.
-
-Upstream: core/static_autoscaler.go.
+This module reads the provider and the cluster and cleans up failed scale-ups. `up.orchestrator` and `down.actuator`
+do the scaling, using rules kept in separate modules without I/O. If the provider is unreachable or reports an invalid
+group, the affected groups are not touched and the status ConfigMap says why. Upstream: core/static_autoscaler.go.
 """
 
 from __future__ import annotations

@@ -63,9 +63,10 @@ class CredentialResolver:
         self._cluster_authentication = cluster_authentication
 
     async def resolve(self, namespace: str, workload: WorkloadEnvSource, trigger: JsonObject) -> ResolvedParameters:
-        """Resolve the trigger's parameters that are stored outside its metadata.
+        """Resolve the trigger's parameters that are stored outside its metadata, such as in Secrets or environment
+        variables.
 
-        Raises InvalidTriggerError for an unsupported source, and TriggerFailure or ApiError if a value cannot be
+        Raises InvalidTriggerError for an unsupported source, and TriggerReadError or ApiError if a value cannot be
         read.
         """
         if secret := trigger.get("passwordSecret"):
@@ -149,9 +150,10 @@ class CredentialResolver:
 
 
 def _read_auth_file(auth_dir: str, path: str, owner: str) -> dict[str, str]:
-    """Read parameters from a file that holds a JSON object of strings.
+    """Read trigger parameters from a file that holds a JSON object of strings.
 
-    Raises InvalidTriggerError if the path is not allowed, and TriggerFailure if the file is unreadable or malformed.
+    Raises InvalidTriggerError if the path is not allowed, and TriggerReadError if the file is unreadable or
+    malformed.
     """
     if not auth_dir:
         raise InvalidTriggerError(f"{owner}: spec.filePath needs the autoscaler's flag --filepath-auth-root-path")

@@ -62,9 +62,10 @@ def parse(given: TriggerParameters) -> RedisTrigger:
 
 
 async def fetch_key_length(trigger: RedisTrigger, host: str, port: int) -> int:
-    """Return the key's length over a new connection; polls are too rare to keep one open.
+    """Return the length of the trigger's Redis key. Each call opens a new connection, as polls are too rare to keep
+    one.
 
-    Raises RedisError if the request fails, and TriggerFailure or ValueError if the key has no valid length.
+    Raises RedisError if the request fails, and TriggerReadError or ValueError if the key has no valid length.
     """
     client = _client(trigger, host, port)
     try:

@@ -48,7 +48,7 @@ def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
 
 
 class ExternalGrpcProvider:
-    """A gRPC client that implements `NodeProvider`, `Prices` and `NodeLookupUser`."""
+    """A gRPC client that implements `NodeProvider`, `PricingModel` and `NodeLookupUser`."""
 
     def __init__(self, channel: Channel, clock: Clock, defaults: GroupOptions, timeout_s: float = 5.0) -> None:
         self._channel = channel
