@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterable, Mapping
-from typing import Any, Final
+from typing import Any, ClassVar, Final
 
 from typer.core import TyperCommand, TyperGroup
 
@@ -70,12 +70,14 @@ class GroupedCommands(TyperGroup):
 
 
 class GroupedFlagsCommand(TyperCommand):
-    """A command with many flags, which lists them under `FLAG_HEADINGS`."""
+    """A command with many flags, which lists them under `headings`."""
+
+    headings: ClassVar[Mapping[str, str]] = FLAG_HEADINGS
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
         rows = {max(item.opts, key=len): row for item in self.get_params(ctx) if (row := item.get_help_record(ctx))}
         _write(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
-        for heading, names in group_by_heading(rows, FLAG_HEADINGS, "Other options").items():
+        for heading, names in group_by_heading(rows, self.headings, "Other options").items():
             _write(formatter, heading, [rows[name] for name in names])
 
 

@@ -5,13 +5,14 @@ from __future__ import annotations
 from types import TracebackType
 from typing import Self
 
+from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.kinds.chaos import api_fault
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
-class FaultNeverFired(AssertionError):
+class FaultNeverFired(AssertionError, FaultError):
     """A `with` block ended although its API fault never fired, so it did not test what it was meant to."""
 
 

@@ -139,7 +139,7 @@ def test_removed_routes_are_restored_and_correct_ones_untouched(site: RoutedNetw
     assert "mtu 1350 " in one.ip(f"link show {VXLAN_DEVICE}")
     changes: list[str] = []
     for module in (pod_routes, tunnel):
-        monkeypatch.setattr(module, "change", lambda _, lines: changes.extend(lines))
+        monkeypatch.setattr(module, "run_batch", lambda _, lines: changes.extend(lines))
     one.run_inside(lambda: routes.sync_routes([far.peer()]))
     assert not changes
 

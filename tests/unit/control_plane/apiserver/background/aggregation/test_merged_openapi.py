@@ -36,12 +36,12 @@ def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> No
     documents = RemoteDocumentCache(services, services)
     for name, remote in remotes.items():
         paths = {f"/apis/{group}/v1/": name for group in "ab"}
-        documents._openapi_v2[remote.backend] = {"paths": paths, "definitions": {}}
+        documents._openapi_v2[remote.service_key] = {"paths": paths, "definitions": {}}
     own: Any = SimpleNamespace(v2_json=lambda: b'{"paths": {}, "definitions": {}}')
     merged = MergedOpenApi(lambda: own, services, documents)
     assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a", "/apis/b/v1/": "b"}
     # The APIService is given another Service: nothing of the earlier one is kept.
-    remotes["b"].backend = ("c", "n", 443)
+    remotes["b"].service_key = ("c", "n", 443)
     documents.mark_stale("b")
     assert list(documents._openapi_v2) == [("a", "n", 443)]
     assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a"}
