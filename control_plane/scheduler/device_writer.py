@@ -38,6 +38,8 @@ def _key(info: PodInfo, claim: JsonObject) -> str:
 
 
 class DeviceWriter:
+    """Writes the device allocations and pod reservations of ResourceClaims to the API, and releases them again."""
+
     def __init__(self, client: Client, clock: Clock, inventory: DeviceInventory) -> None:
         self._claims, self._pods = client.resourceclaims, client.pods
         self._clock = clock
@@ -58,6 +60,7 @@ class DeviceWriter:
             self._inventory.assume_allocation(_key(info, claim), claims.allocation_results(allocated))
 
     def forget_allocation(self, uid: str) -> None:
+        """Drop the in-memory device reservations that `assume_allocation` made for the pod with this UID."""
         for key in self._assumed.pop(uid, ()):
             self._inventory.forget_allocation(key)
 
@@ -158,7 +161,10 @@ class DeviceWriter:
     # Releasing claims
 
     def release_claim(self, info: PodInfo, claim: JsonObject, on_done: Callable[[], None], *, delete: bool) -> None:
-        """Remove the pod's reservation in the background. The claim is deallocated unless other consumers use it."""
+        """Remove a pod's reservation from a ResourceClaim in the background, and then call `on_done`.
+
+        The claim is deallocated unless other consumers use it.
+        """
         task = background.spawn(self._release(info, claim, delete), f"release {info.key}")
         self._releases[task] = None
 
@@ -186,6 +192,7 @@ class DeviceWriter:
             log.info("cannot release ResourceClaim", claim=meta.key(claim), code=error.code, error=error.message)
 
     async def cancel_releases(self) -> None:
+        """Cancel the background tasks that `release_claim` started, and wait until they have ended."""
         tasks = list(self._releases)
         for task in tasks:
             task.cancel()

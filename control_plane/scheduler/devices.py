@@ -23,6 +23,12 @@ from argosy.scheduling.devices import claims
 
 
 class DeviceScheduler:
+    """Handles dynamic resource allocation (DRA) for the scheduler.
+
+    It holds pods back until their ResourceClaims exist, reserves devices on the chosen node, and releases claims that
+    keep a pod from fitting.
+    """
+
     def __init__(
         self,
         factory: InformerFactory,
@@ -47,7 +53,10 @@ class DeviceScheduler:
         self.writer = DeviceWriter(client, host.clock, self.inventory)
 
     async def run(self) -> None:
-        """Wait until the device inventory has synced, then requeue its pods. It starts only when a pod needs it."""
+        """Wait until the DRA informers have synced, then requeue the unscheduled pods that may need devices.
+
+        The informers start only when the first such pod appears.
+        """
         await self.inventory.run()
         for pod in self._pods.list():
             if not meta.spec(pod).get("nodeName") and may_need_devices(PodInfo.from_pod(pod)):
@@ -70,9 +79,11 @@ class DeviceScheduler:
     def reserve(
         self, info: PodInfo, plugin: DynamicResources, placement: Placement, on_waiting: Callable[[], None]
     ) -> Callable[[], Awaitable[None]] | None:
-        """Reserve the pod's devices, and return the step to run before binding, if there is one.
+        """Reserve the pod's devices on its chosen node in memory, and return an async function that writes the
+        allocation to the API.
 
-        Raises AllocationError if the devices cannot be allocated.
+        The caller must run that function before binding the pod. Return None if there is nothing to write. Raises
+        AllocationError if the devices cannot be allocated.
         """
         plan = plugin.plan_allocation(info, self._snapshot, placement.node_name, placement.feasible_rows)
         if plan is None:

@@ -42,6 +42,9 @@ class Extender:
         self._resolve = resolve
 
     def is_interested(self, info: PodInfo) -> bool:
+        """Return whether this extender applies to a pod: it lists no `managedResources`, or a container requests or
+        limits one of them.
+        """
         managed = self.settings.managed_resources
         return not managed or any(
             not managed.isdisjoint((container.get("resources") or {}).get(part) or ())

@@ -28,6 +28,10 @@ PARALLEL_BINDS: Final = 16
 
 
 class ExtenderChain:
+    """Calls the configured scheduler extenders (HTTP webhooks) to filter and score nodes, revise preemptions and bind
+    pods.
+    """
+
     def __init__(self, settings: Sequence[ExtenderSettings], http: HttpClient, informers: InformerFactory) -> None:
         has_services = any(parse_url(item.url).host.split(".")[2:3] == ["svc"] for item in settings)
         resolve: AddressResolver = (
@@ -38,8 +42,10 @@ class ExtenderChain:
         self._binds = asyncio.Semaphore(PARALLEL_BINDS)
 
     def queue_lane(self, info: PodInfo) -> tuple[int, ...]:
-        """Return the indexes of the extenders that are called before the pod gets a node.
-        Pods with the same indexes share a lane of the scheduling queue, and are scheduled one at a time.
+        """Return the indexes of the extenders that must filter, score or preempt for this pod.
+
+        The scheduling queue groups pods by this value. Each group is called a lane, and its pods are scheduled one at
+        a time.
         """
         return tuple(
             at

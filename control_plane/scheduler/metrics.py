@@ -25,6 +25,9 @@ class SchedulerMetrics:
         self._scheduled = Histogram(WAIT_BUCKETS_S, ("attempts",))
 
     def observe_pod_scheduled(self, waited_s: float, attempts: int) -> None:
+        """Record in the metrics how long a pod took from entering the queue to being bound, labelled by its number of
+        attempts.
+        """
         self._scheduled.observe(
             max(0.0, waited_s), str(attempts) if attempts < MAX_ATTEMPTS_LABEL else f"{MAX_ATTEMPTS_LABEL}+"
         )

@@ -19,6 +19,8 @@ def nominated_node_name(info: PodInfo) -> str:
 
 
 class Nominations:
+    """Tracks the node to which each preempting pod is nominated while it waits for its victims to terminate."""
+
     def __init__(self, snapshot: Snapshot, on_freed: Callable[[], None]) -> None:
         """Start with no nominations. `on_freed` is called when the room reserved for a nominated pod is released."""
         self._snapshot = snapshot
@@ -36,7 +38,9 @@ class Nominations:
         self._nominated[info.uid] = (info, node_name)
 
     def drop(self, uid: str, new_node: str = "") -> None:
-        """Remove a pod's nomination. Its room counts as freed unless the pod moves to that same node."""
+        """Remove a pod's nomination, and call `on_freed` unless `new_node`, where the pod goes next, is the node it
+        was nominated to.
+        """
         held = self._nominated.pop(uid, None)
         if held is not None and held[1] != new_node:
             self._freed()
@@ -61,6 +65,9 @@ class Nominations:
         return held[1] if held else nominated_node_name(info)
 
     def equal_or_higher_priority(self, info: PodInfo) -> list[tuple[PodInfo, str]]:
+        """Return (pod, nominated node) for the other nominated pods that are not placed yet and have at least this
+        pod's priority.
+        """
         return [
             (other, node_name)
             for uid, (other, node_name) in self._nominated.items()

@@ -20,6 +20,8 @@ from argosy.host import Rng
 
 @dataclass(frozen=True)
 class UnschedulableResult:
+    """The result for a pod that fits no node: why not, and the nodes on which preemption could make room."""
+
     fit_failure: cycle.FitFailure
     preemption_candidates: Sequence[preemption.PreemptionCandidate] = ()
     no_preemption_reason: str = ""
@@ -27,6 +29,8 @@ class UnschedulableResult:
 
 
 class ProfileRunner:
+    """Runs one scheduler profile's plugins to choose a node for a pod, or else to find pods to preempt."""
+
     def __init__(
         self,
         settings: ProfileSettings,
@@ -54,8 +58,9 @@ class ProfileRunner:
     def schedule_pod(
         self, info: PodInfo, extender_results: ExtenderResults | None = None
     ) -> cycle.Placement | UnschedulableResult:
-        """Choose a node, or else look for victims. `extender_results` is not used in the search for
-        victims.
+        """Choose a node for a pod. If none fits, return the reasons and the candidate nodes for preemption.
+
+        `extender_results` restricts and scores the nodes, but is not used in the search for preemption victims.
         """
         rules = self.profile
         if extender_results is not None:

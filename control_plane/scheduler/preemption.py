@@ -54,6 +54,8 @@ class CandidateLimits:
 
 @dataclass(frozen=True)
 class PreemptionCandidate:
+    """A node on which a pod would fit after preemption, with the pods that would have to be evicted."""
+
     node_name: str
     victims: tuple[PodInfo, ...]
     """The pods to evict, highest priority first."""
@@ -89,7 +91,11 @@ def _start_time(info: PodInfo) -> str:
 
 
 def victim_state(pod: JsonObject) -> tuple[object, ...]:
-    """Return what only preemption and its extenders read from a bound pod, so that the snapshot can follow it."""
+    """Return a bound pod's start time, DisruptionTarget condition and annotations.
+
+    Only preemption and its extenders read these. They are compared to tell whether the scheduler's copy of the pod
+    needs updating.
+    """
     return meta.status(pod).get("startTime"), conditions.get(pod, "DisruptionTarget"), meta.annotations(pod)
 
 
@@ -115,7 +121,7 @@ def _was_preempted(info: PodInfo) -> bool:
 
 
 def _helpful(fit_failure: FitFailure, snapshot: Snapshot) -> RowMask:
-    """Return the rows where evicting pods could help."""
+    """Return a boolean mask of the nodes where evicting pods could make the unschedulable pod fit."""
     mask = snapshot.node_mask.copy()
     for rejection in fit_failure.rejections:
         for reason, rows in rejection.reasons:

@@ -61,6 +61,10 @@ class ClusterEvent(Enum):
 
 @dataclass
 class QueuedPod:
+    """A pod in the scheduling queue, with its number of attempts, its backoff and the plugins that last rejected
+    it.
+    """
+
     info: PodInfo
     enqueued_s: float
     """When the pod was added or last failed. Among pods of equal priority, the earliest goes first."""
@@ -82,7 +86,11 @@ class QueuedPod:
 
 
 class SchedulingQueue:
-    """The queue, for use on one event loop. Each pod is in one part only; stale heap entries are skipped on pop."""
+    """The queue of pods that wait to be scheduled, for use on one event loop.
+
+    A queued pod is in only one state: active, backing off or unschedulable. Outdated heap entries are skipped when
+    popping.
+    """
 
     def __init__(
         self,
@@ -114,7 +122,7 @@ class SchedulingQueue:
 
     @property
     def pending_counts(self) -> dict[str, int]:
-        """The number of pods in each part of the queue."""
+        """The number of pods in each state: `active`, `backoff`, `unschedulable` and `gated`."""
         return {
             "active": len(self._in_active),
             "backoff": len(self._in_backoff),
@@ -133,7 +141,10 @@ class SchedulingQueue:
         return found
 
     def mark_gated(self, info: PodInfo) -> None:
-        """Mark a pod as gated. It is counted in the metrics, but not scheduled until it is `put`."""
+        """Hold a pod back because of its scheduling gates or missing ResourceClaims.
+
+        It is counted in the metrics, but not scheduled until `put` is called for it.
+        """
         self.remove(info.key)
         self._gated[info.key] = info
 
@@ -174,20 +185,30 @@ class SchedulingQueue:
             place.pop(key, None)
 
     def mark_in_flight(self, queued: QueuedPod) -> None:
-        """Mark a popped pod as in flight until `finish_in_flight` is called."""
+        """Mark a popped pod as still being worked on, so that cluster events are remembered for it until
+        `finish_in_flight` is called.
+        """
         self._in_flight[queued.info.key] = queued
 
     def finish_in_flight(self, queued: QueuedPod) -> bool:
-        """End a pod's in-flight state, and return whether it still needs a node."""
+        """End the background work on a pod that `mark_in_flight` began, and return whether the pod still needs a
+        node.
+        """
         if self._in_flight.get(queued.info.key) is not queued:
             return False
         del self._in_flight[queued.info.key]
         return True
 
     def close_lane(self, lane: Hashable) -> None:
+        """Stop `pop_ready` from returning the pods of a lane, which is the group of pods that need the same
+        extenders.
+        """
         self._closed.add(lane)
 
     def open_lane(self, lane: Hashable) -> None:
+        """Let `pop_ready` again return the pods of a lane, which is the group of pods that need the same
+        extenders.
+        """
         self._closed.discard(lane)
         self._wake.set()
 
@@ -269,7 +290,9 @@ class SchedulingQueue:
         self._wake.set()
 
     def _flush(self) -> None:
-        """Move pods between the parts according to the recorded events and the clock."""
+        """Move waiting pods to the active or backoff queue, according to the recorded cluster events and the
+        clock.
+        """
         now_s = self._clock.monotonic()
         changes = list(self._changes)
         self._changes.clear()

@@ -323,7 +323,10 @@ class Scheduler:
                 await asyncio.sleep(0)
 
     def _attempt(self, queued: QueuedPod) -> None:
-        """Run one scheduling attempt. The caller must hold one of the writer's binding slots."""
+        """Run one scheduling attempt for a pod.
+
+        The caller must have called `SchedulerWriter.acquire_slot`, which limits the number of concurrent bindings.
+        """
         started_s = self._host.clock.monotonic()
         outcome: AttemptOutcome
         try:
@@ -336,7 +339,9 @@ class Scheduler:
         self._handle_outcome(queued, outcome, started_s, has_slot=True)
 
     def _schedule_in_background(self, queued: QueuedPod) -> None:
-        """Schedule a pod with its extenders in the background, and keep its lane closed until that is done."""
+        """Schedule a pod with its extenders in the background. Other pods that need the same extenders stay queued
+        until that is done.
+        """
         lane = queued.lane
         self.queue.close_lane(lane)
         self.queue.mark_in_flight(queued)
@@ -446,7 +451,9 @@ class Scheduler:
             log.debug("scored", pod=info.key, node=names[row], total=sum(scores.values()), **scores)
 
     def _reserve_volumes(self, info: PodInfo, node_name: str) -> Callable[[], Awaitable[None]] | None:
-        """Reserve the pod's volumes, and return the step that binds its PVCs, or None if none is needed."""
+        """Reserve the pod's volumes on a node, and return an async function that binds its PVCs, or None if none need
+        binding.
+        """
         placer = self._placers[info.scheduler_name]
         node = NodeTopology(node_name, meta.labels(self.snapshot.nodes[node_name]))
         plan = self._volumes.reserve_volumes(info, node) if placer.binds_volumes else None
@@ -491,7 +498,10 @@ class Scheduler:
         return ""
 
     def _preempt(self, queued: QueuedPod, message: str, outcome: UnschedulableResult) -> None:
-        """Preempt the best candidate's victims. The pod is not retried until then, or it would pick more victims."""
+        """Nominate a pod to the best preemption candidate node, and start evicting the victims there.
+
+        The pod is not retried until the evictions are done, because it would otherwise pick more victims.
+        """
         info, chosen = queued.info, min(outcome.preemption_candidates, key=preemption.PreemptionCandidate.rank)
         names = [victim.key for victim in chosen.victims]
         log.info("preempting pods", pod=info.key, node=chosen.node_name, victims=names)

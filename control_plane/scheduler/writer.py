@@ -60,6 +60,8 @@ class PendingBinding:
 
 @dataclass(frozen=True)
 class Preemption:
+    """A request to evict `victims` from a node to make room for the pod `preemptor`."""
+
     preemptor: PodInfo
     node_name: str
     victims: Sequence[PodInfo]
@@ -68,6 +70,10 @@ class Preemption:
 
 
 class SchedulerWriter:
+    """Performs the scheduler's API writes in the background: pod bindings, PodScheduled conditions, Events and
+    evictions.
+    """
+
     def __init__(self, client: Client, host: Host, recorders: Mapping[str, EventRecorder], parallel: int) -> None:
         """Create the writer. `recorders` maps each profile's scheduler name to its event recorder.
         `parallel` is the maximum number of concurrent bindings.
@@ -89,14 +95,24 @@ class SchedulerWriter:
         self._wake = asyncio.Event()
 
     async def acquire_slot(self) -> None:
-        """Wait for a free binding slot. The caller must then call `bind` or `release_slot`."""
+        """Wait until the limit on concurrent pod bindings allows another one, and reserve that capacity (a slot).
+
+        The caller must then call `bind` or `release_slot`.
+        """
         await self._slots.acquire()
 
     def release_slot(self) -> None:
+        """Give back the capacity for one concurrent pod binding that `acquire_slot` reserved, if no binding will use
+        it.
+        """
         self._slots.release()
 
     def bind(self, work: PendingBinding, *, has_slot: bool) -> None:
-        """Bind a pod in the background, then call its `on_bound` or `on_failed` callback."""
+        """Bind a pod to its node in the background, then call `work.on_bound` or `work.on_failed`.
+
+        `has_slot` says that the caller reserved capacity for a concurrent binding with `acquire_slot`. This method
+        then releases it.
+        """
         if has_slot and (work.pre_bind or work.extender_bind):
             # Volumes and extenders may take minutes, so they must not hold a slot that other pods could use.
             self._slots.release()
@@ -172,6 +188,7 @@ class SchedulerWriter:
         self._write_later(info, wanted, nominated)
 
     def clear_nomination(self, info: PodInfo) -> None:
+        """Queue a status write that clears the pod's `nominatedNodeName`."""
         waiting = self._conditions.get(info.key)
         self._write_later(info, waiting[1] if waiting else None, "")
 

@@ -33,6 +33,10 @@ class ExtenderSettings:
 
 @dataclass(frozen=True)
 class SchedulerSettings:
+    """The contents of a validated KubeSchedulerConfiguration: its profiles, its extenders and the values that also
+    exist as flags.
+    """
+
     profiles: tuple[ProfileSettings, ...] = (ProfileSettings(),)
     extenders: tuple[ExtenderSettings, ...] = ()
     flag_values: Mapping[str, Any] = field(default_factory=dict)

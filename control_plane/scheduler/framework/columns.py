@@ -16,8 +16,9 @@ MIN_ROWS = 64
 
 
 class ColumnTable:
-    """A table of equally long numpy arrays, by key. Growing replaces the arrays, so do not keep one while adding
-    rows.
+    """A table with one row (array index) per node, stored as one numpy array per column key.
+
+    Growing the table replaces the arrays, so do not keep a reference to one while adding nodes.
     """
 
     def __init__(self) -> None:
@@ -37,6 +38,7 @@ class ColumnTable:
         return array
 
     def bool_column(self, key: Hashable) -> RowMask:
+        """Return the boolean array for a key, with one entry per node. It is created, all False, on first use."""
         array = self._arrays.get(key)
         if array is None:
             array = self._arrays[key] = np.zeros(self.capacity, np.bool_)
@@ -44,6 +46,7 @@ class ColumnTable:
         return array
 
     def find_column(self, key: Hashable) -> npt.NDArray[Any] | None:
+        """Return the per-node array for a key, or None if it has not been created."""
         return self._arrays.get(key)
 
     def drop_column(self, key: Hashable) -> None:
@@ -51,7 +54,9 @@ class ColumnTable:
         self._fills.pop(key, None)
 
     def grow(self) -> None:
-        """Double the number of rows. New rows hold each column's fill value."""
+        """Double the length of every column's array, to make room for more nodes. New entries hold the column's fill
+        value.
+        """
         for key, old in self._arrays.items():
             new = np.full(self.capacity * 2, self._fills[key], old.dtype)
             new[: self.capacity] = old
@@ -59,6 +64,6 @@ class ColumnTable:
         self.capacity *= 2
 
     def clear_row(self, row: int) -> None:
-        """Reset a freed row to each column's fill value."""
+        """Reset the entry at index `row` of every column to the column's fill value, after its node was removed."""
         for key, array in self._arrays.items():
             array[row] = self._fills[key]

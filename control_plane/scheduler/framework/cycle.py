@@ -77,13 +77,16 @@ class FitFailure:
 
 
 def format_fit_message(nodes: int, counts: Counter[str]) -> str:
+    """Return a message such as "0/3 nodes are available: 3 Insufficient cpu.", given the number of nodes rejected for
+    each reason.
+    """
     listed = ", ".join(sorted(f"{count} {text}" for text, count in counts.items()))
     return f"0/{nodes} nodes are available: {listed}."
 
 
 @dataclass(frozen=True)
 class Placement:
-    """The chosen node, with the cycle's intermediate results, from which an explanation can be built on demand."""
+    """The node that was chosen for a pod, with the filter results and scores that explain the choice."""
 
     node_name: str
     feasible_rows: RowIndexes
@@ -100,7 +103,10 @@ class Placement:
         return self._scores(self.chosen_index)
 
     def top_scored_nodes(self, limit: int) -> list[tuple[int, dict[str, int]]]:
-        """Return up to `limit` rows with their scores: the chosen node first, then the runners-up."""
+        """Return up to `limit` of the best nodes as (index in the cluster snapshot, score by plugin name).
+
+        The chosen node comes first, then the runners-up. The list is empty if no scoring was needed.
+        """
         if not self.plugin_scores:
             return []
         total = np.sum([points for _, points in self.plugin_scores], axis=0)
@@ -112,7 +118,11 @@ class Placement:
 
 
 def run_filters(info: PodInfo, snapshot: Snapshot, profile: Profile) -> tuple[RowMask, list[tuple[int, RowIndexes]]]:
-    """Run the filters. Return the mask of feasible rows, and the rows each filter (by index) rejected first."""
+    """Run a profile's filter plugins for a pod, and return (a boolean mask of the nodes that fit, the rejections).
+
+    Each rejection is (index in `profile.filters`, snapshot indexes of the nodes that this filter was the first to
+    reject).
+    """
     left = snapshot.node_mask.copy()
     ruled_out: list[tuple[int, RowIndexes]] = []
     for place, plugin in enumerate(profile.filters):
@@ -131,7 +141,9 @@ def run_filters(info: PodInfo, snapshot: Snapshot, profile: Profile) -> tuple[Ro
 def explain_rejections(
     info: PodInfo, snapshot: Snapshot, profile: Profile, ruled_out: Sequence[tuple[int, RowIndexes]]
 ) -> tuple[FilterRejection, ...]:
-    """Compute the reasons for the rows that `run_filters` rejected."""
+    """Ask each filter plugin why it rejected nodes for a pod. `ruled_out` is the list of rejections from
+    `run_filters`.
+    """
     return tuple(
         FilterRejection(profile.filters[place].name, profile.filters[place].explain(info, snapshot, failed))
         for place, failed in ruled_out
@@ -148,7 +160,9 @@ def select_node(
     nominated: str = "",
 ) -> Placement | FitFailure:
     """Choose a node for a pod, or return a `FitFailure` that says why no node fits.
-    Only rows in `allowed_rows` may be chosen. `nominated` is the node on which pods were preempted for this one.
+
+    `allowed_rows` is a boolean mask of the nodes that may be chosen. `nominated` is the node on which pods were
+    preempted for this one.
     """
     left, ruled_out = run_filters(info, snapshot, profile)
     outside = None if allowed_rows is None else np.flatnonzero(left & ~allowed_rows)

@@ -14,6 +14,10 @@ from argosy.scheduling.devices import claims, extended, requests
 
 @dataclass
 class PodDevices:
+    """One pod's ResourceClaims and DRA-backed extended resources, sorted by what the scheduler still has to do for
+    them.
+    """
+
     allocated_claims: list[JsonObject] = field(default_factory=list)
     unallocated_claims: list[JsonObject] = field(default_factory=list)
     """The claims that are allocated once a node has been chosen."""
@@ -27,11 +31,16 @@ class PodDevices:
     """Why the pod cannot be scheduled on any node now, or ""."""
 
     def build_extended_claim(self, info: PodInfo, lacking: Iterable[str]) -> tuple[JsonObject, list[JsonObject]]:
-        """Build the claim for the extended resources that a node lacks, with its request mappings for containers."""
+        """Build a ResourceClaim for the pod's extended resources named in `lacking`, which the node does not offer
+        itself.
+
+        Return (the claim, the mappings from the containers' resources to the claim's requests).
+        """
         return extended.build_extended_claim(info.pod, {name: self.extended_resources[name] for name in lacking})
 
 
 def may_need_devices(info: PodInfo) -> bool:
+    """Return whether a pod has ResourceClaims, or requests an extended resource that a DeviceClass might provide."""
     return bool(info.spec.get("resourceClaims")) or any("/" in name for name in info.requests)
 
 

@@ -35,6 +35,10 @@ def _revision(obj: JsonObject) -> int:
 
 
 class DeviceInventory:
+    """The scheduler's cache of DeviceClasses, ResourceSlices and ResourceClaims, which tracks the devices that are in
+    use.
+    """
+
     def __init__(
         self,
         factory: InformerFactory,
@@ -69,6 +73,7 @@ class DeviceInventory:
         self._changed_places: set[NodeScope] = set()
 
     def request_start(self) -> None:
+        """Let `run` start the DRA informers. Call this when a pod that may need devices appears."""
         self._wanted.set()
 
     async def run(self) -> None:
@@ -92,7 +97,8 @@ class DeviceInventory:
 
     def node_versions(self, rows_of: Callable[[JsonObject], RowMask]) -> IntArray:
         """Return a version number per node, which changes whenever an input of device allocation on that node does.
-        `rows_of` returns the rows that match a node selector.
+
+        `rows_of` returns a boolean mask of the nodes that match a node selector.
         """
         self._drop_observed_writes()
         stamps = self._snapshot.columns.int_column("device-stamp")
@@ -112,7 +118,11 @@ class DeviceInventory:
         return self._snapshot.columns.bool_column("own-devices")
 
     def _mark_changed(self, places: Iterable[NodeScope]) -> None:
-        """Mark places as changed. Unknown nodes are skipped, because they are stamped when they are added."""
+        """Note that the devices of these nodes or sets of nodes changed, so that `node_versions` gives them a new
+        version.
+
+        Unknown nodes are skipped, because they get a version when they are added.
+        """
         self._changed_places.update(place for place in places if not place.node or place.node in self._snapshot.rows)
 
     def _node_put(self, node: JsonObject) -> None:
@@ -162,13 +172,20 @@ class DeviceInventory:
             self._claim_changed(key)
 
     def assume_allocation(self, key: str, results: Sequence[JsonObject]) -> None:
+        """Count the devices in `results` as taken by the ResourceClaim `key`, before its allocation is written to the
+        API.
+        """
         self._assumed[key] = results
         self._count(key)
 
     def is_assumed(self, key: str) -> bool:
+        """Return whether the ResourceClaim `key` has an allocation in memory that is still being written to the
+        API.
+        """
         return key in self._assumed
 
     def forget_allocation(self, key: str) -> None:
+        """Drop the in-memory allocation that `assume_allocation` recorded for the ResourceClaim `key`."""
         if self._assumed.pop(key, None) is not None:
             self._claim_changed(key)
 
@@ -202,7 +219,10 @@ class DeviceInventory:
             self._reconsider(pod)
 
     def _drop_observed_writes(self) -> None:
-        """Drop own writes that the informer has passed. After a relist it never reports a short-lived claim."""
+        """Forget the scheduler's own ResourceClaim writes whose resourceVersion the informer has reached.
+
+        Waiting for their events is not enough, because after a relist the informer never reports a short-lived claim.
+        """
         known = int(self._claims.resource_version or 0) if self._claims is not None else 0
         for key in [key for key, claim in self._written.items() if _revision(claim) <= known]:
             del self._written[key]

@@ -16,7 +16,11 @@ LABEL_ABSENT = -1
 
 
 class LabelColumns:
-    """Node labels in columns. `ids(key)` numbers a key's values, so that equal numbers mean equal values."""
+    """Stores node labels as one integer array per label key, so that a selector can be matched against all nodes at
+    once.
+
+    Each distinct value of a label gets an integer ID.
+    """
 
     def __init__(
         self, columns: ColumnTable, all_labels: Callable[[], Iterable[tuple[int, Mapping[str, str]]]]
@@ -26,8 +30,8 @@ class LabelColumns:
         self._values: OrderedDict[str, dict[str, int]] = OrderedDict()
 
     def value_ids(self, key: str) -> IntArray:
-        """Return, for each node's row, the integer ID of its value for a label key, or `LABEL_ABSENT` if it lacks the
-        label.
+        """Return an array with the integer ID of each node's value for a label key, or `LABEL_ABSENT` if the node
+        lacks the label.
         """
         values = self._values.get(key)
         if values is None:
@@ -37,21 +41,24 @@ class LabelColumns:
         return self._columns.int_column(("label", key), LABEL_ABSENT)
 
     def value_count(self, key: str) -> int:
-        """Return how many distinct numbers have been assigned to a key's values."""
+        """Return how many distinct values of a node label have been given an integer ID."""
         self.value_ids(key)
         return len(self._values[key])
 
     def value_id(self, key: str, value: str) -> int:
-        """Return the number of a label value, or ABSENT - 1, which matches no row, if the value is unknown."""
+        """Return the integer ID of a label value. An unknown value gives `LABEL_ABSENT - 1`, which matches no
+        node.
+        """
         self.value_ids(key)
         return self._values[key].get(value, LABEL_ABSENT - 1)
 
     def ids_by_value(self, key: str) -> dict[str, int]:
+        """Return the integer ID of each known value of the node label `key`."""
         self.value_ids(key)
         return self._values[key]
 
     def set_row(self, row: int, labels: Mapping[str, str]) -> None:
-        """Update a row for a new node or for changed labels."""
+        """Store the labels of the new or changed node at index `row` of the cluster snapshot."""
         for key, values in self._values.items():
             value = labels.get(key)
             number = LABEL_ABSENT if value is None else values.setdefault(value, len(values))
@@ -70,7 +77,7 @@ class LabelColumns:
         return values
 
     def match_expression(self, expression: JsonObject) -> RowMask:
-        """Return the mask of rows whose labels satisfy a NodeSelectorRequirement."""
+        """Return a boolean mask of the nodes whose labels satisfy a NodeSelectorRequirement."""
         key, wanted = str(expression.get("key", "")), expression.get("values") or ()
         ids = self.value_ids(key)
         operator = expression.get("operator")
@@ -87,6 +94,7 @@ class LabelColumns:
         return np.zeros(len(ids), np.bool_)
 
     def match_label(self, key: str, value: str) -> RowMask:
+        """Return a boolean mask of the nodes that have the label `key` with this value."""
         return np.equal(self.value_ids(key), self.value_id(key, value))
 
     def _any_of(self, key: str, ids: IntArray, wanted: Iterable[str]) -> RowMask:

@@ -80,7 +80,9 @@ CountColumnKey = tuple[tuple[PodGroup, ...], bool]
 
 
 class PodGroupCounts:
-    """Columns of pod counts per node, one for each combination of groups that has been requested."""
+    """Caches, for each requested combination of pod selectors (`PodGroup`), the number of matching pods on every
+    node.
+    """
 
     def __init__(self, columns: ColumnTable, namespace_labels: NamespaceLabels) -> None:
         self._columns = columns
@@ -91,7 +93,11 @@ class PodGroupCounts:
     def counts_per_node(
         self, groups: tuple[PodGroup, ...], placed: Iterable[tuple[int, JsonObject]], *, with_deleting: bool
     ) -> IntArray:
-        """Return the number of pods per row that are in all `groups`. `placed` is read only for a new column."""
+        """Return, for each node, the number of its pods that match all the selectors in `groups`.
+
+        `placed` yields (node index, pod) for every placed pod, and is read only if the counts are not cached.
+        `with_deleting` includes terminating pods.
+        """
         key = (groups, with_deleting)
         if key in self._keys:
             self._keys.move_to_end(key)
@@ -107,13 +113,15 @@ class PodGroupCounts:
         return column
 
     def update_counts(self, row: int, pod: JsonObject, by: int) -> None:
-        """Update the counts for a pod that was added to a row (`by` is 1) or removed from it (-1)."""
+        """Update the cached counts after a pod was added to (`by` is 1) or removed from (-1) the node at snapshot
+        index `row`.
+        """
         for key in self._index.items_matching_pod(pod):
             if self._counts(key, pod):
                 self._columns.int_column(("group", key))[row] += by
 
     def forget_namespace_selectors(self) -> None:
-        """Drop the columns that use namespace selectors, after a namespace's labels have changed."""
+        """Drop the cached pod counts that depend on namespace selectors, after a namespace's labels have changed."""
         for key in list(self._keys):
             if any(not group.namespace_selector.matches_nothing for group in key[0]):
                 self._drop(key)

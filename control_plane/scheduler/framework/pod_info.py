@@ -18,6 +18,10 @@ DEFAULT_SCHEDULER = "default-scheduler"
 
 @dataclass(frozen=True)
 class PodInfo:
+    """A pod together with cached values that scheduler plugins need, such as its resource requests and affinity
+    terms.
+    """
+
     pod: JsonObject
     key: str
     uid: str

@@ -1,7 +1,8 @@
-"""The scheduler's view of the cluster: nodes are rows of numpy columns, updated in place as events arrive.
+"""The scheduler's view of the cluster's nodes and pods, updated in place as events arrive.
 
-Placing a pod takes one vector operation per plugin over all nodes, however many pods are running. A placed pod is
-added at once (`put_pod`), so that the next decision sees it; the informer's version replaces it later.
+Each node property is a numpy array, called a column. A node has the same index in every array, called its row.
+Placing a pod thus takes one vector operation per plugin over all nodes, however many pods are running. A placed pod
+is added at once (`put_pod`), so that the next decision sees it; the informer's version replaces it later.
 """
 
 from __future__ import annotations
@@ -52,7 +53,10 @@ def _existing_terms(info: PodInfo) -> list[ExistingPodTerm]:
 
 
 class Snapshot:
-    """The nodes and their pods. `names[row]` is the node in a row, or "" if the row is free."""
+    """The scheduler's view of the nodes and their pods, with one numpy array per node property.
+
+    A node's index in those arrays is called its row. `names[row]` is the node's name, or "" if that index is unused.
+    """
 
     def __init__(self) -> None:
         self.columns = ColumnTable()
@@ -85,20 +89,25 @@ class Snapshot:
 
     @property
     def node_mask(self) -> RowMask:
-        """The mask of rows that hold a node."""
+        """A boolean mask that is True at each array index that holds a node, and False at unused ones."""
         return self.columns.bool_column("alive")
 
     @property
     def unschedulable(self) -> RowMask:
+        """A boolean mask of the cordoned nodes."""
         return self.columns.bool_column("unschedulable")
 
     def allocatable(self, resource: str) -> IntArray:
         return self.columns.int_column(("allocatable", resource))
 
     def requested_column(self, resource: str) -> IntArray:
+        """Return, for each node, the total amount of a resource that its pods request."""
         return self.columns.int_column(("used", resource))
 
     def requested_for_scoring(self, resource: str) -> IntArray:
+        """Return, for each node, the total CPU or memory requests of its pods as counted for scoring
+        (`PodInfo.score_requests`).
+        """
         return self.columns.int_column(("score", resource))
 
     @property
@@ -106,24 +115,32 @@ class Snapshot:
         return self.columns.int_column("pods")
 
     def rows_with_taint(self, taint: Taint) -> RowMask:
+        """Return a boolean mask of the nodes that have this taint."""
         return self.columns.bool_column(("taint", taint))
 
     def hard_taints(self) -> list[Taint]:
+        """Return the distinct NoSchedule and NoExecute taints on the cluster's nodes."""
         return [taint for taint in self.taints if taint[2] in BLOCKING_EFFECTS]
 
     def soft_taints(self) -> list[Taint]:
+        """Return the distinct PreferNoSchedule taints on the cluster's nodes."""
         return [taint for taint in self.taints if taint[2] == PREFER_NO_SCHEDULE]
 
     def group_counts(self, *groups: PodGroup, with_deleting: bool) -> IntArray:
-        """Return the number of pods per row that are in all of `groups`."""
+        """Return, for each node, the number of its pods that match all the selectors in `groups`. `with_deleting`
+        includes terminating pods.
+        """
         return self._groups.counts_per_node(groups, self._placed_pods(), with_deleting=with_deleting)
 
     def existing_term_counts(self, held: ExistingPodTerm) -> IntArray:
-        """Return the number of pods per row that have this affinity term."""
+        """Return, for each node, the number of its pods that have this affinity or anti-affinity term."""
         return self.columns.int_column(("held", held))
 
     def image_bytes(self, name: str) -> IntArray:
-        """Return the size per row of an image that some node has. The column is built on demand: images are many."""
+        """Return, for each node, the size of the image `name` on it. At least one node must have the image.
+
+        The array is built on demand, because a cluster has many images.
+        """
         is_new = ("image", name) not in self.columns
         column = self.columns.int_column(("image", name))
         if is_new:
@@ -131,6 +148,7 @@ class Snapshot:
         return column
 
     def node_at(self, row: int) -> JsonObject:
+        """Return the Node at index `row` of the snapshot's per-node arrays."""
         return self.nodes[self.names[row]]
 
     def pods_on_node(self, name: str) -> list[PodInfo]:

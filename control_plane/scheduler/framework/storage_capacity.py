@@ -58,7 +58,9 @@ class StorageCapacity:
             self._capacities.pop(capacity["storageClassName"], None)
 
     def rows_with_capacity(self, storage_class: JsonObject, size_bytes: int, snapshot: Snapshot) -> RowMask | None:
-        """Return the rows where the class can provision this size, or None if its driver reports no capacity."""
+        """Return a boolean mask of the nodes where a StorageClass can provision this size, or None if its driver
+        reports no capacity.
+        """
         driver = self._drivers.get(storage_class.get("provisioner", ""))
         if driver is None or not meta.spec(driver).get("storageCapacity"):
             return None

@@ -147,7 +147,10 @@ class PvcTracker:
         return plan
 
     def capacity_masks(self, claims: PodPvcs, snapshot: Snapshot) -> dict[str, RowMask]:
-        """Return the rows with capacity for each unbound PVC by name, if its driver reports capacity."""
+        """Return, by name of each unbound PVC, a boolean mask of the nodes with storage capacity for it.
+
+        PVCs whose CSI driver reports no capacity are left out.
+        """
         found = {}
         for claim in claims.unbound:
             storage_class = self._classes.get(storage.pvc_class_name(claim)) or {}

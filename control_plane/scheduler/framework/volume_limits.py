@@ -76,7 +76,7 @@ class VolumeLimits:
             self._changed()
 
     def rows_over_limit(self, info: PodInfo, snapshot: Snapshot) -> list[int]:
-        """Return the rows whose attach limit the pod's volumes would exceed."""
+        """Return the snapshot indexes of the nodes whose CSI attach limit the pod's volumes would exceed."""
         wanted = self._of_pod(info) if self._limits else set()
         found: list[int] = []
         for driver in sorted({driver for driver, _ in wanted} & self._limits.keys()):

@@ -41,6 +41,8 @@ def _is_as_new(cached: JsonObject, written: JsonObject) -> bool:
 
 
 class PodVolumeBinder:
+    """Binds a pod's PVCs to PVs, or requests their provisioning, and waits until they are bound."""
+
     def __init__(self, factory: InformerFactory, client: Client, nodes: NodeGetter) -> None:
         self._client = client
         self._nodes = nodes

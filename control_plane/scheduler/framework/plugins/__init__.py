@@ -48,6 +48,10 @@ class PluginInputs:
 
 @dataclass(frozen=True)
 class PluginRegistration:
+    """An entry in the registry of scheduler plugins: the plugin's extension points and the function that builds
+    it.
+    """
+
     extension_points: str
     """The plugin's extension points, separated by spaces."""
     factory: Callable[[PluginInputs], Any] = lambda _given: None
@@ -112,6 +116,7 @@ class ProfileSettings:
     """percentageOfNodesToScore, where 0 means all nodes."""
 
     def plugins_at(self, point: str) -> tuple[str, ...]:
+        """Return the names of the plugins that this profile enables at an extension point, such as `filter`."""
         if point in self.plugins:
             return self.plugins[point]
         return tuple(name for name, plugin in PLUGINS.items() if point in plugin.extension_points.split())

@@ -27,6 +27,9 @@ _OF_EVERY_POD: Final = (CPU, MEMORY, "ephemeral-storage")
 
 
 def weighted_resources(listed: Sequence[JsonObject] | None) -> list[tuple[str, int]]:
+    """Return (resource name, weight) for each entry of a plugin's `resources` argument. The default is CPU and memory
+    with weight 1.
+    """
     return [(item["name"], item.get("weight") or 1) for item in listed or ()] or [(CPU, 1), (MEMORY, 1)]
 
 
@@ -57,6 +60,10 @@ def _shaped(shape: Sequence[JsonObject]) -> Callable[[IntArray, IntArray], IntAr
 
 
 class ScoringStrategy:
+    """Scores nodes by NodeResourcesFit's `scoringStrategy`: LeastAllocated, MostAllocated or
+    RequestedToCapacityRatio.
+    """
+
     def __init__(self, raw: JsonObject) -> None:
         self._resources = weighted_resources(raw.get("resources"))
         kind = raw.get("type", LEAST_ALLOCATED)
@@ -68,7 +75,11 @@ class ScoringStrategy:
             self._of = _shaped(raw["requestedToCapacityRatio"]["shape"])
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray:
-        """Return the weighted mean score over the resources that each node has. A shape also omits zero scores."""
+        """Return a score for each node whose snapshot index is in `rows`: the weighted mean of the scores of the
+        resources that it has.
+
+        With RequestedToCapacityRatio, resources that score zero are left out of the mean.
+        """
         total = np.zeros(len(rows), np.int64)
         weights = np.zeros(len(rows), np.int64)
         for resource, weight in self._resources:

@@ -18,6 +18,8 @@ MAX_SCORE = 100
 
 
 class FailureReason(NamedTuple):
+    """One reason why a filter plugin rejected nodes for a pod, and whether preemption could help."""
+
     text: str
     """The text in the FailedScheduling message, such as `Insufficient cpu`."""
     preemption_may_help: bool
@@ -31,21 +33,29 @@ ReasonsWithRows = list[tuple[FailureReason, RowIndexes]]
 
 
 class FilterPlugin(Protocol):
+    """The interface of a scheduler plugin that rejects the nodes on which a pod cannot run."""
+
     name: str
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
-        """Return the mask of rows that this plugin allows for the pod, or None if it allows all."""
+        """Return a boolean mask of the nodes that this plugin allows for the pod, or None if it allows all."""
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
-        """Return the reasons for which `filter` rejected `rows`."""
+        """Return why `filter` rejected the nodes whose snapshot indexes are in `rows`, as pairs of a reason and the
+        nodes it applies to.
+        """
 
 
 class ScorePlugin(Protocol):
+    """The interface of a scheduler plugin that ranks the nodes which passed the filters."""
+
     name: str
     weight: int
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
-        """Return a score from 0 to MAX_SCORE for each of `rows`, or None if all would be equal."""
+        """Return a score from 0 to MAX_SCORE for each node whose snapshot index is in `rows`, or None if all would be
+        equal.
+        """
 
 
 def normalize_scores(scores: IntArray, *, reverse: bool = False) -> IntArray | None:
@@ -58,14 +68,20 @@ def normalize_scores(scores: IntArray, *, reverse: bool = False) -> IntArray | N
 
 
 def sum_by_domain(ids: IntArray, counts: IntArray, domains: int) -> IntArray:
-    """Sum `counts` by topology domain, ignoring rows without the label (-1)."""
+    """Add up per-node `counts` by topology domain, such as a zone, and return the totals indexed by domain ID.
+
+    `ids` holds each node's domain ID, or -1 for a node without the topology label, which is ignored. `domains` is the
+    number of domains.
+    """
     present = ids >= 0
     sums = np.bincount(ids[present], weights=counts[present], minlength=domains)
     return sums.astype(np.int64)
 
 
 def domain_sum_per_row(sums: IntArray, ids: IntArray) -> IntArray:
-    """Return the sum of each row's domain, or 0 for rows without a domain."""
+    """Return, for each node, the entry of `sums` for its topology domain, or 0 if it has none. `ids` holds each
+    node's domain ID.
+    """
     if not len(sums):
         return np.zeros(len(ids), np.int64)
     return np.where(ids >= 0, sums[ids], 0)

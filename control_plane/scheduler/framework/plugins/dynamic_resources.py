@@ -78,6 +78,10 @@ class RejectPodsWithClaims:
 
 
 class DynamicResources:
+    """The scheduler plugin that filters and scores nodes by whether a pod's ResourceClaims have or can get their
+    devices there.
+    """
+
     name = "DynamicResources"
     weight = 2
 
@@ -92,7 +96,9 @@ class DynamicResources:
         """The cache of search results by claim requests: each node's stamp at search time, and its outcome."""
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
-        """Return the rows where the pod's claims can be satisfied. Raises AllocationError if the search times out."""
+        """Return a boolean mask of the nodes where the pod's ResourceClaims can be satisfied. Raises AllocationError
+        if the search times out.
+        """
         found = collect_pod_devices(info, self._inventory)
         return None if found is None else self._outcomes(info, found, snapshot) >= OUTCOME_ERROR
 
@@ -135,7 +141,9 @@ class DynamicResources:
         return plan if plan.already_allocated or plan.new_allocations else None
 
     def unusable_claims(self, found: PodDevices, snapshot: Snapshot, rows: RowIndexes) -> list[JsonObject]:
-        """Return the allocated claims that are unavailable on at least one of these nodes."""
+        """Return the pod's allocated ResourceClaims that are unavailable on at least one of the nodes whose snapshot
+        indexes are in `rows`.
+        """
         return [claim for claim in found.allocated_claims if not self._reachable_rows(claim, snapshot)[rows].all()]
 
     def _reachable_rows(self, claim: JsonObject, snapshot: Snapshot) -> RowMask:
@@ -172,7 +180,12 @@ class DynamicResources:
         return outcomes
 
     def _searched(self, waiting: Sequence[JsonObject], snapshot: Snapshot, wanted: RowMask) -> IntArray:
-        """Return outcomes that are current for at least the `wanted` rows. Raises AllocationError on a timeout."""
+        """Return an array with each node's result of the device search for the unallocated ResourceClaims in
+        `waiting`.
+
+        Results are cached, and are only brought up to date for the nodes in the mask `wanted`. Raises AllocationError
+        on a timeout.
+        """
         stamps = self._inventory.node_versions(lambda selector: selector_mask(selector, snapshot))
         key = json.dumps([{**requests.devices_spec(claim), "config": None} for claim in waiting])
         known = self._known.pop(key, None)
@@ -190,7 +203,7 @@ class DynamicResources:
         return outcomes
 
     def _groups(self, rows: RowIndexes, snapshot: Snapshot) -> list[RowIndexes]:
-        """Group the rows into nodes that have access to the same devices."""
+        """Split the snapshot indexes in `rows` into groups of nodes that have access to the same devices."""
         own = self._inventory.has_local_devices[rows]
         groups, rows = list(rows[own].reshape(-1, 1)), rows[~own]
         if not len(rows):
@@ -213,7 +226,11 @@ class DynamicResources:
     def _allocate(
         self, waiting: Sequence[JsonObject], snapshot: Snapshot, row: int
     ) -> list[list[allocator.ChosenDevice]] | None:
-        """Pick devices for the claims on one node, or return None. Raises AllocationError on an error or timeout."""
+        """Pick devices for the ResourceClaims in `waiting` on the node at snapshot index `row`, or return None if
+        they do not fit.
+
+        Raises AllocationError on an error or timeout.
+        """
         name = snapshot.names[row]
         pools = self._inventory.pools.pools_for_node(name, meta.labels(snapshot.node_at(row)))
         try:

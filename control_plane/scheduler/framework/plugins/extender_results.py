@@ -1,6 +1,7 @@
 """Applies the extenders' results for one pod as the last filter and score plugin of its scheduling cycle.
 
-The results are keyed by node name rather than by row, because the cluster changes while the extenders are called.
+The results are keyed by node name rather than by the node's index in the cluster snapshot, because the cluster
+changes while the extenders are called.
 """
 
 from __future__ import annotations
@@ -23,6 +24,10 @@ REASON_NOT_ACCEPTED: Final = FailureReason("node(s) weren't accepted by an exten
 
 @dataclass
 class ExtenderResults:
+    """The nodes that the scheduler extenders accepted, rejected and scored for one pod, usable as a filter and score
+    plugin.
+    """
+
     accepted_nodes: list[str]
     rejection_reasons: dict[str, FailureReason] = field(default_factory=dict)
     node_scores: Counter[str] = field(default_factory=Counter)

@@ -23,7 +23,10 @@ class ImageLocality:
     weight = 1
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
-        """Score by image size. Rare images count less, so that one node does not attract every pod."""
+        """Score nodes by the size of the pod's images that they already have.
+
+        Images that few nodes have count less, so that one node does not attract every pod.
+        """
         held = [name for name in map(normalize_image_name, info.images) if name in snapshot.images]
         if not held:
             return None

@@ -27,7 +27,7 @@ HARD_AFFINITY_WEIGHT = 1
 
 
 def _pods_in_domain(term: AffinityTerm, counts: IntArray, snapshot: Snapshot) -> IntArray:
-    """Return, for each row, the number of counted pods in its topology domain."""
+    """Return, for each node, the sum of the per-node pod `counts` over its topology domain for this affinity term."""
     ids = snapshot.labels.value_ids(term.topology_key)
     return domain_sum_per_row(sum_by_domain(ids, counts, snapshot.labels.value_count(term.topology_key)), ids)
 

@@ -17,6 +17,7 @@ from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 
 
 def node_names_mask(names: list[str], snapshot: Snapshot) -> RowMask:
+    """Return a boolean mask of the nodes with these names. Unknown names are ignored."""
     mask = np.zeros(snapshot.columns.capacity, np.bool_)
     for name in names:
         row = snapshot.rows.get(name)
@@ -26,7 +27,7 @@ def node_names_mask(names: list[str], snapshot: Snapshot) -> RowMask:
 
 
 def term_mask(term: JsonObject, snapshot: Snapshot) -> RowMask:
-    """Return the mask of rows that match a NodeSelectorTerm. An empty term matches none."""
+    """Return a boolean mask of the nodes that match a NodeSelectorTerm. An empty term matches none."""
     mask: RowMask | None = None
     for expression in term.get("matchExpressions") or ():
         own = snapshot.labels.match_expression(expression)
@@ -44,7 +45,7 @@ def term_mask(term: JsonObject, snapshot: Snapshot) -> RowMask:
 
 
 def selector_mask(selector: JsonObject, snapshot: Snapshot) -> RowMask:
-    """Return the mask of rows that match any term of a NodeSelector."""
+    """Return a boolean mask of the nodes that match any term of a NodeSelector."""
     mask = np.zeros(snapshot.columns.capacity, np.bool_)
     for term in selector.get("nodeSelectorTerms") or ():
         mask |= term_mask(term, snapshot)
@@ -52,7 +53,9 @@ def selector_mask(selector: JsonObject, snapshot: Snapshot) -> RowMask:
 
 
 def node_affinity_mask(info: PodInfo, snapshot: Snapshot) -> RowMask | None:
-    """Return the rows that match the pod's nodeSelector and required affinity, or None if it has neither."""
+    """Return a boolean mask of the nodes that match the pod's nodeSelector and required affinity, or None if it has
+    neither.
+    """
     mask: RowMask | None = None
     for key, value in (info.spec.get("nodeSelector") or {}).items():
         own = snapshot.labels.match_label(key, value)

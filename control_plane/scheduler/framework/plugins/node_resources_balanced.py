@@ -22,7 +22,12 @@ class NodeResourcesBalancedAllocation:
         self._resources = [name for name, _ in weighted_resources((arguments or {}).get("resources"))]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
-        """Score 75 if the balance is unchanged, and up to 25 more or less. Pods without requests are not scored."""
+        """Score each node by how the pod would change the balance between its resources' usage, such as CPU and
+        memory.
+
+        The score is 75 if the balance is unchanged, and up to 25 more or less if it gets better or worse. Pods
+        without requests are not scored.
+        """
         requests = info.requests
         if not any(map(requests.get, self._resources)):
             return None

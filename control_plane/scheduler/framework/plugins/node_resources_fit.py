@@ -38,7 +38,10 @@ class NodeResourcesFit:
         }
 
     def _has_room(self, resource: str, amount: int, snapshot: Snapshot) -> RowMask:
-        """Return the rows with room. Nodes that lack a DRA-backed resource pass: DynamicResources checks them."""
+        """Return a boolean mask of the nodes that have `amount` of a resource free.
+
+        Nodes that lack a DRA-backed resource pass, because the DynamicResources plugin checks them.
+        """
         allocatable = snapshot.allocatable(resource)
         room = snapshot.requested_column(resource) + amount <= allocatable
         if self._devices is not None and resource in self._devices.extended_resources:
@@ -53,7 +56,9 @@ class NodeResourcesFit:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
-        """Return the reasons. A node that lacks several resources is listed under each."""
+        """Return the resources that each rejected node has too little of. A node that lacks several is listed under
+        each reason.
+        """
         found: ReasonsWithRows = []
         full = snapshot.pod_counts[rows] >= snapshot.allocatable(PODS)[rows]
         if full.any():

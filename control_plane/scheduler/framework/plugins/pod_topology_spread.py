@@ -149,7 +149,9 @@ class PodTopologySpread:
 
 
 def _normalise(scores: IntArray, counting: RowMask) -> IntArray | None:
-    """Normalise so that fewer matching pods score higher. Rows that lack a required label score 0."""
+    """Normalise topology spread scores so that nodes with fewer matching pods score higher. Nodes that lack a
+    required label score 0.
+    """
     counted = scores[counting]
     if not len(counted):
         return None

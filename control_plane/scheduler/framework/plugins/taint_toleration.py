@@ -22,7 +22,9 @@ def _taint(taint: Taint) -> JsonObject:
 
 
 def tolerated_nodes_mask(info: PodInfo, snapshot: Snapshot) -> RowMask | None:
-    """Return the rows without an untolerated NoSchedule or NoExecute taint, or None if that is all rows."""
+    """Return a boolean mask of the nodes whose NoSchedule and NoExecute taints the pod tolerates, or None if that is
+    all nodes.
+    """
     mask: RowMask | None = None
     for taint in snapshot.hard_taints():
         if not taints.is_tolerated(_taint(taint), info.tolerations):

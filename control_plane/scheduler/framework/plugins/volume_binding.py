@@ -29,6 +29,7 @@ ZONE_LABELS = (
 
 
 def node_topology(snapshot: Snapshot, row: int) -> NodeTopology:
+    """Return the name and labels of the node at snapshot index `row`, for matching against volume topology."""
     return NodeTopology(snapshot.names[row], meta.labels(snapshot.node_at(row)))
 
 
@@ -56,7 +57,9 @@ class VolumeBinding:
         return bindable & has_capacity
 
     def _bindable(self, info: PodInfo, found: PodPvcs, snapshot: Snapshot, left: RowMask) -> tuple[RowMask, RowMask]:
-        """Return the rows of `left` where the unbound PVCs can get volumes, and the rows with capacity for them."""
+        """Return two boolean masks of the nodes in `left`: where the pod's unbound PVCs can get volumes, and where
+        there is also storage capacity for them.
+        """
         capacity_masks = self._claims.capacity_masks(found, snapshot)
         if self._claims.can_provision_anywhere(found):
             return left, np.all([left, *capacity_masks.values()], axis=0)
@@ -73,7 +76,9 @@ class VolumeBinding:
         return bindable, has_capacity
 
     def _reachable(self, found: PodPvcs, snapshot: Snapshot) -> RowMask | None:
-        """Return the rows that satisfy the node affinity of every bound PV, or None if there is no restriction."""
+        """Return a boolean mask of the nodes that satisfy the node affinity of the pod's bound PVs, or None if there
+        is no restriction.
+        """
         mask: RowMask | None = None
         for claim in found.bound:
             volume = self._claims.bound_pv(claim)
@@ -118,7 +123,11 @@ class VolumeBindingPreFilter(VolumeBinding):
 
 
 def _in_zones(key: str, zones: list[str], snapshot: Snapshot) -> RowMask:
-    """Return the rows in these zones. A node without the deprecated label is matched by the current one."""
+    """Return a boolean mask of the nodes whose label `key` is one of `zones`.
+
+    If `key` is a deprecated `failure-domain.beta` label that a node lacks, its `topology.kubernetes.io` label is used
+    instead.
+    """
     present = key.replace("failure-domain.beta.kubernetes.io/", "topology.kubernetes.io/")
     found = [
         snapshot.labels.match_expression({"key": name, "operator": "In", "values": zones}) for name in (key, present)
