@@ -158,6 +158,7 @@ class StreamHttpClient:
             failure = HttpError(f"{request.url}: unexpected EOF")
         except (OSError, ssl.SSLError, asyncio.LimitOverrunError, ValueError) as error:
             failure = HttpError(f"{request.url}: {describe_connection_error(error)}")
+            failure.__cause__ = error  # The SDK tells an untrusted certificate from an outage by it.
         failure.in_body = body.has_begun
         raise failure
 

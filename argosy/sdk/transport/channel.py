@@ -202,8 +202,8 @@ class ClusterChannel:
                 server_name=self._config.server_name,
             )
         except http.HttpError as error:
-            if isinstance(error.__context__, ssl.SSLCertVerificationError):
-                raise verification_error(self._config, error.__context__) from None
+            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                raise verification_error(self._config, error.__cause__) from None
             reason = str(error).removeprefix(f"{url}: ")
             raise RpcError(Code.UNAVAILABLE, f"cannot connect to {self._config.url}: {reason}") from None
         if response.status == 401:
