@@ -2,7 +2,7 @@
 
 Use it in tests, or to embed etcd where durability is not needed. The API server's tests run on it over MemoryNetwork:
 
-    store = LocalStore(host)
+    store = InProcessEtcd(host)
     server = await network.serve("10.77.1.1:2379", store.methods())
 """
 

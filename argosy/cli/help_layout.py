@@ -81,6 +81,15 @@ class GroupedFlagsCommand(TyperCommand):
             _write(formatter, heading, [rows[name] for name in names])
 
 
+def grouped_by(flags_by_heading: Mapping[str, str]) -> type[GroupedFlagsCommand]:
+    """Return a command class whose help lists the flags, given as space-separated names, under these headings."""
+
+    class Command(GroupedFlagsCommand):
+        headings = flags_by_heading
+
+    return Command
+
+
 def _set_summaries(group: Any) -> None:
     """Set `short_help` on all commands below the group, because Click truncates the one that it derives."""
     for command in getattr(group, "commands", {}).values():

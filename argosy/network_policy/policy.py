@@ -1,8 +1,8 @@
 """Parses NetworkPolicies and Pods into immutable values: pods, peers, ports and rules.
 
-`Enforcer` reads API objects with this module, and `PolicyCompiler` turns the values into a node's rules. Pods that
-use the host network or have finished are neither selected by a policy nor matched as peers. The semantics are those
-of types.go in `k8s.io/api/networking/v1`.
+`PolicyEnforcer` reads API objects with this module, and `PolicyCompiler` turns the values into a node's rules. Pods
+that use the host network or have finished are neither selected by a policy nor matched as peers. The semantics are
+those of types.go in `k8s.io/api/networking/v1`.
 """
 
 from __future__ import annotations

@@ -94,7 +94,7 @@ class Message:
 
     @classmethod
     def parse(cls, data: bytes) -> Message:
-        """Parse a message, ignoring any bytes after it. Raise one of UNREADABLE if it is malformed."""
+        """Parse a message, ignoring any bytes after it. Raise one of PARSE_ERRORS if it is malformed."""
         parser = dns.wire.Parser(data)
         number, flags, questions, *counts = parser.get_struct(_HEADER)
         queries = [

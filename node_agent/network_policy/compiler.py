@@ -1,10 +1,10 @@
 """Compiles NetworkPolicies, pods and namespaces into the rules for a node's pods. It does no I/O.
 
-`Enforcer` feeds it changes (`set_pod`, `set_namespace`, `set_policy`) and reads the result (`desired_rules`), which
-`PolicyTableState` turns into nftables statements. The cost of a change depends on the selectors that this node's pods
-use and on the pods of one namespace, never on all pods; only a new selector scans the pods of its namespaces. Peers
-are address sets shared by all rules. A chain is named after its content, so pods with the same rules share one and a
-chain never changes.
+`PolicyEnforcer` feeds it changes (`set_pod`, `set_namespace`, `set_policy`) and reads the result (`desired_rules`),
+which `PolicyTableState` turns into nftables statements. The cost of a change depends on the selectors that this
+node's pods use and on the pods of one namespace, never on all pods; only a new selector scans the pods of its
+namespaces. Peers are address sets shared by all rules. A chain is named after its content, so pods with the same
+rules share one and a chain never changes.
 """
 
 from __future__ import annotations

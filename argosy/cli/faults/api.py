@@ -17,6 +17,15 @@ if TYPE_CHECKING:
 
 Words = list[str] | None
 
+FLAG_HEADINGS = {
+    "Effect options": "--status --delay --lose-response --watch-lag --watch-stall --watch-drop --watch-expire "
+    "--stale-read --cut-off",
+    "Effect details": "--retry-after --then --resource-version --lasting",
+    "Request options": "--user --service-account --user-agent --verb --resource --namespace --object --event",
+    "Trigger options": "--nth --count --probability --seed --for",
+    "General options": "--id --dry-run --name --kubeconfig --context --help",
+}
+
 
 @dataclass(frozen=True)
 class Options:

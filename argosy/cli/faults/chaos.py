@@ -12,6 +12,7 @@ import typer
 from argosy.base.well_known import cluster_name_flag
 from argosy.cli.faults import api, pod, target
 from argosy.cli.faults.report import fault_to_json, object_to_json, print_faults
+from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import (
     DEFAULT_NAME,
     NameOption,
@@ -39,7 +40,6 @@ OneWayOption = Annotated[
 def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Inject faults into a running cluster and heal them.", no_args_is_help=True)
     commands: dict[str, Callable[..., None]] = {
-        "api": command_from_dataclass(api.Options, api.inject_api_fault),
         "kill": kill,
         "pause": pause,
         "restart": restart,
@@ -54,6 +54,8 @@ def register(app: typer.Typer) -> None:
         "status": status,
         "heal": heal,
     }
+    inject_api_fault = command_from_dataclass(api.Options, api.inject_api_fault)
+    group.command("api", cls=grouped_by(api.FLAG_HEADINGS))(inject_api_fault)
     for name, command in commands.items():
         group.command(name)(command)
     pod.register(group)

@@ -7,16 +7,15 @@ import os
 import shlex
 import sys
 import traceback
-from collections.abc import Mapping
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Annotated, ClassVar, Final
+from typing import TYPE_CHECKING, Annotated, Final
 
 import typer
 
 from argosy.base.errors import UserError, describe_error
-from argosy.cli.help_layout import GroupedFlagsCommand
+from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import command_from_dataclass, parse_duration_flag, program_name
 
 if TYPE_CHECKING:
@@ -27,6 +26,11 @@ if TYPE_CHECKING:
 FOUND, BROKEN_SETUP, INTERRUPTED = 1, 2, 130
 MAX_JOBS: Final = 256
 MAX_NODES: Final = 100
+FLAG_HEADINGS: Final = {
+    "Scenario options": "--operator --scenario --setup --service-account --nodes",
+    "Exploration options": "--budget --jobs --fault --ignore --patience --settle --replay --list",
+    "Output options": "--results --junit --json --help",
+}
 
 
 def _option(metavar: str, text: str) -> typer.models.OptionInfo:
@@ -82,16 +86,8 @@ class Options:
     as_json: Annotated[bool, typer.Option("--json", help="Print the results as JSON.")] = False
 
 
-class _ExploreCommand(GroupedFlagsCommand):
-    headings: ClassVar[Mapping[str, str]] = {
-        "Scenario options": "--operator --scenario --setup --service-account --nodes",
-        "Exploration options": "--budget --jobs --fault --ignore --patience --settle --replay --list",
-        "Output options": "--results --junit --json --help",
-    }
-
-
 def register(app: typer.Typer) -> None:
-    app.command("explore", cls=_ExploreCommand)(command_from_dataclass(Options, explore))
+    app.command("explore", cls=grouped_by(FLAG_HEADINGS))(command_from_dataclass(Options, explore))
 
 
 def explore(options: Options) -> None:

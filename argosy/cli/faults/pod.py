@@ -10,10 +10,19 @@ from typing import Annotated, Any
 import typer
 
 from argosy.cli.faults import target as cluster_flags
+from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
 from argosy.objects.types import JsonObject
 
 NamespaceOption = Annotated[str, typer.Option("-n", "--namespace", help="Namespace of the pods and Services.")]
+
+FLAG_HEADINGS = {
+    "Effect options": "--for --grace-period --workers --load --size --by --jitter --percent --rate "
+    "--pattern --random",
+    "Network options": "--peer --direction",
+    "Target options": "--selector --service --namespace --count --container",
+    "General options": "--dry-run --name --kubeconfig --context --help",
+}
 
 
 def _common(
@@ -148,7 +157,8 @@ def register(chaos: typer.Typer) -> None:
     )
     for builders, flags in effects:
         for build in builders:
-            group.command(build.__name__.replace("_", "-"))(_command(build, *flags, _common))
+            command = _command(build, *flags, _common)
+            group.command(build.__name__.replace("_", "-"), cls=grouped_by(FLAG_HEADINGS))(command)
     chaos.add_typer(group, name="pod")
     chaos.command("probe")(probe)
 

@@ -206,7 +206,7 @@ def _join(layout: Layout, options: ServerOptions, progress: Progress) -> None:
 def _new_config(
     name: str, address: str, *, ip_family: str, stores: int, etcd_servers: str, port: int, flags: dict[str, list[str]]
 ) -> ClusterConfig:
-    """Build a new control plane's configuration. Raises ValueError for a bad flag, or NoAddress."""
+    """Build a new control plane's configuration. Raises ValueError for a bad flag, or HostAddressError."""
     from argosy.deploy.network import host_addresses, machine_network
     from argosy.deploy.spec.cluster import ClusterConfig
 

@@ -189,7 +189,7 @@ def create_node_token(
 
 
 def _create_server_token(layout: Layout, config: ClusterConfig, ttl_s: float, description: str) -> ServerToken:
-    """Create a join token for control planes. Raises ValueError, StoreError, TokenError or ApiError."""
+    """Create a join token for control planes. Raises ValueError, EtcdMembershipError, TokenError or ApiError."""
     import asyncio
 
     from argosy.base.well_known import cluster_name_flag

@@ -122,7 +122,7 @@ class _Template:
 
 
 def _parse_records(text: str) -> list[ResourceRecord]:
-    """Parse zone file lines, `NAME [TTL] [CLASS] TYPE DATA`. Raise one of UNREADABLE if one is malformed.
+    """Parse zone file lines, `NAME [TTL] [CLASS] TYPE DATA`. Raise one of PARSE_ERRORS if one is malformed.
 
     `dns.zonefile` is not used, because it accepts an SOA record only for the origin of a zone.
     """

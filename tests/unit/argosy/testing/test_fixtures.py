@@ -128,7 +128,7 @@ from argosy.deploy.spec.layout import Layout
 
 def test_it(cluster):
     cluster.chaos.kill("etcd-1")
-    os.rmdir(Layout("one").run)
+    os.rmdir(Layout("one").run_dir)
     assert False
 """
     assert ["healed", "one"] not in run_and_collect_faults(pytester, tests, failed=1)

@@ -9,12 +9,13 @@ from argosy.cli.app import build_app
 from argosy.ui.actions import ACTION_PARAMETERS, ACTIONS, ClusterActions
 
 
-def test_every_fault_is_offered_with_flags_that_its_command_takes() -> None:
+def test_every_component_fault_is_offered_with_flags_that_its_command_takes() -> None:
     chaos = typer.main.get_command(build_app(["chaos"])).commands["chaos"]
     values = {name: value.default_value for name, value in ACTION_PARAMETERS.items()} | {"component": "node-1/agent"}
     faults = [name for name, action in ACTIONS.items() if action.button == "Faults"]
     lines = [ClusterActions("mine", "", has_faults=True).build_command(name, values) for name in faults]
-    assert {words[2] for words in lines} == set(chaos.commands) - {"random", "status"}
+    without_a_component = {"random", "status", "api", "pod", "probe"}
+    assert {words[2] for words in lines} == set(chaos.commands) - without_a_component
     for _, _, command, *arguments in lines:
         assert chaos.commands[command].make_context(command, arguments).params["name"] == "mine"
 

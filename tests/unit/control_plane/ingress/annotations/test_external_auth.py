@@ -143,10 +143,13 @@ def test_auth_url_loop_is_detected(edge: IngressHarness) -> None:
     ("given", "why"),
     [
         (nginx_annotations(auth_url="door.d.svc"), "'door.d.svc' is not a valid http or https URL"),
-        (nginx_annotations(auth_url='http://x/";'), "is not a valid URL"),
+        (nginx_annotations(auth_url='http://x/";'), "is not a valid http or https URL"),
         (nginx_annotations(auth_url="http://x/$document_root"), "$document_root is not a known variable"),
         (nginx_annotations(auth_url="http://x/", auth_method="LOOK"), "'LOOK' is not one of GET"),
-        (nginx_annotations(auth_url="http://x/", auth_signin="javascript:x"), "'javascript:x' is not a valid URL"),
+        (
+            nginx_annotations(auth_url="http://x/", auth_signin="javascript:x"),
+            "'javascript:x' is not a valid http or https URL",
+        ),
         (
             nginx_annotations(auth_url="http://x/", auth_response_headers="a b"),
             "'a b' is not a valid list of headers",
