@@ -1,4 +1,6 @@
-"""Runs a scenario once for each fault point, confirms the failures by replaying them, and groups them."""
+"""Runs a test scenario once for each planned fault, confirms the failures by replaying them, and groups them by
+cause.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +30,13 @@ PROGRESS_INTERVAL_S: Final = 0.5
 
 
 class Listener:
-    """Receives an exploration's progress. This base class ignores it."""
+    """Receives progress notifications from `argosy explore`. This base class ignores them."""
 
     def on_note(self, text: str) -> None:
         """Receive a sentence about how the exploration proceeds."""
 
     def on_plan(self, report: Report) -> None:
-        """Receive the report once the steps and points are known."""
+        """Receive the report once the scenario's steps and the faults to try are known."""
 
     def on_progress(self, report: Report, waiting_runs: int) -> None:
         """Receive the report so far, twice a second."""
@@ -43,7 +45,11 @@ class Listener:
 def explore(
     settings: Settings, listener: Listener, *, replay: Point | None = None, plan_only: bool = False
 ) -> Report:
-    """Explore a scenario, or only replay one point. Ctrl-C returns what was found so far. Raises SetupError."""
+    """Run a test scenario against an operator once for each planned fault, and return a report of the bugs found.
+
+    If `replay` is given, only that fault is tried. Ctrl-C returns what was found so far. Raises SetupError if the
+    scenario fails even without a fault.
+    """
     report = Report()
     try:
         with open_pool(settings.jobs) as pool:

@@ -36,7 +36,9 @@ class Learning:
         self._runs = 0
 
     async def learn(self) -> None:
-        """Run the scenario three times. Raises SetupError unless the runs pass and agree."""
+        """Run the scenario three times without faults to learn its expected results. Raises SetupError unless the
+        runs pass and agree.
+        """
         first = await self._run_first()
         if not any(call.is_change for call in first.calls):
             if not self._wait_longer():
@@ -130,7 +132,7 @@ class Learning:
 
 
 def _agrees(baseline: Baseline, trace: Trace) -> bool:
-    """Return whether a clean run has the baseline's state after every step."""
+    """Return whether a fault-free run has the baseline's expected objects after every step of the scenario."""
     indexes = [(baseline.match_step(index, step, trace), step) for index, step in enumerate(trace.steps)]
     differs = any(baseline.compare(index, step.objects, trace) for index, step in indexes if index is not None)
     return not differs and not baseline.find_extra_effects(trace, None)

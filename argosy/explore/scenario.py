@@ -50,7 +50,9 @@ def read_scenario(path: str) -> tuple[list[Action], list[Action]]:
 
 
 def read_actions(path: str, flag: str) -> list[Action]:
-    """Return one action for each file at a path, in natural order. Raises UserError or OSError."""
+    """Read the manifests and scripts at `path` as one `Action` per file, sorted so that `2-b` precedes `10-a`. Raises
+    UserError or OSError.
+    """
     root = Path(path)
     if not root.exists():
         raise SetupError(f"{flag} {path}: no such file or directory")

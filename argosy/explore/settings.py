@@ -19,7 +19,7 @@ class SetupError(UserError):
 
 
 class Action(Struct):
-    """One file of a scenario or of its setup."""
+    """One manifest to apply or script to run, as part of a test scenario or its setup."""
 
     verb: Literal["apply", "delete", "run", "test"]
     name: str

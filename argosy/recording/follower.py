@@ -1,4 +1,6 @@
-"""Merges the parts in a recording's directory into the recording's lines, all at once or as they arrive."""
+"""Merges the files that each process wrote to a recording's directory into one stream of lines, all at once or as
+they arrive.
+"""
 
 from __future__ import annotations
 

@@ -50,6 +50,7 @@ class History:
             self.add(line)
 
     def add(self, line: RecordingLine) -> None:
+        """Append a line of the recording, and index it if it is about an object or a container's log."""
         self.lines.append(line)
         if line["type"] in ("object", "change"):
             self._by_key.setdefault(line["key"], []).append(line)
@@ -69,6 +70,9 @@ class History:
         return self._by_key.keys()
 
     def lines_for_key(self, key: str) -> list[RecordingLine]:
+        """Return the recorded snapshots and changes of the object with this key, such as
+        `deployments.apps/default/web`.
+        """
         return self._by_key.get(key, [])
 
     def lines_between(self, after_s: float, until_s: float) -> list[RecordingLine]:

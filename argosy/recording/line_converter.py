@@ -1,4 +1,8 @@
-"""Converts merged lines to the file's form: keyed by resource, patches for updates, redacted and in time order."""
+"""Converts the raw lines that processes recorded into a recording file's format.
+
+The result is in time order, names objects by resource instead of etcd key, stores updates as patches and has
+credentials redacted.
+"""
 
 from __future__ import annotations
 
@@ -31,6 +35,9 @@ class LineConverter:
         """Maps an etcd key to the file's key, the object, and the number of patches since it was written in full."""
 
     def convert(self, lines: Iterable[RecordingLine]) -> Iterator[RecordingLine]:
+        """Yield the raw `lines` in the recording file's format, adding `fault` lines when an ApiFault or PodFault
+        changes.
+        """
         for line in self._redactor.redact(lines):
             is_object = line["type"] in ("object", "change")
             is_fault = is_object and line["key"].startswith(fault_lines.PREFIX)
@@ -85,7 +92,7 @@ def _to_recording_key(stored: str, obj: JsonObject) -> str:
 
 
 def collapse_until(lines: Iterable[RecordingLine], since_s: float) -> Iterator[RecordingLine]:
-    """Yield the merged lines, replacing those up to `since_s` with the state at that moment."""
+    """Yield a recording's lines, replacing those up to time `since_s` with a snapshot of the state at that moment."""
     current_state: dict[tuple[str, str], RecordingLine] = {}
     earlier_logs: dict[tuple[str, str], deque[RecordingLine]] = {}
     rest = iter(lines)

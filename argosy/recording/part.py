@@ -1,8 +1,11 @@
-"""Writes one process's part of a recording: numbered segments of JSON lines, the oldest deleted at a size limit.
+"""Writes the lines that one process contributes to a cluster recording, which are called its part.
 
-Each segment begins with the full state, so any segment can be the first. Nothing is synced to disk: a recording
-survives a process crash but not a machine crash. A failure here never affects the cluster. The part starts a new
-segment that does not continue the last one, and readers see a gap.
+They go to numbered segment files of JSON lines, and the oldest is deleted at a size limit. Each segment begins with
+the full state, so any segment can be the first. Nothing is synced to disk: a recording survives a process crash but
+not a machine crash.
+
+A failure here never affects the cluster. The writer starts a new segment that does not continue the last one, and
+readers see a gap.
 """
 
 from __future__ import annotations
@@ -59,6 +62,7 @@ class PartWriter:
 
     @property
     def is_failing(self) -> bool:
+        """Whether recording is on but this writer has no open file to write to."""
         return self.is_recording and self._file is None
 
     def reload_settings(self) -> bool:

@@ -1,7 +1,7 @@
 """Removes Secrets' data, literal environment values, tokens and private keys from objects and recording lines.
 
-An API server removes a Secret's data before anything is written. The rest is removed when the parts are merged, so
-the cluster does not pay for it.
+An API server removes a Secret's data before anything is written. The rest is removed later, when the files of all
+processes are merged into one recording, so that it does not slow down the cluster.
 """
 
 from __future__ import annotations
@@ -144,7 +144,9 @@ def _redact_json_string(text: str, level: int) -> str | None:
 
 
 def redact_log_line(text: str, redactor: LineRedactor) -> str:
-    """Return the next line of the redactor's log without credentials."""
+    """Return one log line without credentials. `redactor` remembers the earlier lines of that log, to detect
+    multi-line secrets.
+    """
     text = redactor.redact(text)
     return (_redact_json_string(text, 0) if '"env' in text else None) or text
 

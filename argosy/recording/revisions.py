@@ -1,4 +1,4 @@
-"""Merges the parts of all API servers into one history of objects.
+"""Merges what each API server recorded into one history of objects.
 
 Each server records every change that its watch cache receives from etcd, and the authors of the changes that it wrote
 itself. Changes are sorted by etcd revision and deduplicated, so a change that one server missed is a gap only if all

@@ -1,4 +1,6 @@
-"""Reads the segments in a recording's directory as they grow, returning each line once."""
+"""Reads the numbered files (segments) that processes write to a recording's directory as they grow, returning each
+line once.
+"""
 
 from __future__ import annotations
 
@@ -35,10 +37,11 @@ class SegmentReader:
         self._positions: dict[str, _ReadPosition] = {}
 
     def read_new_lines(self) -> Iterator[tuple[str, RecordingLine]]:
-        """Yield each new line with its part's name. Raises OSError if reading fails.
+        """Yield (name of the process that wrote it, line) for each new line in the recording's directory. Raises
+        OSError if reading fails.
 
-        A `segment` line has `continues` set only if everything before it was read, and `lost` set if earlier segments
-        were deleted unread.
+        Each file starts with a `segment` header line. That line has `continues` set only if everything before it was
+        read, and `lost` set if earlier files were deleted unread.
         """
         for part, numbers in recording_dir.list_segments(self._directory).items():
             position = self._positions.setdefault(part, _ReadPosition())

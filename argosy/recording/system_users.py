@@ -1,4 +1,6 @@
-"""Tells the cluster's own components from its users, whose requests are what a recording is read for."""
+"""Distinguishes the cluster's own components from its users, because readers of a recording mostly care about the
+users' requests.
+"""
 
 from __future__ import annotations
 

@@ -43,7 +43,7 @@ class LineRedactor:
         self._is_block_secret = False
 
     def redact(self, text: str) -> str:
-        """Return the next line, or the next several, without credentials."""
+        """Return `text`, which is the stream's next line or lines, with credentials redacted."""
         if "\n" not in text and "\\n" not in text:
             return self._line(text)
         parts = _LINE_END.split(text)

@@ -103,7 +103,11 @@ class Lan:
         """The additional addresses that each member was given."""
 
     def ensure_members(self, members: Sequence[NetworkMember]) -> None:
-        """Create the bridge and every member that is missing or incomplete. Raises CommandError or OSError."""
+        """Create the LAN's bridge, and a network namespace for each member (an etcd member, control plane or node)
+        that lacks a complete one.
+
+        Raises CommandError or OSError.
+        """
         os.makedirs(self._marks, mode=0o700, exist_ok=True)
         if not self._is_complete("lan"):
             self.remove()
@@ -117,9 +121,9 @@ class Lan:
             self._assign_extra_ips(member)
 
     def _assign_extra_ips(self, member: NetworkMember) -> None:
-        """Put a member's additional addresses on `lo`.
+        """Put the additional addresses of a host on the LAN, such as a node, on its `lo` device.
 
-        On its veth, the kernel might pick one as the default source.
+        On its veth, the kernel might pick one as the default source address.
         """
         own, lan = self._layout.netns_name(member.name), self._layout.netns_name("lan")
         gone = set(self._extra_ips.get(member.name, ())) - set(member.extra_ips)
@@ -153,7 +157,9 @@ class Lan:
             netns.run_command([*ip, "rule", "add", "uidrange", f"{user}-{user}", "table", str(NGINX_ROUTE_TABLE)])
 
     def remove_member(self, name: str) -> None:
-        """Detach a member and delete its namespace with everything in it."""
+        """Detach the named etcd member, control plane or node from the LAN, and delete its network namespace with
+        everything in it.
+        """
         self._unmark(name)
         if self._layout.netns_name("lan") in netns.list_namespaces():
             netns.run_ip_batch([f"link del {veth_name(name)}"], self._layout.netns_name("lan"), force=True)
@@ -224,7 +230,7 @@ class Lan:
             netns.set_sysctls(path, _UPLINK_IPV6)
 
     def _on_link(self, address: str) -> list[str]:
-        """Return a member's addresses with their prefix lengths."""
+        """Return the addresses, with prefix lengths, for the LAN host that has the IPv4 address `address`."""
         six = [f"{address_in_family(address, IPV6)}/{IPV6_LINK_PREFIX_BITS}"] if self._has_ipv6 else []
         return [f"{address}/{LAN_PREFIX_BITS}", *six]
 
@@ -310,7 +316,10 @@ def _on_loopback(verb: str, ip: str) -> str:
 
 
 def veth_name(member: str) -> str:
-    """Return the name of the bridge's end of a member's veth, within the limit of 15 characters."""
+    """Return the name of the veth that attaches a node, control plane or etcd member to the LAN's bridge.
+
+    This is the name of the bridge's end, and it fits Linux's limit of 15 characters.
+    """
     if len(member) <= 13:
         return f"v-{member}"
     import hashlib

@@ -79,9 +79,10 @@ def has_host_link(layout: Layout) -> bool:
 
 
 def create_host_link(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:
-    """Connect the host to the LAN's namespace, whose members are on `bridge`.
+    """Connect the host to the cluster's private LAN with a veth. `lan` is the LAN's CIDR, and `bridge` is the name of
+    its bridge.
 
-    Raises CidrInUseError, with nothing changed, if the LAN's CIDR is in use on the host, or CommandError.
+    Raises CidrInUseError, with nothing changed, if that CIDR is in use on the host, or CommandError.
     """
     lan_cidrs.check_cidr_is_free(lan, ipv6=ipv6)
     own, inside = host_device_name(layout), layout.netns_name("lan")

@@ -63,7 +63,9 @@ class MachineNetwork:
         *,
         own_cni: bool = True,
     ) -> None:
-        """Take the host's addresses and the cluster's CIDRs, one per IP family. Removal needs no addresses."""
+        """Store the host's addresses and the cluster's CIDRs, one per IP family. `addresses` may be empty if the
+        object is only used for cleanup.
+        """
         self._marks = f"{layout.run_dir}/machine"
         self._cluster = layout.name
         self._addresses = addresses

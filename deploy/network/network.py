@@ -25,7 +25,7 @@ class ClusterNetwork(Protocol):
         """Create the namespaces, links and settings that these etcd members, control planes and nodes still lack."""
 
     def remove_member(self, name: str) -> None:
-        """Remove one member's part of the network."""
+        """Remove what was set up in the network for the named etcd member, control plane or node."""
 
     def remove(self) -> None:
         """Remove the whole network."""

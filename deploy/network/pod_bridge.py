@@ -27,12 +27,18 @@ KERNEL_UNSUPPORTED_MESSAGE: Final = (
 
 
 def check_kernel_support() -> None:
-    """Try the rules in a temporary namespace. Raises CommandError naming what the kernel lacks."""
+    """Check that the kernel supports the pod bridge's packet rules, by trying them in a temporary network namespace.
+
+    Raises CommandError naming what the kernel lacks.
+    """
     _apply(["unshare", "--net", "--"], ["10.0.0.0/8"], BRIDGE_MAC)
 
 
 def ensure_pod_bridge(path: str, pods: Sequence[str]) -> None:
-    """Ensure the bridge and its rules in the namespace at `path`, or in ours if empty. Raises CommandError."""
+    """Create a node's pod bridge and its packet rules if they are missing. Raises CommandError.
+
+    `path` is the node's network namespace, or empty for this process's own. `pods` holds the pod CIDRs.
+    """
     inside = ["nsenter", f"--net={path}", "--"] if path else []
     with contextlib.suppress(netns.CommandError):
         netns.run_command([*inside, "ip", "link", "add", POD_BRIDGE, "address", BRIDGE_MAC, "type", "bridge"])

@@ -60,7 +60,7 @@ class TargetResolver:
     """Resolves targets' hosts, and remembers which address last responded for each."""
 
     def __init__(self, name: str = "") -> None:
-        """Take the name of the cluster whose nodes the targets refer to."""
+        """Create a resolver for the cluster called `name`, whose nodes a target can refer to as `@NODE`."""
         self._layout = Layout(name) if name else None
         self._config: ClusterConfig | None = None
         self._read_ns = 0

@@ -83,7 +83,7 @@ class RouteTable:
         """The key of the object that owns each installed route."""
 
     async def apply(self, objects: ObjectChanges) -> None:
-        """Update the routes for these objects, doing nothing for unchanged ones."""
+        """Update the pod routes for these changed Nodes or Pods. Routes that are unchanged are left alone."""
         desired = {key: self._routes_of(obj) if obj else {} for key, obj in objects.items()}
         changed = {key: routes for key, routes in desired.items() if routes != self._desired.get(key, {})}
         if not changed:
@@ -104,6 +104,7 @@ class RouteTable:
         log.info("updated pod routes", of=",".join(sorted(changed)))
 
     def object_keys(self) -> list[str]:
+        """Return the keys of the Nodes or Pods whose routes this table tracks."""
         return list(self._desired)
 
 
@@ -167,6 +168,7 @@ class PodRouteReconciler:
         await _follow(client.nodes, REAL_NODES_SELECTOR, {*self._names}, self._on_nodes)
 
     async def watch_pods(self, client: Client) -> None:
+        """Update the per-pod routes from changes to Pods until the watch ends."""
         await _follow(client.pods, "", {*self._to_pods.object_keys()}, self._to_pods.apply)
 
     async def _on_nodes(self, nodes: ObjectChanges) -> None:

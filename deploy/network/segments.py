@@ -47,7 +47,9 @@ def _range_of(address: str, family: str) -> str:
 
 
 def route_via_gateway(namespace: str, address: str, lan: str, *, ipv6: bool) -> None:
-    """Make a newly attached member reach other segments through the router. Raises CommandError."""
+    """Add routes in a node's network namespace so that it reaches the LAN's other subnets through the router. Raises
+    CommandError.
+    """
     is_further = _range_of(address, IPV4) in _ranges(lan, IPV4)[1:]
     commands = ["addr flush dev eth0 scope global"] if is_further else []
     for family in (IPV4, IPV6) if ipv6 else (IPV4,):

@@ -23,8 +23,9 @@ class VirtualIp:
     """The control planes' shared virtual IP, which this machine can add to and remove from its network device."""
 
     def __init__(self, address: str, own: str) -> None:
-        """Take this machine's address as `own`. Raises HostAddressError unless both share a subnet, or
-        CommandError.
+        """Prepare to manage the virtual IP `address` on the device that has this machine's address `own`.
+
+        Raises HostAddressError unless both are in the same subnet, or CommandError.
         """
         found = _interfaces()
         if own not in found:

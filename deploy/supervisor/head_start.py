@@ -1,8 +1,10 @@
-"""Preloads the supervisor before its cluster is known, for `argosy.deploy.lifecycle.head_start`.
+"""Starts the supervisor's imports before its cluster is known, to save startup time
+(`argosy.deploy.lifecycle.head_start`).
 
-It imports the supervisor's modules and forks the zygote, which loads the modules named in the arguments. It then
-waits for a command line and behaves as `python -m argosy.deploy.supervisor`. Until then, neither process touches a
-file, and both exit if the command does.
+It imports the supervisor's modules and forks the zygote, a helper process from which the cluster's processes are
+later forked. The zygote loads the modules named in the arguments. This process then waits for a command line and
+behaves as `python -m argosy.deploy.supervisor`. Until then, neither process touches a file, and both exit if the
+`argosy` command does.
 """
 
 from __future__ import annotations

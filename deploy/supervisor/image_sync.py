@@ -30,7 +30,9 @@ log = logs.get("deploy.image_sync")
 
 
 class ImageSync:
-    """Keeps each running node's images in sync with the catalog, with one task per node."""
+    """Keeps each running node's container images in sync with those added by `argosy image load`, with one task per
+    node.
+    """
 
     def __init__(self, layout: Layout) -> None:
         self._layout = layout
@@ -57,19 +59,21 @@ class ImageSync:
             node.allow_kubelet_start(self._layout, name)
 
     def start(self, name: str) -> None:
-        """Start syncing a node that has just booted or was adopted."""
+        """Start syncing the container images of a node that has just booted or was taken over from a previous
+        supervisor.
+        """
         self.stop(name)
         self._tasks[name] = background.spawn_restarting(
             functools.partial(self._sync_forever, name), f"images of {name}"
         )
 
     def stop(self, name: str) -> None:
-        """Stop syncing a node that has ended."""
+        """Stop syncing the container images of a node that has exited."""
         if task := self._tasks.pop(name, None):
             task.cancel()
 
     def close(self) -> None:
-        """Stop syncing all nodes."""
+        """Stop syncing container images on all nodes."""
         for name in list(self._tasks):
             self.stop(name)
 

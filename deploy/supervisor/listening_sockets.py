@@ -25,7 +25,9 @@ class ListenError(UserError):
 
 
 class ListeningSockets:
-    """The open sockets, by their names in the cluster's topology."""
+    """The listening sockets that the supervisor holds open for the cluster's processes, by their names in the
+    cluster's topology.
+    """
 
     def __init__(self) -> None:
         self._sockets: dict[str, socket.socket] = {}

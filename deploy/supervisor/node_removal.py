@@ -30,10 +30,16 @@ RETRY_DELAY_S: Final = 1.0
 
 
 class NodeRemover:
-    """Runs one task per leaving node. After `close`, unfinished nodes stay marked as leaving."""
+    """Removes the nodes that the configuration marks as leaving, with one task per node. After `close`, unfinished
+    nodes stay marked.
+    """
 
     def __init__(self, layout: Layout, reload: Callable[[], Awaitable[None]], clear: Callable[[str], None]) -> None:
-        """Take `reload`, which stops leaving nodes, and `clear`, which frees a stopped node's network and cgroup."""
+        """Store the supervisor's callbacks for removing a node.
+
+        `reload` stops the nodes that are marked for removal. `clear` frees the network and cgroup of the named node
+        once it has stopped.
+        """
         self._layout = layout
         self._reload = reload
         self._clear = clear

@@ -1,4 +1,6 @@
-"""Writes the supervisor's parts of a recording: processes, faults, node resource usage and container logs."""
+"""Writes what the supervisor contributes to a cluster recording: process starts and exits, faults, node resource
+usage and container logs.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +31,9 @@ POLLS_PER_USAGE_SAMPLE: Final = 5
 
 
 class Recorder:
-    """Serves `argosy record`, and stays idle until a recording starts."""
+    """Records process changes, faults, node resource usage and container logs for `argosy record`. It is idle until a
+    recording starts.
+    """
 
     def __init__(self, layout: Layout, units: Mapping[str, Unit], config: Callable[[], ClusterConfig]) -> None:
         self._layout = layout

@@ -1,7 +1,7 @@
 """Starts a cluster's processes and nodes with their namespace, log, sockets and fault controls.
 
-During cluster startup they are forked from the `zygote`, which has their modules loaded. Later starts use exec, so
-that they run the code installed at that time. A failed fork also falls back to exec.
+During cluster startup they are forked from the zygote, a helper process that has their modules already imported.
+Later starts use exec, so that they run the code installed at that time. A failed fork also falls back to exec.
 """
 
 from __future__ import annotations

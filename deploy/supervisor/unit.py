@@ -1,7 +1,8 @@
 """Keeps one process or node running, restarting it with backoff when it exits.
 
-A task per unit waits on a pidfd, which is safe against PID reuse and also works for adopted processes. Only that task
-starts and reaps the process. `stop` disables restarts, sends a signal and waits for the task.
+Each supervised process or node is a `Unit`. Its task waits on a pidfd, which is safe against PID reuse and also works
+for processes adopted from a previous supervisor. Only that task starts and reaps the process. `stop` disables
+restarts, sends a signal and waits for the task.
 """
 
 from __future__ import annotations
@@ -42,7 +43,9 @@ class UnitState(Enum):
 
 @dataclass(frozen=True)
 class UnitHooks:
-    """The callbacks that differ between a process and a node."""
+    """The callbacks with which the supervisor starts one process or node, and cleans up after it exits or is
+    killed.
+    """
 
     start: Callable[[], Awaitable[RunningProcess]]
     """Starts the process or node. After any exception, the start is retried with backoff."""
@@ -55,7 +58,7 @@ class UnitHooks:
 
 
 class Unit:
-    """A supervised process or node. `changed` is called whenever its PID changes."""
+    """One process or node that the supervisor keeps running. `on_pid_change` is called whenever its PID changes."""
 
     def __init__(self, name: str, stop_order: int, hooks: UnitHooks, on_pid_change: Callable[[], None]) -> None:
         self.name = name
@@ -78,6 +81,7 @@ class Unit:
 
     @property
     def pid(self) -> int:
+        """The PID of the supervised process, or 0 while it is not running."""
         return self.running.pid if self.running is not None else 0
 
     def start(self, adopted: RunningProcess | None = None) -> None:

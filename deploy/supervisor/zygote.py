@@ -118,7 +118,9 @@ class Zygote:
                 raise SpawnError(f"{forked.module_from_command(arguments)}: cannot fork: {error!r}") from None
 
     def close(self) -> None:
-        """Stop the zygote. The processes that it forked keep running."""
+        """Stop the zygote, the helper process that forks the cluster's processes. Those that it already forked keep
+        running.
+        """
         with self._lock:
             self._end()
 

@@ -286,7 +286,9 @@ class PeerAdmission:
             self._welcome(peer)
 
     def _is_stranger(self, peer: str) -> bool:
-        """Return whether this member and the peer each know the other under a different identity."""
+        """Return whether this member and the peer each remember a different data directory ID for the other than the
+        one it now has.
+        """
         introduction, own = self._introductions[peer], self._identity
         former, cluster = own.known_peers.get(peer), introduction.met.get(self._name)
         return bool(former and cluster) and former != introduction.identity and cluster != own.local_identity
@@ -372,7 +374,8 @@ class PeerAdmission:
         return True
 
     async def _vet(self, peer: str) -> None:
-        """Admit a new peer once a majority without it responds and has no earlier identity for it.
+        """Admit a peer with a new data directory, once a majority without it responds and knows of no earlier data
+        directory for it.
 
         In a two-member cluster no other member can have met the peer, so it is admitted at once.
         """

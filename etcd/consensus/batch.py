@@ -138,7 +138,9 @@ class Batcher:
             self.schedule_flush()
 
     def schedule_flush(self) -> None:
-        """Schedule a flush for the end of this event loop iteration, so that more requests can join the batch."""
+        """Schedule the queued requests to be proposed to Raft at the end of this event loop iteration, so that more
+        can join the batch.
+        """
         if self._waiting and not self._scheduled and len(self._in_flight) < MAX_BATCHES_IN_FLIGHT:
             self._scheduled = True
             asyncio.get_running_loop().call_soon(self._flush)

@@ -30,7 +30,9 @@ class Membership:
     """Must be set before a membership change is applied."""
 
     def __init__(self, member: MemberIdentity, machine: StateMachine, on_change: Callable[[], None]) -> None:
-        """`on_change` is called after every change of `table` or `contacts`."""
+        """Create this etcd member's view of the membership. `on_change` is called after every change of `table` or
+        `contacts`.
+        """
         self.own_key = member.key
         self._member = member
         self._machine = machine

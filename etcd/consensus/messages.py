@@ -152,6 +152,8 @@ class Ping(Message, tag="ping"):
 
 
 class Pong(Message, tag="pong"):
+    """The response to a `Ping`, with which a peer confirms the sender's leadership."""
+
     term: int
     number: int
 

@@ -23,7 +23,7 @@ class PeerMetrics:
     """One member's peer metrics. Only one round of probes is outstanding at a time."""
 
     def __init__(self, clock: Clock, peers: PeerTransport, id_of: Callable[[str], int]) -> None:
-        """`id_of` maps a member's name to its ID."""
+        """Create the metrics for this member's peer links. `id_of` maps a member's name to its ID."""
         self.round_trips = Histogram(RTT_BUCKETS_S, ("To",))
         """Round-trip times in seconds, labelled with the peer's ID."""
         self._clock = clock

@@ -276,7 +276,10 @@ class TcpPeerTransport:
     def __init__(
         self, name: str, cluster_id: int, listen: str, addresses: Mapping[str, str], tls: PeerTlsContexts | None
     ) -> None:
-        """`addresses` has the `host:port` of every member, including this one. `listen` is the address to bind."""
+        """Create the transport without connecting yet.
+
+        `addresses` has the `host:port` of every member, including this one. `listen` is the address to bind.
+        """
         self.name = name
         self.cluster_id = cluster_id
         self.addresses = dict(addresses)

@@ -127,6 +127,9 @@ class RaftGuard:
             self.receive(RaftNode(peer), self._successes.pop(peer))
 
     def receive(self, node: RaftNode, message: messages.PeerMessage) -> None:
+        """Check a peer's message against Raft's safety rules, then drop it, defer it or pass it to the Raft
+        engine.
+        """
         engine = self.engine
         if isinstance(message, messages.NextNodeIdx):
             if message.term != engine.term or engine.match_index(node) is None:

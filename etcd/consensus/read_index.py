@@ -47,11 +47,15 @@ class ReadIndexRounds:
 
     @property
     def age_s(self) -> float:
-        """How long the current round has been running, or 0 if there is none."""
+        """How long the current ReadIndex round (one lookup of the leader's commit index) has been running, or 0 if
+        there is none.
+        """
         return asyncio.get_running_loop().time() - self._since if self._active else 0.0
 
     def restart(self) -> None:
-        """Restart the current round, because the response it waits for is outdated or lost."""
+        """Restart the current lookup of the leader's commit index, because the response it waits for is outdated or
+        lost.
+        """
         if self._active:
             self._begin()
 
@@ -62,13 +66,17 @@ class ReadIndexRounds:
         return future
 
     def add_waiter(self, waiter: Waiter[int]) -> None:
-        """Register a waiter for the next round, like `join` but without creating a future."""
+        """Register `waiter` to receive the commit index that the next ReadIndex round finds, like `join` but without
+        a future.
+        """
         self._next.append(waiter)
         if not self._active:
             self._start()
 
     def complete(self, index: int | None, error: errors.EtcdError | None = None) -> None:
-        """Complete the current round with an index, or fail it with `error` if `index` is None."""
+        """Give the waiting reads the leader's commit index, or fail them with `error` if `index` is None. This ends
+        the ReadIndex round.
+        """
         if not self._active:
             return
         self._active = False
@@ -111,7 +119,9 @@ class LeadershipCheck:
         self._late: asyncio.TimerHandle | None = None
 
     def start_round(self, term: int, others: Iterable[str]) -> None:
-        """Start a new round. `others` are all voters except the leader."""
+        """Start a new round of pings to confirm that this member still leads in `term`. `others` are all voters
+        except the leader.
+        """
         self._stop_waiting()
         rest = sorted(others, key=lambda name: name != self._last)
         self._need = (len(rest) + 1) // 2
@@ -126,7 +136,9 @@ class LeadershipCheck:
             self._late = asyncio.get_running_loop().call_later(PING_ALL_DELAY_S, self._ping, rest, ping)
 
     def record_pong(self, peer: str, term: int, number: int) -> bool:
-        """Record a pong, and return whether it completes the round."""
+        """Record a peer's response to a leadership ping, and return whether it completes the majority for the current
+        round of pings.
+        """
         if number != self._number or term != self._term or peer in self._responded:
             return False
         self._responded[peer] = None
@@ -155,6 +167,7 @@ class AppliedWaiters:
         self._count = 0
 
     def wait(self, index: int) -> asyncio.Future[None]:
+        """Return a future that completes once this member has applied the Raft log up to `index`."""
         loop = asyncio.get_running_loop()
         future: asyncio.Future[None] = loop.create_future()
         self._count += 1
@@ -162,6 +175,7 @@ class AppliedWaiters:
         return future
 
     def notify_applied(self, applied: int) -> None:
+        """Complete the futures that wait for a Raft log index no higher than `applied`."""
         while self._heap and self._heap[0][0] <= applied:
             future = heappop(self._heap)[2]
             if not future.done():

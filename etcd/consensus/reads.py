@@ -87,7 +87,7 @@ class LinearizableReads:
         self.rounds.complete(None, errors.server_stopped())
 
     def _begin(self) -> None:
-        """Start or restart the round that all waiting reads share."""
+        """Start or restart the lookup of the leader's commit index, which all waiting linearizable reads share."""
         raft = self._raft
         if not raft.is_leader:
             self._peer_requests.request_nowait(READ_INDEX_REQUEST, raft.term)

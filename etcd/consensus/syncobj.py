@@ -191,7 +191,9 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         callbacks: RaftCallbacks,
         send: Callable[[RaftNode, dict[str, Any]], bool],
     ) -> None:
-        """`send` is called with messages in pysyncobj's format (see `messages.from_pysyncobj`)."""
+        """Create this member's pysyncobj Raft node. `send` is called with messages in pysyncobj's format (see
+        `messages.from_pysyncobj`).
+        """
         _exchange_globals(host)
         own, voters, learners = members.local, members.voters, members.learners
         wal, snapshots = storage.wal, storage.snapshots

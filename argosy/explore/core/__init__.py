@@ -1,1 +1,3 @@
-"""The pure part of exploration: traces, states, fault points and findings. Nothing here does I/O."""
+"""The pure logic of `argosy explore`: it plans which faults to inject into an operator, and compares the outcomes.
+Nothing here does I/O.
+"""

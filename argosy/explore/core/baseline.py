@@ -1,4 +1,6 @@
-"""Learns from clean runs what a scenario must lead to, and finds the ways in which another run differs."""
+"""Learns the expected cluster state from fault-free runs of a test scenario, and finds how a run with a fault differs
+from it.
+"""
 
 from __future__ import annotations
 

@@ -62,11 +62,11 @@ class Failure(Struct):
     """The last lines that the failing program printed."""
 
     def summarize(self) -> str:
-        """Return the most telling symptom as a clause."""
+        """Return the failure's most important symptom as a clause for the report."""
         return self.detail or self.list_differences()[0].removesuffix(f"; {_KOPF_BACKOFF}")
 
     def list_differences(self) -> list[str]:
-        """Return the differences as clauses, most telling first."""
+        """Return each difference from the fault-free runs as a clause for the report, most important first."""
         telling = [item for item in self.differences if not _PROGRESS.match(item.path)]
         lines = [str(item) for item in sorted(telling, key=_rank)]
         unfinished = sorted({item.target for item in self.differences if item not in telling})

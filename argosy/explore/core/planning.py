@@ -1,4 +1,6 @@
-"""Plans the fault points of a scenario from its clean runs, most promising first."""
+"""Plans which faults to inject at which moments of a test scenario, based on its fault-free runs. The most promising
+come first.
+"""
 
 from __future__ import annotations
 

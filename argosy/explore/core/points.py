@@ -58,7 +58,9 @@ class Point(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True)
 
 
 def parse_point(text: str) -> Point:
-    """Parse a point's ID. Raises ValueError that says what is wrong with it."""
+    """Parse the ID of a fault to inject, such as `crash,step=1,verb=create,resource=secrets`. Raises ValueError if it
+    is invalid.
+    """
     fault, *pairs = text.strip().split(",")
     if fault not in FAULTS:
         raise ValueError(f"{fault!r} is not a fault; use one of {', '.join(FAULTS)}")
@@ -70,7 +72,9 @@ def parse_point(text: str) -> Point:
 
 
 def describe_point(point: Point, steps: list[str]) -> str:
-    """Describe a point as a clause, such as "the operator crashes after its creation of secrets default/web"."""
+    """Describe an injected fault as a clause, such as "the operator crashes after its creation of secrets
+    default/web".
+    """
     target = "/".join(filter(None, (point.namespace if point.name else "", point.name)))
     ordinal = "" if point.nth == 1 else f"{point.nth}{({2: 'nd', 3: 'rd'}).get(point.nth, 'th')} "
     request = f"{ordinal}{_VERBS.get(point.verb, f'{point.verb} of')} {point.resource} {target}".rstrip()

@@ -46,12 +46,14 @@ class Report:
 
 
 def describe_finding(finding: Finding, report: Report) -> str:
-    """Return a finding as one sentence."""
+    """Describe an operator bug that `argosy explore` found, in one sentence."""
     return _printable(f"When {describe_point(finding.point, report.steps)}, {finding.failure.summarize()}.")
 
 
 def format_finding(finding: Finding, report: Report, replay_command: ReplayCommand) -> str:
-    """Return a finding's sentence, its evidence, and how to look into it."""
+    """Format an operator bug for the terminal: a one-sentence description, the evidence, and how to investigate
+    it.
+    """
     failure, lines = finding.failure, [describe_finding(finding, report)]
     if differences := failure.list_differences():
         step = (
@@ -83,7 +85,7 @@ def format_report(report: Report, replay_command: ReplayCommand) -> str:
 
 
 def format_summary(report: Report) -> str:
-    """Return the numbers of findings, points and runs as a sentence or two."""
+    """Return a sentence or two with the numbers of bugs found, faults tried and scenario runs."""
     found = {0: "No findings", 1: "1 finding"}.get(len(report.findings), f"{len(report.findings)} findings")
     results = ", ".join(f"{count} {result}" for result, count in Counter(report.results.values()).most_common())
     summary = f"{found} at {report.tested} of {len(report.points)} fault points{f' ({results})' if results else ''}"
@@ -123,7 +125,10 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
 
 
 def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") -> bytes:
-    """Return JUnit XML with a test case for each point, or with one erroneous case for a broken setup."""
+    """Return the report as JUnit XML, with one test case for each planned fault.
+
+    If the setup was broken, as `error` describes, there is a single test case with that error.
+    """
     suite = ElementTree.Element("testsuite", name="argosy explore", time=f"{report.duration_s:.1f}")
     findings = {point: finding for finding in report.findings for point in (finding.point, *finding.similar)}
     if error:

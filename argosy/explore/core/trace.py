@@ -22,7 +22,9 @@ _BOOKKEEPING_GROUPS: Final = (
 
 
 def is_bookkeeping(resource: str) -> bool:
-    """Return whether a resource says nothing about the operator's results, as Events and leader election do not."""
+    """Return whether a resource, such as Events or leader election Leases, is irrelevant to the operator's
+    results.
+    """
     plural, _, group = resource.partition(".")
     if group == "zalando.org":
         return plural.endswith("kopfpeerings")
@@ -42,7 +44,9 @@ class Ref(Struct, frozen=True, order=True):
 
 
 class Call(Struct, frozen=True):
-    """One request of the operator. The target's name is empty for a collection."""
+    """One API request that the operator under test made. The target's name is empty if the request was for a
+    collection.
+    """
 
     step: int
     verb: str
@@ -68,7 +72,9 @@ class Effect(Struct, frozen=True):
 
 
 class Step(Struct):
-    """One step of a scenario, and the cluster after it had settled."""
+    """One step of a test scenario, such as applying a manifest, with the cluster's objects once the operator had
+    finished reacting.
+    """
 
     action: str
     """What the scenario did, such as `apply 01-web.yaml`, or the verb of a script's request."""

@@ -54,7 +54,9 @@ class Activity:
         await self._ticked.wait()
 
     async def tick(self) -> None:
-        """Sleep for one tick and update the clocks. One task calls this in a loop, and others use `next_tick`."""
+        """Sleep for one short interval, then update the inactivity timers. One task calls this in a loop, and others
+        wait in `next_tick`.
+        """
         interval_s, began_s = SLOW_TICK_S if self.unchanged_s > SLOW_AFTER_S else TICK_S, RealClock.monotonic()
         await asyncio.sleep(interval_s)
         tracer, version = self._tracer, self._objects.version

@@ -51,7 +51,9 @@ class Injection:
 
     @property
     def required_quiet_s(self) -> float:
-        """How long the cluster must be quiet before the operator can be taken to have finished a step."""
+        """How long the cluster must be quiet before the operator is assumed to have finished reacting to a scenario
+        step.
+        """
         if self._point is not None and self._point.fault == "lag" and self._is_armed:
             return LAG_S + 3 * BRIEF_QUIET_S
         return RECOVERY_QUIET_S if self.is_disturbed else BRIEF_QUIET_S

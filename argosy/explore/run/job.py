@@ -1,4 +1,4 @@
-"""The messages between the explorer and the process of one run."""
+"""The messages between the main `argosy explore` process and the child process that runs the scenario once."""
 
 from __future__ import annotations
 

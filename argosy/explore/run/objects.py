@@ -20,6 +20,7 @@ Change = tuple[str, str]
 
 
 def resource_name(served: ServedResource) -> str:
+    """Return a resource's plural name with its API group, such as `deployments.apps` or `pods`."""
     return f"{served.plural}.{served.group}" if served.group else served.plural
 
 
@@ -38,7 +39,9 @@ class ClusterObjects:
         self._field_changes: Counter[tuple[Ref, str]] = Counter()
 
     def refresh(self) -> set[Change]:
-        """Catch up with the caches, and return the changes other than those to times and heartbeats."""
+        """Reread the objects from the API server's watch caches, and return what changed, ignoring timestamps and
+        heartbeats.
+        """
         changes: set[Change] = set()
         since, self._seen_revision = self._seen_revision, self._context.feeder.revision
         if since == self._seen_revision:
@@ -98,6 +101,7 @@ class ClusterObjects:
         self._trace.restless |= {(ref.resource, path) for ref, path in often if ref in self._trace.written}
 
     def snapshot(self) -> list[tuple[Ref, JsonObject]]:
+        """Return every tracked object with its reference, as of the last `refresh`."""
         return [item for objects in self._by_resource.values() for item in objects.items()]
 
     def count_unfinished(self) -> int:

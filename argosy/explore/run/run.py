@@ -42,7 +42,7 @@ CLEANUP_TICKS: Final = 200
 
 
 class _Finished(Exception):
-    """Ends a run that has not failed."""
+    """Raised to end a scenario run early without reporting a failure."""
 
 
 async def perform(job: Job, directory: str, report_idle: Callable[[Failure | None], None]) -> Outcome:

@@ -101,7 +101,11 @@ class Sandbox:
         return self._write_kubeconfig("scenario", pki.KeyPair.read(f"{self.layout.pki_dir}/admin"), "default")
 
     def write_operator_kubeconfig(self, service_account: str) -> tuple[str, str]:
-        """Write a kubeconfig for `NAMESPACE/NAME`, or else for a second administrator. Return its path and user."""
+        """Write the operator's kubeconfig, and return (its path, its user name).
+
+        It authenticates as `service_account`, given as `NAMESPACE/NAME`, or as a second administrator if that is
+        empty.
+        """
         namespace, _, name = service_account.rpartition("/")
         namespace = namespace or "default"
         user, groups = OPERATOR_USER, ["system:masters"]

@@ -1,4 +1,8 @@
-"""Waits after a step: in a clean run until nothing happens, and in other runs until the clean state is reached."""
+"""Waits for the operator to finish reacting to a step of the test scenario.
+
+A fault-free run waits until nothing happens any more. A run with a fault waits until the cluster reaches the state
+that the fault-free runs had.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +44,9 @@ class Settling:
         """The version of the objects, the step, and the result of their latest comparison."""
 
     async def wait_for_silence(self) -> None:
-        """Wait until nothing has happened for a while. Raises RunFailed if that never comes."""
+        """Wait until the operator and the cluster have been inactive for a while. Raises RunFailed if they never
+        are.
+        """
         world, activity, tracer = self._world, self._world.activity, self._world.tracer
         settle_s, began_s, requests = self._job.settings.settle_s, activity.elapsed_s, tracer.requests
         while True:

@@ -72,14 +72,16 @@ class Steps:
         return self._injection.is_holding or (self._pending is not None and not self._pending.done())
 
     async def take(self, step: Step, act: Callable[[], Awaitable[None]], *, is_last: bool = False) -> None:
-        """Take one step and wait until the cluster has settled."""
+        """Perform one step of the test scenario by calling `act`, and wait until the operator has finished
+        reacting.
+        """
         await self._begin()
         await act()
         self._end(step, is_last=is_last)
         await self.wait()
 
     async def start_operators(self) -> None:
-        """Start the operator as a step of its own."""
+        """Start the operator, and treat its startup as a step of the test scenario."""
 
         async def start() -> None:
             self._world.start_operators()
@@ -89,7 +91,7 @@ class Steps:
         await self.take(Step("start the operator", is_start=True), start)
 
     async def wait(self, timeout_s: float | None = None) -> None:
-        """Wait until the latest step has settled, or until a timeout."""
+        """Wait until the operator has finished reacting to the scenario's latest step, or until the timeout."""
         if self._pending is not None:
             await asyncio.wait([self._pending], timeout=timeout_s)
 
@@ -103,7 +105,9 @@ class Steps:
             await self.wait()
 
     async def handle_scenario(self, request: ApiRequest) -> PipelineResult:
-        """Handle one of the scenario's requests, as a step if it is a script's or a test's write."""
+        """Handle an API request from the test scenario. A write by its script or test counts as a new step of the
+        scenario.
+        """
         installs = request.resource.kind.kind in SETUP_KINDS and request.verb != "delete"
         is_step = request.verb not in READS and not installs and not is_bookkeeping(resource_name(request.resource))
         if is_step and self.before_first_write is not None:

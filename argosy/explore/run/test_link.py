@@ -23,7 +23,9 @@ MAX_REQUEST_BYTES: Final = 4 << 20
 
 
 class TestLink:
-    """The run's side of the connection to a test."""
+    """The server through which a pytest test, acting as the scenario, asks the run to start and control its
+    programs.
+    """
 
     __test__ = False
 
@@ -35,6 +37,7 @@ class TestLink:
         self.failed_while_unsettled = False
 
     async def serve(self, path: str) -> None:
+        """Start listening for the test's requests on the Unix socket at `path`."""
         self._server = await asyncio.start_unix_server(self._respond, path, limit=MAX_REQUEST_BYTES)
 
     async def _respond(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -53,7 +53,9 @@ class Tracer:
         """The revision before each of the operator's deletions, by step."""
 
     async def handle_scenario(self, request: ApiRequest) -> tuple[PipelineResult, list[Ref]]:
-        """Handle a request of the scenario, and also return the objects that it changed."""
+        """Handle an API request from the test scenario, and return (the result, references to the objects that it
+        changed).
+        """
         before = _cached(request)
         result = await self._handle(request)
         return result, [ref for ref, _ in self._note_changes(request, before, result)]

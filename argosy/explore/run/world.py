@@ -23,7 +23,7 @@ _IN_CLUSTER: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
 
 
 class RunFailed(Exception):
-    """Ends a run with a failure."""
+    """Raised to end a scenario run and report its failure."""
 
     def __init__(self, failure: Failure) -> None:
         super().__init__(failure.reason)
