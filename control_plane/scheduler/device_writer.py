@@ -67,9 +67,9 @@ class DeviceWriter:
     async def write_allocation(
         self, info: PodInfo, plan: AllocationPlan, timeout_s: float, on_waiting: Callable[[], None]
     ) -> None:
-        """Write a plan to the API and wait until the pod can use its devices. Raises ApiError on failure.
+        """Write a pod's ResourceClaim allocations and reservations to the API, and wait until it can use its devices.
 
-        `on_waiting` is called before waiting for drivers to fulfil binding conditions.
+        `on_waiting` is called before waiting for drivers to fulfil binding conditions. Raises ApiError on failure.
         """
         written = []
         async with self._slots:

@@ -172,7 +172,11 @@ def _within_pdbs(pods: Sequence[PodInfo], list_pdbs: PdbLister) -> dict[str, boo
 def select_victims_on_node(
     info: PodInfo, row: int, snapshot: Snapshot, profile: Profile, list_pdbs: PdbLister
 ) -> PreemptionCandidate | None:
-    """Select the fewest and least important victims on a node, or return None if preemption does not help."""
+    """Select the fewest and least important pods to evict from the node at snapshot index `row`, so that the pod
+    `info` fits.
+
+    Return None if preemption does not help on that node.
+    """
     name = snapshot.names[row]
     lower = [other for other in snapshot.pods_on_node(name) if other.priority < info.priority]
     if not lower:
@@ -203,7 +207,9 @@ def select_victims_on_node(
 
 
 def _reasons_without_victims(info: PodInfo, row: int, snapshot: Snapshot, profile: Profile) -> list[str]:
-    """Return why the pod would not fit on a node even if all pods of lower priority left it."""
+    """Return why the pod would not fit on the node at snapshot index `row`, even if all pods of lower priority left
+    it.
+    """
     name = snapshot.names[row]
     with _without(snapshot, [other for other in snapshot.pods_on_node(name) if other.priority < info.priority], name):
         _, ruled_out = cycle.run_filters(info, snapshot, profile)
@@ -220,7 +226,9 @@ def find_candidates(
     list_pdbs: PdbLister,
     search: CandidateLimits,
 ) -> tuple[list[PreemptionCandidate], str]:
-    """Return the candidate nodes for preemption, with a message that explains why if there are none."""
+    """Return (the nodes on which preemption would make the pod fit, a message that explains why if there are
+    none).
+    """
     helpful = _helpful(fit_failure, snapshot)
     rows = np.flatnonzero(helpful)
     most = max(search.min_nodes, len(rows) * search.percent // 100, 1)

@@ -168,7 +168,9 @@ class SchedulerWriter:
         self._event(info, info, "Normal", "BindingConditionsPending", message)
 
     def _event(self, placed: PodInfo, about: PodInfo, sort: str, reason: str, message: str) -> None:
-        """Record an Event on `about`, from the profile that schedules `placed`."""
+        """Record an Event on the pod `about`, using the event recorder of the scheduler profile that schedules the
+        pod `placed`.
+        """
         self._recorders[placed.scheduler_name].event(_referable(about.pod), sort, reason, message)
 
     def report_unschedulable(

@@ -47,8 +47,9 @@ def _range_of(address: str, family: str) -> str:
 
 
 def route_via_gateway(namespace: str, address: str, lan: str, *, ipv6: bool) -> None:
-    """Add routes in a node's network namespace so that it reaches the LAN's other subnets through the router. Raises
-    CommandError.
+    """Let a newly attached node, control plane or etcd member reach the LAN's other subnets through the router.
+
+    `namespace` is its network namespace, `address` its IPv4 address, and `lan` the LAN's CIDR. Raises CommandError.
     """
     is_further = _range_of(address, IPV4) in _ranges(lan, IPV4)[1:]
     commands = ["addr flush dev eth0 scope global"] if is_further else []

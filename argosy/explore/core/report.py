@@ -127,7 +127,7 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
 def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") -> bytes:
     """Return the report as JUnit XML, with one test case for each planned fault.
 
-    If the setup was broken, as `error` describes, there is a single test case with that error.
+    If `error` describes a broken setup, a test case with that error is added.
     """
     suite = ElementTree.Element("testsuite", name="argosy explore", time=f"{report.duration_s:.1f}")
     findings = {point: finding for finding in report.findings for point in (finding.point, *finding.similar)}

@@ -1,4 +1,6 @@
-"""A table of numpy arrays that are addressed by key and grow together. The scheduler uses one row per node."""
+"""A table of numpy arrays that are addressed by key and grow together. Each node has the same index, its row, in
+every array.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,9 @@ class ColumnTable:
         return key in self._arrays
 
     def int_column(self, key: Hashable, fill: int = 0) -> IntArray:
-        """Return the integer column for a key, creating it on first use."""
+        """Return the integer array for a key, with one entry per node. It is created on first use, filled with
+        `fill`.
+        """
         array = self._arrays.get(key)
         if array is None:
             array = self._arrays[key] = np.full(self.capacity, fill, np.int64)

@@ -99,7 +99,7 @@ class Placement:
 
     @property
     def chosen_scores(self) -> dict[str, int]:
-        """The chosen node's weighted score from each plugin."""
+        """The weighted score that each score plugin gave to the chosen node, by plugin name."""
         return self._scores(self.chosen_index)
 
     def top_scored_nodes(self, limit: int) -> list[tuple[int, dict[str, int]]]:

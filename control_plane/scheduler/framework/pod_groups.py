@@ -24,7 +24,9 @@ NamespaceLabels = Mapping[str, Mapping[str, str]]
 
 
 class PodSelectorIndex(Generic[T]):
-    """An index that finds the items whose pod group contains a given pod, without testing every selector."""
+    """An index that stores items under pod selectors (`PodGroup`), and finds those that match a pod without testing
+    every selector.
+    """
 
     def __init__(self, namespace_labels: NamespaceLabels) -> None:
         self._namespace_labels = namespace_labels
@@ -48,7 +50,7 @@ class PodSelectorIndex(Generic[T]):
                     del self._by_pair[pair]
 
     def items_matching_pod(self, pod: JsonObject) -> list[T]:
-        """Return the items whose group contains the pod."""
+        """Return the stored items whose pod selector matches the pod."""
         found: dict[T, None] = {}
         space = meta.namespace(pod)
         if self._by_pair:

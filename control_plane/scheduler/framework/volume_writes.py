@@ -64,7 +64,9 @@ class PodVolumeBinder:
                 event.set()
 
     async def bind_volumes(self, plan: VolumeBindingPlan, node_name: str, timeout_s: float) -> None:
-        """Write a plan and wait until every PVC is bound. Raises ApiError on a failure or a timeout."""
+        """Write the planned PV bindings and provisioning requests, and wait until every PVC is bound. Raises ApiError
+        on a failure or a timeout.
+        """
         written = VolumeBindingPlan(
             [(claim, await self._set_claim_ref(claim, volume)) for claim, volume in plan.static_bindings],
             [await self._set_selected_node(claim, node_name) for claim in plan.pvcs_to_provision],

@@ -119,9 +119,11 @@ class DynamicResources:
     def plan_allocation(
         self, info: PodInfo, snapshot: Snapshot, node_name: str, fitting: RowIndexes
     ) -> AllocationPlan | None:
-        """Allocate devices on the chosen node, and return the writes to make, or None if there are none.
+        """Choose devices for the pod on `node_name`, and return the ResourceClaim writes to make, or None if there
+        are none.
 
-        Raises AllocationError if allocation fails there, or has failed with an error on any node in `fitting`.
+        Raises AllocationError if allocation fails there, or has failed with an error on any node whose snapshot index
+        is in `fitting`.
         """
         found = collect_pod_devices(info, self._inventory)
         if found is None:

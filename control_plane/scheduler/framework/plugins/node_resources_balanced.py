@@ -38,7 +38,11 @@ class NodeResourcesBalancedAllocation:
 
 
 def _balance(snapshot: Snapshot, rows: RowIndexes, resources: Sequence[str], more: Mapping[str, int]) -> IntArray:
-    """Return 100 minus the standard deviation of each node's usage percentages, with `more` added to usage."""
+    """Return 100 minus the standard deviation of the resource usage percentages of each node whose snapshot index is
+    in `rows`.
+
+    The amounts in `more` are added to each node's usage first.
+    """
     shares, there = [], []
     for resource in resources:
         allocatable = snapshot.allocatable(resource)[rows]
