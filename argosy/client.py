@@ -368,7 +368,7 @@ class Client(BuiltinResources[Resource]):
         return pb.WriteOptions(field_manager=manager, field_validation=validation, dry_run=dry_run)
 
     async def call(self, method: str, request: bytes, *, read: bool) -> Response:
-        """Make a unary call, switching to the next API server if the current one is unreachable.
+        """Make a unary API call, switching to the next API server if the current one is unreachable.
 
         Reads are retried until `patience_s` has passed, as is any request that the server rejects with a retry delay.
         """

@@ -54,7 +54,7 @@ class ApiResource:
 
 @dataclass(frozen=True)
 class Discovery:
-    """The result of `discover`."""
+    """The API resources that a cluster serves, as found by `discover`."""
 
     resources: tuple[ApiResource, ...]
     stale: tuple[str, ...] = ()
@@ -64,16 +64,22 @@ class Discovery:
 class Documents(Protocol):
     """A source of discovery documents, such as a `Client`."""
 
-    async def get_raw(self, path: str) -> JsonObject: ...
+    async def get_raw(self, path: str) -> JsonObject:
+        """Send a GET request for an API server path, such as `/apis`, and return the JSON response."""
+        ...
 
 
 class Handles(Documents, Protocol):
     """A source of discovery documents and of resource handles, such as a `Client`."""
 
     @property
-    def pods(self) -> Resource: ...
+    def pods(self) -> Resource:
+        """The handle for making API requests on pods."""
+        ...
 
-    def resource(self, group: str, version: str, plural: str) -> Resource: ...
+    def resource(self, group: str, version: str, plural: str) -> Resource:
+        """Return the handle for making API requests on the resource with this group, version and plural name."""
+        ...
 
 
 async def discover(client: Documents) -> Discovery:

@@ -168,6 +168,7 @@ class Finder:
     def find_spec(
         self, name: str, path: Sequence[str] | None = None, target: ModuleType | None = None
     ) -> ModuleSpec | None:
+        """Return an import spec if `name` is the former name of an Argosy module or package, and otherwise None."""
         if name not in self._packages and name not in MODULES and name not in MOVED and name != self._program:
             return None
         from importlib.machinery import ModuleSpec
@@ -181,9 +182,14 @@ class Loader:
     """Loads a former name by putting the current module into `sys.modules` under that name."""
 
     def create_module(self, spec: ModuleSpec) -> ModuleType | None:
+        """Return None, so that Python's import system creates the module in the default way."""
         return None
 
     def exec_module(self, module: ModuleType) -> None:
+        """Replace a module that was imported by its former name with the current module, in `sys.modules`.
+
+        A former top-level name also causes a DeprecationWarning. A former parent package stays empty.
+        """
         name = module.__name__
         if name in MODULES:
             import warnings

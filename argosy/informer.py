@@ -49,7 +49,9 @@ class Source(Protocol):
     """The list and watch operations that an informer needs. `argosy.Resource` implements them."""
 
     @property
-    def plural(self) -> str: ...
+    def plural(self) -> str:
+        """The resource's plural name, such as `pods`."""
+        ...
 
     async def pause(self, seconds: float) -> None:
         """Sleep before retrying a failed list or watch."""
@@ -64,7 +66,9 @@ class Source(Protocol):
         resource_version: str = "",
         limit: int = 0,
         continue_: str = "",
-    ) -> ObjectList: ...
+    ) -> ObjectList:
+        """List the resource's objects that match the label and field selectors. `limit` and `continue_` paginate."""
+        ...
 
     def watch_batches(
         self,
@@ -139,12 +143,15 @@ class Cache:
         self._functions.setdefault(name, function)
 
     def get(self, key: str) -> JsonObject | None:
+        """Return the cached object with key `namespace/name`, or None."""
         return self._objects.get(key)
 
     def keys(self) -> Keys:
+        """Return the `namespace/name` keys of all cached objects."""
         return list(self._objects)
 
     def list(self) -> Objects:
+        """Return all cached objects in insertion order."""
         return list(self._objects.values())
 
     def by_index(self, name: str, value: str) -> Objects:
@@ -172,6 +179,7 @@ class Cache:
         return old
 
     def pop(self, key: str) -> JsonObject | None:
+        """Remove an object from the cache and its indexes, and return it, or None if it was not cached."""
         old = self._objects.pop(key, None)
         if old is not None:
             for name, index in self._indexes.items():

@@ -33,12 +33,15 @@ log = logs.get("argosy.api_only")
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the process that runs an API-only cluster's control plane."""
+
     name: str = option(help="the cluster's name")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
 
 
 def main() -> None:
+    """Receive the API's listening socket from the parent process, then run the control plane until it is stopped."""
     options = flags.parse(Config, "argosy-api-only", "Run a Kubernetes control plane in a single process.")
     with fast_imports.fast_imports():
         import uvloop

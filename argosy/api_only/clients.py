@@ -29,6 +29,7 @@ def parse_component_flags(config: type[C], kind: str, flags: Sequence[str]) -> C
 
 
 async def run_controller_manager(flags: Sequence[str], host: Host, network: Network) -> None:
+    """Run the controller manager in this process with the given command-line flags, until cancelled."""
     manager = await _import_in_thread("argosy.control_plane.controllers.manager")
     config = parse_component_flags(manager.Config, "controllers", flags)
     async with _client(config, network, "kube-controller-manager") as client:
@@ -36,6 +37,7 @@ async def run_controller_manager(flags: Sequence[str], host: Host, network: Netw
 
 
 async def run_scheduler(flags: Sequence[str], host: Host, network: Network) -> None:
+    """Run the scheduler in this process with the given command-line flags, until cancelled."""
     module = await _import_in_thread("argosy.control_plane.scheduler.scheduler")
     config = parse_component_flags(module.Config, "scheduler", flags)
     async with _client(config, network, "kube-scheduler") as client:
@@ -43,6 +45,7 @@ async def run_scheduler(flags: Sequence[str], host: Host, network: Network) -> N
 
 
 async def run_hollow_nodes(flags: Sequence[str], host: Host, network: Network) -> None:
+    """Run hollow nodes (simulated nodes without real containers) in this process, until cancelled."""
     nodes = await _import_in_thread("argosy.node_agent.hollow.nodes")
     config = parse_component_flags(nodes.Config, "hollow-nodes", flags)
     client = nodes.ConcurrencyLimitedClient(network, config.api_servers, _identity(config))

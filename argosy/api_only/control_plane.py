@@ -57,6 +57,7 @@ class ControlPlane:
         """The API server, once `run` has created it."""
 
     def stop(self) -> None:
+        """Ask `run` to shut the control plane down, without waiting for it to finish."""
         self._stopping.set()
 
     async def run(self) -> None:

@@ -12,15 +12,21 @@ from argosy.wire.rpc import Channel, Methods, Network, Server, Tls
 
 
 class InProcessNetwork:
-    """An `argosy.wire.rpc.Network` that handles the `inside` addresses in memory."""
+    """An RPC network that handles calls to the `inside` addresses in memory, and all others on the real network."""
 
     def __init__(self, inner: MemoryHost, inside: Iterable[str], outer: Network) -> None:
         self._inner, self._inside, self._outer = inner, frozenset(inside), outer
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
+        """Start an RPC server at `address`: in memory if the address is internal to this process, else on a
+        socket.
+        """
         return await self._network_for(address).serve(address, methods, tls)
 
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
+        """Return an RPC channel to `address`: in memory if the address is internal to this process, else over a
+        socket.
+        """
         return self._network_for(address).dial(address, tls)
 
     def _network_for(self, address: str) -> Network:

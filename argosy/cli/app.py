@@ -75,6 +75,7 @@ class RootCommandGroup(GroupedCommands):
     """The top-level command group, which prints a message instead of a traceback on Ctrl-C."""
 
     def invoke(self, ctx: Any) -> Any:
+        """Run the requested command. On Ctrl-C, print a short message and exit instead of showing a traceback."""
         try:
             with ctrl_c.as_keyboard_interrupt():
                 return super().invoke(ctx)
@@ -175,7 +176,7 @@ def _suggest_for_kind_command(arguments: Sequence[str]) -> None:
 
 
 def _is_user_error(error: Exception) -> bool:
-    """Return whether the user can fix the error. Any other error is a bug and keeps its traceback."""
+    """Return whether an error is one that the user can fix. Any other error is a bug and keeps its traceback."""
     if isinstance(error, UserError | ValueError | PermissionError | FileNotFoundError):
         return True
     return isinstance(error, OSError) and error.errno in _FIXABLE_FILE_ERRNOS

@@ -60,9 +60,11 @@ class GroupedCommands(TyperGroup):
         _set_summaries(self)
 
     def resolve_command(self, ctx: Any, args: list[str]) -> Any:
+        """Find the command that `args` names, after expanding an alias to the command that it stands for."""
         return super().resolve_command(ctx, [*ALIASES.get(args[0], args[:1]), *args[1:]])
 
     def format_commands(self, ctx: Any, formatter: Any) -> None:
+        """Write the command list of `--help`, grouped under headings and followed by the aliases."""
         for heading, names in group_by_heading(self.commands, COMMAND_HEADINGS, "Other commands").items():
             _write(formatter, heading, [(name, first_paragraph(self.commands[name].help)) for name in names])
         aliases = [(name, f"Same as `argosy {' '.join(words)}`.") for name, words in ALIASES.items()]
@@ -75,6 +77,7 @@ class GroupedFlagsCommand(TyperCommand):
     headings: ClassVar[Mapping[str, str]] = FLAG_HEADINGS
 
     def format_options(self, ctx: Any, formatter: Any) -> None:
+        """Write the arguments and flags of `--help`, with the flags grouped under headings."""
         rows = {max(item.opts, key=len): row for item in self.get_params(ctx) if (row := item.get_help_record(ctx))}
         _write(formatter, "Arguments", [rows.pop(name) for name in list(rows) if not name.startswith("-")])
         for heading, names in group_by_heading(rows, self.headings, "Other options").items():

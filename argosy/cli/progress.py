@@ -10,7 +10,7 @@ from argosy.host import RealClock
 
 
 class Progress:
-    """Prints one line for each finished step with its duration, and tracks the total time."""
+    """Shows a CLI command's progress: prints each finished step with its duration, and tracks the total time."""
 
     def __init__(self) -> None:
         self._clock = RealClock()
@@ -19,7 +19,9 @@ class Progress:
 
     @contextmanager
     def step(self, what: str) -> Iterator[None]:
-        """Run the block as one step, and print whether it succeeded or failed."""
+        """Run the block as one step of a CLI command, described by `what`, and print whether it succeeded or
+        failed.
+        """
         begun_s = self._clock.monotonic()
         spinner = None
         if self._terminal:
@@ -43,4 +45,5 @@ class Progress:
             stop()
 
     def elapsed_s(self) -> float:
+        """Return the seconds that have passed since this progress display was created."""
         return self._clock.monotonic() - self._begun_s

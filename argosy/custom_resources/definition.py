@@ -37,6 +37,7 @@ class Definition:
 
     @property
     def api_version(self) -> str:
+        """The apiVersion of this version's objects, such as `example.com/v1`."""
         return f"{self.group}/{self.version}"
 
     @property
@@ -46,6 +47,7 @@ class Definition:
 
     @property
     def namespaced(self) -> bool:
+        """Whether the custom resource is namespaced rather than cluster-scoped."""
         return self.scope == "Namespaced"
 
 

@@ -155,7 +155,7 @@ def _find_disagreement(baseline: Baseline) -> str:
 
 
 def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
-    """Return a clean run's trace. Raises SetupError with the reason if the run failed."""
+    """Return the trace of a fault-free scenario run. Raises SetupError with the reason if the run failed."""
     failure, trace = outcome.failure, outcome.trace
     if trace is None:
         raise SetupError(outcome.error)

@@ -30,9 +30,11 @@ class TerminalProgress(Listener):
         print(self._clear, file=self._stream, flush=True)
 
     def on_note(self, text: str) -> None:
+        """Print a message on a line of its own, replacing the progress line on a terminal."""
         print(f"{self._clear}{text}", file=self._stream, flush=True)
 
     def on_plan(self, report: Report) -> None:
+        """Print the scenario's steps, and either the number of planned faults or the one fault being replayed."""
         self._announced = 0
         for index, step in enumerate(report.steps[:MAX_STEPS_SHOWN]):
             self.on_note(f"  step {index}: {step}")
@@ -43,6 +45,11 @@ class TerminalProgress(Listener):
         )
 
     def on_progress(self, report: Report, waiting_runs: int) -> None:
+        """Print any newly found bugs and show how many of the planned faults have been tried.
+
+        On a terminal the progress line is redrawn in place. Elsewhere it is printed only every `LOG_INTERVAL_S`
+        seconds.
+        """
         for finding in report.findings[self._announced :]:
             self.on_note(f"Found: {describe_finding(finding, report)}")
         self._announced = len(report.findings)

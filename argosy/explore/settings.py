@@ -15,7 +15,7 @@ SETTLE_S: Final = 1.0
 
 
 class SetupError(UserError):
-    """The operator or the scenario does not work even without a fault."""
+    """Raised by `argosy explore` when the operator or the test scenario does not work even without a fault."""
 
 
 class Action(Struct):

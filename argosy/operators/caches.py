@@ -34,10 +34,14 @@ class MultiNamespaceInformer(Informer):
             )
 
     def on_relist(self, callback: Callable[[], None]) -> None:
+        """Register a callback to run whenever the informer of any one namespace has had to list its objects again."""
         for part in self._parts:
             part.on_relist(callback)
 
     async def run(self) -> None:
+        """Run the informer of every namespace until cancelled, and report the cache as synced once all have
+        listed.
+        """
         async with asyncio.TaskGroup() as group:
             for part in self._parts:
                 group.create_task(part.run())

@@ -27,7 +27,7 @@ class Declaration:
     webhooks: Webhooks = field(default_factory=Webhooks)
 
     def controller_classes(self) -> list[type[Controller[Any]]]:
-        """Return the classes that `run_controllers` takes."""
+        """Return the operator's controllers as `Controller` subclasses, ready to be passed to `run_controllers`."""
         return [
             controller_for(each, self.name) if issubclass(each, Reconciler) else each for each in self.controllers
         ]

@@ -52,7 +52,7 @@ def server(address: str, unready_reason: Callable[[], str], metrics: Callable[[]
 
 
 def controller_metrics(name: str, controllers: Sequence[Controller[Any]], is_leader: bool) -> list[MetricLines]:
-    """Return the metrics of the election, and of the controllers that are running."""
+    """Return an operator's Prometheus metrics for its leader election and its running controllers."""
     results: dict[tuple[str, str], int] = {}
     errors: dict[tuple[str], int] = {}
     about = "Length of time per reconciliation per controller"

@@ -19,6 +19,7 @@ USER_ID: Final = 65532
 
 
 def default_image(name: str) -> str:
+    """Return the default container image name for the operator called `name`, which is `NAME:dev`."""
     return f"{name}:dev"
 
 

@@ -9,6 +9,7 @@ from typer.core import TyperGroup
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy help` command to the CLI."""
     app.command("help")(help_)
 
 

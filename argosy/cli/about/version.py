@@ -8,6 +8,7 @@ from argosy.cli.options import version_line
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy version` command to the CLI."""
     app.command("version")(version)
 
 

@@ -12,6 +12,7 @@ from argosy.cli.table import print_table
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy clusters` command to the CLI."""
     app.command("clusters")(list_clusters)
 
 

@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy down` command to the CLI."""
     app.command("down")(down)
 
 

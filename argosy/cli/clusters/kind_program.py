@@ -48,7 +48,10 @@ def _run_argosy(given: Namespace, *arguments: str, capture: bool = False) -> byt
 
 
 def _marker(name: str) -> Path:
-    """Return the file that marks a cluster as created here, so that `delete clusters --all` spares all others."""
+    """Return the path of the file that marks a cluster as created by the `kind` shim.
+
+    `kind delete clusters --all` deletes only the clusters that have this file.
+    """
     return Path(Layout(name).state_dir, "created-by-kind-shim")
 
 
@@ -139,7 +142,7 @@ def _get_nodes(given: Namespace) -> None:
 
 
 def _build_kubeconfig(given: Namespace) -> dict[str, Any]:
-    """Return the cluster's admin kubeconfig with kind's names."""
+    """Return the cluster's admin kubeconfig with its entries named as kind would name them (`kind-NAME`)."""
     flags = ["--internal"] if getattr(given, "internal", False) else []
     printed = _run_argosy(given, "export", "kubeconfig", f"--name={given.name}", *flags, capture=True)
     server = yaml_io.load_kubeconfig(printed)["clusters"][0]["cluster"]["server"]
@@ -196,7 +199,10 @@ _HANDLERS: Final[dict[str, Callable[[Namespace], None]]] = {
 
 
 def _split_command(arguments: Sequence[str]) -> tuple[str, list[str]]:
-    """Return the command's two words and the other arguments. As in kind, flags may precede the words."""
+    """Split a kind command line into (the command, such as `create cluster`, the other arguments).
+
+    As in kind, flags may precede the command.
+    """
     words: list[str] = []
     rest: list[str] = []
     is_value = False

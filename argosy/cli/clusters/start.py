@@ -8,6 +8,7 @@ from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy start` command to the CLI."""
     app.command("start")(start)
 
 

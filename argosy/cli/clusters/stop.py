@@ -14,6 +14,7 @@ FAULTS_TIMEOUT_S = 2.0
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy stop` command to the CLI."""
     app.command("stop")(stop)
 
 

@@ -21,6 +21,7 @@ AddonNamesArgument = Annotated[
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy addons` command and its subcommands to the CLI."""
     group = typer.Typer(help="Manage add-ons such as the ingress controller.", no_args_is_help=True)
     group.command("list")(list_addons)
     group.command("add")(add_addons)

@@ -22,6 +22,7 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy image` command and its subcommands to the CLI."""
     group = typer.Typer(help="Load, list, remove and build container images.", no_args_is_help=True)
     group.command("list")(list_images)
     group.command("load")(load_images)
@@ -105,7 +106,7 @@ def list_images(
 
 
 def _load(layout: Layout, source: str, label: str, nodes: Sequence[str] = ()) -> None:
-    """Load one source, and print notes about its images under `label`."""
+    """Load the images in `source`, such as an archive, into the nodes. Print any notes with `label` as a prefix."""
     from argosy.deploy.lifecycle.image_loading import changes
 
     changes.load_from_source(layout, source, nodes, lambda note: print(f"{label}: {note}", file=sys.stderr))

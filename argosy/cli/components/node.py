@@ -26,6 +26,7 @@ _NODE_PATH = re.compile(r"([^/.:][^/:]*):(.+)", re.DOTALL)
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy node` command and its subcommands to the CLI."""
     group = typer.Typer(help="Add, remove, crash and run commands in nodes.", no_args_is_help=True)
     for command in (list_, add, remove, crash, start, exec_, cp):
         group.command(command.__name__.rstrip("_"))(command)

@@ -17,6 +17,7 @@ MemberArgument = Annotated[str, typer.Argument(help="Name of the etcd member, su
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy store` command and its subcommands to the CLI."""
     group = typer.Typer(help="Inspect etcd and manage its members.", no_args_is_help=True)
     for command in (keys, get, watch, members, add, remove, replace):
         group.command(command.__name__)(command)
@@ -79,7 +80,7 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
 
 
 def _print_result(layout: Layout, done: str) -> None:
-    """Print the result of a change, and how many member failures etcd now tolerates."""
+    """Print the result of an etcd membership change, and how many member failures etcd now tolerates."""
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.store import control_planes, store_members
 

@@ -23,6 +23,7 @@ API_TIMEOUT_S = 15.0
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy export` command and its subcommands to the CLI."""
     group = typer.Typer(help="Export a cluster's logs or kubeconfig.", no_args_is_help=True)
     group.command("logs")(export_logs)
     group.command("kubeconfig")(export_kubeconfig)

@@ -32,6 +32,7 @@ _NUMBER: Final = re.compile(r"-\d+$")
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy logs` command to the CLI."""
     app.command("logs")(logs)
 
 

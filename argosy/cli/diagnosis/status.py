@@ -26,6 +26,7 @@ DROPPABLE_COLUMNS = ("UP", "RESTARTS", "PID", "CPUS", "MEMORY", "ADDRESS", "CPU"
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy status` command to the CLI."""
     app.command("status")(status)
 
 
@@ -82,7 +83,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
 
 
 def _add_etcd_problems(report: dict[str, Any], problems: Sequence[EtcdProblem]) -> None:
-    """Add etcd's problems to the report, and mark the affected members unhealthy even if their processes run."""
+    """Add etcd's problems to the `argosy status` report, and mark the affected members unhealthy even if they run."""
     report["store"] = [problem.text for problem in problems]
     members = {name for problem in problems for name in problem.members}
     for item in report["processes"]:

@@ -43,6 +43,8 @@ class ClusterAccess(TypedDict):
 
 @dataclass(frozen=True)
 class WhyOptions:
+    """The arguments and flags of `argosy why`."""
+
     words: Annotated[
         list[str] | None,
         typer.Argument(
@@ -84,6 +86,7 @@ class _Report:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy why` command to the CLI."""
     app.command("why")(command_from_dataclass(WhyOptions, why))
 
 

@@ -38,6 +38,7 @@ OneWayOption = Annotated[
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy chaos` command and its subcommands to the CLI."""
     group = typer.Typer(help="Inject faults into a running cluster and heal them.", no_args_is_help=True)
     commands: dict[str, Callable[..., None]] = {
         "kill": kill,

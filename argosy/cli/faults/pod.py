@@ -147,6 +147,7 @@ def memory_stress(
 
 
 def register(chaos: typer.Typer) -> None:
+    """Add the `pod` and `probe` subcommands to `argosy chaos`."""
     group = typer.Typer(help="Inject faults into pods, selected by name, label or Service.", no_args_is_help=True)
     effects: tuple[tuple[tuple[Callable[..., JsonObject], ...], tuple[Callable[..., None], ...]], ...] = (
         ((kill,), ()),

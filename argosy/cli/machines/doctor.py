@@ -17,6 +17,7 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy doctor` command to the CLI."""
     app.command("doctor")(doctor)
 
 
@@ -44,7 +45,7 @@ def doctor(output: OutputOption = "text") -> None:
 
 
 def print_results(found: Sequence[tuple[str, CheckResult]]) -> None:
-    """Print each result on a line, with its fix below it."""
+    """Print the result of each host check on a line, with the suggested fix below it."""
     for name, result in found:
         print(f"{result.status:<12} {name:<10} {result.message}")
         if result.fix:

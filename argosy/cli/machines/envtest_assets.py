@@ -9,6 +9,7 @@ import typer
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy envtest-assets` command to the CLI."""
     app.command("envtest-assets")(envtest_assets)
 
 

@@ -17,6 +17,7 @@ _HEADING = re.compile(r"(?:# .*\n)+")
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy examples` command to the CLI."""
     app.command("examples")(examples)
 
 

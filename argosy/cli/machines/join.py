@@ -30,6 +30,7 @@ _NODE_IP_HELP = (
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy join` command to the CLI."""
     app.command("join", cls=GroupedFlagsCommand)(join)
 
 

@@ -19,6 +19,7 @@ SUDO_PREFIX: Final = (
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy kind-shim` command to the CLI."""
     app.command("kind-shim")(kind_shim)
 
 

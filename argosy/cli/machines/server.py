@@ -69,6 +69,7 @@ class ServerOptions:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy server` command to the CLI."""
     app.command("server", cls=GroupedFlagsCommand)(command_from_dataclass(ServerOptions, start_server))
 
 

@@ -28,6 +28,7 @@ class _Group(TyperGroup):
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy service` command and its subcommands to the CLI."""
     group = typer.Typer(
         cls=_Group,
         help="Get Service URLs, or start a cluster at boot.",

@@ -18,6 +18,7 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy setup` command to the CLI."""
     app.command("setup")(setup)
 
 

@@ -21,6 +21,7 @@ DEFAULT_TTL_S = 86_400.0
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy token` command and its subcommands to the CLI."""
     group = typer.Typer(help="Manage the tokens that machines join with.", no_args_is_help=True)
     group.command("create")(create_token)
     group.command("list")(list_tokens)

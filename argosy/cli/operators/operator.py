@@ -32,6 +32,7 @@ TargetArgument = Annotated[
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy operator` command and its subcommands to the CLI."""
     group = typer.Typer(help="Create an operator, print its manifests and build its image.", no_args_is_help=True)
     group.command("init")(init)
     group.command("manifests")(manifests)

@@ -84,7 +84,9 @@ def _module_of(path: Path) -> tuple[Path, str]:
 
 
 def _import(name: str, variable: str) -> tuple[str, Operator, str]:
-    """Return the module that holds the operator, the operator, and its variable if it has one."""
+    """Import the module `name`, and return (the module that holds its Operator, the Operator, its variable's name if
+    any).
+    """
 
     def intercept(self: Operator, arguments: object = None) -> NoReturn:
         raise _MainCalled(self)

@@ -13,6 +13,7 @@ from argosy.cli.options import DEFAULT_NAME, NameOption, program_name
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy record` command and its subcommands to the CLI."""
     group = typer.Typer(help="Record a cluster's activity and save it to a file.", no_args_is_help=True)
     group.command("start")(start_recording)
     group.command("stop")(stop_recording)

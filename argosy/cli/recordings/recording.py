@@ -29,6 +29,7 @@ TIME_TOLERANCE_S: Final = 0.0005
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy recording` command and its subcommands to the CLI."""
     group = typer.Typer(help="Inspect a saved recording without a cluster.", no_args_is_help=True)
     group.command("show")(show_recording)
     app.add_typer(group, name="recording")

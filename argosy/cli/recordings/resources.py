@@ -42,6 +42,7 @@ class ObjectSelection:
 
 
 def qualified_resource_name(kind: Kind) -> str:
+    """Return a kind's plural resource name with its API group, such as `deployments.apps` or `pods`."""
     return f"{kind.plural}.{kind.group}" if kind.group else kind.plural
 
 

@@ -23,6 +23,7 @@ if TYPE_CHECKING:
 
 
 def register(app: typer.Typer) -> None:
+    """Add the `argosy ui` command to the CLI."""
     app.command("ui")(serve_ui)
 
 

@@ -95,6 +95,7 @@ def _author(line: RecordingLine) -> str:
 
 
 def print_summary(query: RecordingQuery) -> None:
+    """Print an overview of a recording: its duration, its numbers of changes and log lines, and its main events."""
     history = query.history
     first, counts = history.lines[0], Counter(line["type"] for line in history.lines)
     title = f"{first['title']}, " if first.get("title") else ""
@@ -125,6 +126,10 @@ def _milestone(line: RecordingLine) -> str:
 
 
 def print_objects(query: RecordingQuery) -> None:
+    """Print the selected objects as they were at the requested time, like `kubectl get`.
+
+    Raises ValueError if the resource type is missing, the output format is unknown or a named object does not exist.
+    """
     if not query.arguments:
         raise ValueError("get needs a resource type, such as `get pods`")
     if query.output not in ("", *OUTPUT_FORMATS):
@@ -276,7 +281,7 @@ def print_logs(query: RecordingQuery) -> None:
 
 
 def print_explanations(query: RecordingQuery) -> None:
-    """Explain the named objects, or everything that is unhealthy."""
+    """Print the `argosy why` diagnosis of the named objects in a recording, or of everything that is unhealthy."""
     snapshot, explanations = query.history.snapshot_at(query.at_s), []
     if not query.arguments:
         explanations = why.unwell(snapshot, query.namespace or None)

@@ -89,7 +89,10 @@ def _new_plane(layout: Layout, options: JoinOptions, progress: Progress) -> Clus
 def _configuration(
     layout: Layout, bundle: ControlPlaneBundle, addresses: Sequence[str], options: JoinOptions
 ) -> ClusterConfig:
-    """Build this control plane's configuration from the bundle, and write the credentials needed to reach etcd."""
+    """Return the configuration of a joining control plane, and write the credentials that it needs to reach etcd.
+
+    `bundle` holds the keys and settings that were fetched from the existing cluster.
+    """
     config = handover.install_join_bundle(bundle, layout, addresses[0])
     config = host_addresses.apply_host_addresses(
         config, addresses, "--advertise-address", are_given=bool(options.address)

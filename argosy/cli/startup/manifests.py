@@ -33,7 +33,9 @@ def read_saved_manifests(config: ClusterConfig) -> Sequence[Manifest]:
 
 
 def apply_manifests(layout: Layout, config: ClusterConfig, found: Sequence[Manifest], progress: Progress) -> None:
-    """Apply the manifests, unless they are unchanged since they were last applied. Raises ManifestError."""
+    """Apply the manifests of `argosy up --manifests`, unless they are unchanged since last time. Raises
+    ManifestError.
+    """
     if not found:
         return
     import asyncio

@@ -82,7 +82,7 @@ def api_url(config: ClusterConfig) -> str:
 
 
 def _describe_components(config: ClusterConfig) -> str:
-    """Describe the components that start, for the progress message."""
+    """Describe the cluster components that are being started, for the progress message."""
     if not config.has_control_plane:
         return "the node's container runtime, kubelet and proxy"
     if config.is_on_lan:

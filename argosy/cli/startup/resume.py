@@ -59,7 +59,7 @@ def record_start(layout: Layout, change: unfinished.ChangeTracker, command: str,
 
 
 def has_unfinished_join(layout: Layout, ca_file: str, token: JoinToken) -> bool:
-    """Return whether this machine has an unfinished start in the cluster that the token is for."""
+    """Return whether this machine began to join the cluster that issued `token`, but did not finish starting."""
     from argosy.deploy.join import tokens
 
     return (

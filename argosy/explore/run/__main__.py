@@ -47,6 +47,10 @@ PRELOADED: Final = (
 
 
 def main() -> None:
+    """Fork a process for each scenario run that `argosy explore` requests, until it disconnects or a signal arrives.
+
+    On exit, kill all child processes and remove the runs' temporary directory.
+    """
     link = socket.socket(fileno=os.dup(0))
     for number in (signal.SIGTERM, signal.SIGINT, signal.SIGHUP):
         signal.signal(number, lambda *_: link.shutdown(socket.SHUT_RDWR))

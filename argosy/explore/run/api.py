@@ -42,6 +42,7 @@ class Api:
         await self._send("delete", obj, delete_options={"propagationPolicy": "Background"})
 
     async def delete_if_present(self, obj: JsonObject) -> None:
+        """Delete an object and its dependents, ignoring any API error, such as NotFound."""
         with contextlib.suppress(errors.ApiError):
             await self.delete(obj)
 

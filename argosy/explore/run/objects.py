@@ -25,6 +25,9 @@ def resource_name(served: ServedResource) -> str:
 
 
 def ref_of(served: ServedResource, obj: JsonObject) -> Ref:
+    """Return the reference (kind, resource, namespace and name) that identifies an object of the resource
+    `served`.
+    """
     return Ref(served.kind.kind, resource_name(served), meta.namespace(obj), meta.name(obj))
 
 
@@ -72,7 +75,9 @@ class ClusterObjects:
         return paths
 
     def remember(self, ref: Ref, obj: JsonObject) -> None:
-        """Note an object's UID and generated name in the trace, since other objects may mention them later."""
+        """Record an object's UID and generated name in the scenario run's trace, since other objects may mention them
+        later.
+        """
         self._trace.uids[meta.uid(obj)] = ref
         prefix = meta.metadata(obj).get("generateName")
         if prefix and ref.name != prefix and ref.name.startswith(prefix[:58]) and not _has_ordinal(obj):

@@ -46,7 +46,7 @@ class Program:
         return self._process is not None
 
     def start(self) -> None:
-        """Start the program. Raises OSError."""
+        """Start the command as a subprocess. Raises OSError if it cannot be started."""
         self._process = subprocess.Popen(
             self._command,
             stdin=subprocess.DEVNULL,

@@ -41,23 +41,27 @@ class RunLayout(Layout):
 
     @property
     def state_dir(self) -> str:
+        """The directory for the cluster's state, which is the scenario run's own directory."""
         return self.directory
 
     @property
     def run_dir(self) -> str:
+        """The directory for the cluster's runtime files, which is the scenario run's own directory."""
         return self.directory
 
     @property
     def log_dir(self) -> str:
+        """The directory for the cluster's logs, which is the scenario run's own directory."""
         return self.directory
 
     @property
     def pki_dir(self) -> str:
+        """The directory of the certificates, which all scenario runs of one `argosy explore` share."""
         return f"{os.path.dirname(self.directory)}/pki"
 
 
 def issue_certificates(root: str) -> None:
-    """Issue the certificates that all runs below a directory use."""
+    """Issue the cluster certificates that are shared by all scenario runs under the directory `root`."""
     config = _build_config(port=6443, nodes=1)
     layout = RunLayout(CLUSTER_NAME, f"{root}/shared")
     certificates.ensure_certificates(layout, config, build_host_topology(config, HostDnsConfig()), real_host())
@@ -76,7 +80,7 @@ def isolate_network() -> None:
 
 
 class Sandbox:
-    """One run's cluster. It is never stopped, because its process exits when the run ends."""
+    """The API-only cluster of one scenario run. It is never stopped, because its process exits when the run ends."""
 
     def __init__(self, directory: str, nodes: int) -> None:
         self.layout = RunLayout(CLUSTER_NAME, directory)

@@ -150,7 +150,7 @@ def _is_deletion(request: ApiRequest) -> bool:
 
 
 def _cached(request: ApiRequest) -> JsonObject | None:
-    """Return the object that a write is about to change."""
+    """Return the cached object that an API write request is about to change, or None if there is none."""
     served = request.resource
     if request.verb in READS or not request.name:
         return None
