@@ -45,6 +45,9 @@ class StepError(Exception):
 
 
 def get_input(name: str) -> str:
+    """Return the value of a GitHub Action input from its `INPUT_*` environment variable, or an empty string if
+    unset.
+    """
     return os.environ.get(f"INPUT_{name.upper()}", "").strip()
 
 

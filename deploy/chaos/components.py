@@ -28,7 +28,7 @@ _ALIASES: Final = {"dns": "dns-1"}
 
 @dataclass(frozen=True)
 class Component:
-    """A process, a node, or a process of a node."""
+    """A part of a cluster that a fault can target: a control-plane process, a whole node, or a process on a node."""
 
     name: str
     kind: str
@@ -56,6 +56,9 @@ class LocalCluster:
 
     @staticmethod
     def from_config(layout: Layout, config: ClusterConfig) -> LocalCluster:
+        """Build the view of a cluster that fault injection uses, with the components that its configuration
+        defines.
+        """
         return LocalCluster(layout, config, {item.name: item for item in _components(layout, config)})
 
     def check_supports_faults(self, kind: str = "random") -> None:

@@ -32,6 +32,8 @@ log = logs.get("deploy.chaos.configured_faults")
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the process that injects a configuration file's faults on schedule."""
+
     name: str = option(help="the cluster's name")
     steps: str = option(help="JSON file with a list of steps, in the format of `argosy chaos random -o json`")
     log_level: str = option("info", "debug, info, warning or error")
@@ -70,6 +72,7 @@ def start_schedule(layout: Layout, steps: Sequence[Mapping[str, Any]]) -> None:
 
 
 def main() -> None:
+    """Inject each fault in the `--steps` file at its scheduled time. Stop early if the cluster is deleted."""
     config = parse(Config, "argosy.deploy.chaos.configured_faults", "Inject faults at their scheduled times.")
     logs.setup(config.log_level, config.log_file)
     layout, clock = Layout(config.name), real_host().clock

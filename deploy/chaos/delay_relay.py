@@ -40,6 +40,10 @@ log = logs.get("deploy.chaos.delay_relay")
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the process that delays a link: its network devices, and the delay in each
+    direction.
+    """
+
     cable: str = option(help="bridge-side interface of the member's link")
     port: str = option(help="name of the bridge port to create in its place")
     bridge: str = option(help="name of the bridge")
@@ -113,6 +117,7 @@ def _write_frame(target: int, frame: bytes) -> None:
 
 
 def main() -> int:
+    """Delay the frames of one link until SIGTERM, then reattach its veth to the bridge. Return the exit code."""
     config = parse(Config, "argosy.deploy.chaos.delay_relay", "Add latency to one link of a cluster's LAN.")
     logs.setup(config.log_level, config.log_file)
     stop, stopped = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)

@@ -18,7 +18,9 @@ class FaultError(UserError):
 
 @dataclass(frozen=True)
 class Fault:
-    """A requested or active fault."""
+    """The description of a failure to inject into a cluster, such as a kill or a partition: its kind, targets,
+    settings and timing.
+    """
 
     kind: str
     targets: tuple[str, ...] = ()
@@ -69,4 +71,5 @@ class FaultKind(Protocol):
 
 
 def join_names(names: Sequence[str]) -> str:
+    """Join names with commas, for use in a message."""
     return ", ".join(names)

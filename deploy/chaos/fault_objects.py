@@ -111,7 +111,10 @@ class FaultObjects:
         return self.call(delete)
 
     def wait_until_healed(self, deleted: JsonObject) -> None:
-        """Wait until the kubelets have healed a fault that `delete` returned, if it is one on pods."""
+        """Wait until the kubelets have undone a deleted PodFault. For any other kind of fault, return at once.
+
+        `deleted` is the object that `delete` returned.
+        """
         from argosy.deploy.chaos.pods import waiting
 
         if pod_faults.FINALIZER in meta.finalizers(deleted):

@@ -23,6 +23,8 @@ log = logs.get("deploy.chaos.healer")
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the process that heals one fault when it expires."""
+
     name: str = option(help="the cluster's name")
     fault: str = option(help="the fault's id")
     log_level: str = option("info", "debug, info, warning or error")
@@ -30,6 +32,9 @@ class Config:
 
 
 def main() -> int:
+    """Sleep until the fault named by `--fault` expires, then heal it unless it is already healed. Return the exit
+    code.
+    """
     config = parse(Config, "argosy.deploy.chaos.healer", "Heal a fault when its duration has elapsed.")
     logs.setup(config.log_level, config.log_file)
     layout, clock = Layout(config.name), real_host().clock

@@ -42,6 +42,7 @@ def list_faults(layout: Layout) -> list[Fault]:
 
 
 def list_active_faults(layout: Layout) -> list[Fault]:
+    """Return the faults in the cluster's journal whose healing has not begun, oldest first."""
     return [fault for fault in list_faults(layout) if not fault.healing]
 
 
@@ -82,6 +83,7 @@ def add_fault(layout: Layout, fault: Fault) -> Fault:
 
 
 def save_fault(layout: Layout, fault: Fault) -> None:
+    """Atomically write a fault's file in the cluster's fault journal, replacing any earlier version."""
     path = _path(layout, fault.id)
     with open(path + ".new", "w", encoding="utf-8") as file:
         json.dump(fault.as_json(), file)
@@ -89,6 +91,7 @@ def save_fault(layout: Layout, fault: Fault) -> None:
 
 
 def remove_fault(layout: Layout, fault: Fault) -> None:
+    """Delete a fault's file from the cluster's fault journal, if it exists."""
     with contextlib.suppress(FileNotFoundError):
         os.unlink(_path(layout, fault.id))
 

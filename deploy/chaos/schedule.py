@@ -39,7 +39,7 @@ DEFAULT_KINDS: Final = tuple(kind for kind in SCHEDULABLE_KINDS if kind != "fill
 
 @dataclass(frozen=True)
 class Step:
-    """One fault of a schedule."""
+    """One entry of a chaos schedule: a fault, when to inject it, and how long it lasts."""
 
     at_s: float
     for_s: float

@@ -29,11 +29,13 @@ def validate_label(text: str) -> str:
 
 
 def validate_label_key(text: str) -> str:
+    """Return `text` if it is a valid Kubernetes label key, or raise ValueError."""
     _check(repr(text), object_names.check_qualified_name(text))
     return text
 
 
 def validate_label_value(text: str) -> str:
+    """Return `text` if it is a valid Kubernetes label value, or raise ValueError."""
     _check(repr(text), object_names.check_label_value(text))
     return text
 
@@ -75,6 +77,7 @@ def parse_size(text: str) -> int:
 
 
 def parse_duration(text: str) -> float:
+    """Parse a Go duration such as `1m30s` into seconds. Raises ValueError if it is malformed or negative."""
     try:
         found = durations.parse_go_duration(text)
     except ValueError:

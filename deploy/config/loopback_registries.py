@@ -40,7 +40,10 @@ def ensure_gateway_key(layout: Layout) -> str:
 
 
 def read_gateway_key(layout: Layout) -> str:
-    """Return the gateway's key, or an empty string if the cluster has no gateway. Raises OSError."""
+    """Return the secret with which nodes authenticate to the gateway for registries on the host's loopback address.
+
+    The result is empty if the cluster has no such gateway. Raises OSError.
+    """
     with contextlib.suppress(FileNotFoundError), open(layout.registry_key_file, encoding="ascii") as file:
         return file.read()
     return ""

@@ -46,12 +46,19 @@ def validate_registry_name(text: str) -> str:
 
 
 def save(layout: Layout, given: Mapping[str, Any]) -> None:
-    """Save the result of `registries.build_node_files`. It holds passwords, so only root can read it."""
+    """Save a cluster's containerd registry configuration, as built by `registries.build_node_files`.
+
+    It holds passwords, so only root can read the file.
+    """
     write_private(_file(layout), json.dumps(given, indent=1, sort_keys=True))
 
 
 def load(layout: Layout) -> dict[str, Any]:
-    """Return what `save` wrote, or empty settings. Raises OSError or ValueError."""
+    """Return a cluster's saved containerd registry configuration: `files` by path on the node, and `auth` by registry
+    host.
+
+    Both are empty if nothing was saved. Raises OSError or ValueError.
+    """
     try:
         with open(_file(layout), encoding="utf-8") as file:
             found: dict[str, Any] = json.load(file)

@@ -22,6 +22,9 @@ RegistryCredentials = Mapping[str, Mapping[str, str]]
 
 
 def basic_auth_header(login: Mapping[str, str]) -> dict[str, str]:
+    """Return the HTTP Basic `Authorization` header for a registry's credentials, or an empty dict if there are
+    none.
+    """
     if not login:
         return {}
     pair = f"{login.get('username', '')}:{login.get('password', '')}"

@@ -94,9 +94,13 @@ class FlagSet:
         return tuple(part for value in self._given.get(name, ()) for part in value.split(",") if part)
 
     def get_bool(self, name: str, default: bool = False) -> bool:
+        """Return the value of a boolean flag, or `default` if it was not given."""
         return self.get_string(name) in TRUE_STRINGS if name in self._given else default
 
     def get_int(self, name: str, default: int) -> int:
+        """Return the value of an integer flag, or `default` if it was not given. Raises UsageError if it is not an
+        integer.
+        """
         if name not in self._given:
             return default
         try:

@@ -70,6 +70,11 @@ def _address(flags: FlagSet) -> tuple[str, str]:
 
 
 def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
+    """Run a single etcd member with upstream etcd's command-line arguments, and return the exit code.
+
+    It also starts a standby process that preloads the API server's modules, so that envtest's API server starts
+    faster.
+    """
     flags = FlagSet(PROGRAM, FLAGS)
     try:
         flags.parse(arguments, environment, "ETCD_")

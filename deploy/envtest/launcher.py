@@ -50,6 +50,9 @@ def delegate_to_standby(arguments: list[str]) -> "socket.socket | None":
 
 
 def main() -> int:
+    """Run the API server in a preloaded standby process and return its exit code. If there is no standby, exec a new
+    server.
+    """
     arguments = sys.argv[1:]
     link = delegate_to_standby(arguments)
     if link is None:

@@ -18,6 +18,10 @@ from argosy.host import real_host
 
 
 async def main(config: Config) -> None:
+    """Probe the control planes and keep the Services' endpoints pointed at the live ones, until a signal arrives.
+
+    If the cluster has a virtual IP, also compete with the other control planes to hold it.
+    """
     host = real_host()
     async with build_client(config, "argosy-failover") as client:
         roster = ControlPlaneTracker(Layout(config.name), config.address)

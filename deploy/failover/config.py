@@ -9,6 +9,10 @@ from argosy.daemon.flags import option
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the failover process, which manages the virtual IP and the control planes' Service
+    endpoints.
+    """
+
     name: str = option(help="the cluster's name on this machine")
     address: str = option(help="this machine's IP address")
     api_servers: tuple[str, ...] = option(help="the gRPC address of this machine's API server")

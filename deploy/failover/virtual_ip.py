@@ -28,10 +28,17 @@ log = logs.get("deploy.failover.virtual_ip")
 
 
 class AssignableAddress(Protocol):
-    """The interface of `argosy.deploy.network.virtual_ip.VirtualIp`."""
+    """An IP address that can be added to this machine and removed again, as
+    `argosy.deploy.network.virtual_ip.VirtualIp` can.
+    """
 
-    def assign(self, lifetime_s: int) -> None: ...
-    def release(self) -> None: ...
+    def assign(self, lifetime_s: int) -> None:
+        """Add the IP address to this machine, or refresh it, so that it expires after `lifetime_s` seconds."""
+        ...
+
+    def release(self) -> None:
+        """Remove the IP address from this machine."""
+        ...
 
 
 class VirtualIpHolder:

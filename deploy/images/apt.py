@@ -55,7 +55,7 @@ class AptError(UserError):
 
 @dataclass(frozen=True)
 class DebFile:
-    """One package file of the cache."""
+    """The path of a Debian package file in the download cache, and its expected checksum."""
 
     path: Path
     hash_algorithm: str

@@ -67,6 +67,9 @@ def busybox_path() -> str:
 
 
 def build_busybox_layer() -> bytes:
+    """Return an image layer, as a tar, with the host's static busybox, a link for each command and a minimal root
+    file system.
+    """
     path = busybox_path()
     with open(path, "rb") as file:
         program = file.read()
@@ -91,6 +94,7 @@ def build_busybox_layer() -> bytes:
 
 
 def build_demo_layer() -> bytes:
+    """Return an image layer, as a tar, with the start script of the demo HTTP server."""
     return oci.Layer(
         files={"api/start": (_DEMO_START.encode(), 0o755)},
         directories={"api": 0o755},
@@ -152,6 +156,9 @@ def image_names() -> list[str]:
 
 
 def build_images() -> list[oci.Image]:
+    """Build the images that every cluster has without a registry: pause, busybox and each version of the demo
+    server.
+    """
     busybox, demo = build_busybox_layer(), build_demo_layer()
     path = ["PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"]
     shell = oci.Image(

@@ -127,7 +127,7 @@ def _recover(directory: str) -> Catalog:
 
 
 def needs_migration(directory: str) -> bool:
-    """Return whether `directory` was written by a release that kept no catalog."""
+    """Return whether a directory of image archives lacks a catalog file, as those of older Argosy releases do."""
     return os.path.isdir(directory) and not os.path.exists(f"{directory}/{CATALOG_FILE}")
 
 

@@ -35,7 +35,7 @@ class RuntimeUnavailable(CtrError):
 
 @dataclass(frozen=True)
 class Ctr:
-    """A client of one containerd. Every method raises CtrError."""
+    """Manages the images of one containerd by running `ctr`. Its methods raise CtrError if that fails."""
 
     socket: str
     lock_fds: Sequence[int] = ()

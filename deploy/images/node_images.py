@@ -31,6 +31,7 @@ class NodeImage:
 
     @property
     def short_id(self) -> str:
+        """The abbreviated image ID, without its `sha256:` prefix."""
         return self.id.removeprefix("sha256:")[:SHORT_ID_LENGTH]
 
 

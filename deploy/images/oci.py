@@ -35,6 +35,7 @@ class Layer:
     links: Mapping[str, str] = field(default_factory=dict)
 
     def to_tar(self) -> bytes:
+        """Return the layer's directories, files and symlinks as an uncompressed tar archive."""
         buffer = io.BytesIO()
         with tarfile.open(fileobj=buffer, mode="w", format=tarfile.PAX_FORMAT) as archive:
             for path, mode in sorted(self.directories.items()):
@@ -63,6 +64,7 @@ class Image:
 
 
 def digest(blob: bytes) -> str:
+    """Return a blob's OCI digest: `sha256:` followed by its hash in hexadecimal."""
     return "sha256:" + hashlib.sha256(blob).hexdigest()
 
 

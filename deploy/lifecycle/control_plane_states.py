@@ -32,6 +32,7 @@ class ControlPlaneState:
 
 
 def probe_control_planes(layout: Layout, config: ClusterConfig) -> list[ControlPlaneState]:
+    """Probe every known control-plane machine in parallel, and return the state of each."""
     known = control_planes.load_cached_planes(layout, config)
     with ThreadPoolExecutor() as pool:
         states = pool.map(lambda item: _state(item, config.port + 1), known)

@@ -20,6 +20,7 @@ from argosy.recording.recording_dir import DEFAULT_LIMIT_BYTES, MACHINE_PART, MI
 
 
 def is_recording(layout: Layout) -> bool:
+    """Return whether a recording of the cluster's activity is in progress."""
     return recording_dir.read_active_settings(layout.recording_dir) is not None
 
 

@@ -64,10 +64,12 @@ class SystemdError(UserError):
 
 
 def unit_name(layout: Layout) -> str:
+    """Return the name of the cluster's systemd service unit."""
     return f"argosy-{layout.name}.service"
 
 
 def unit_path(layout: Layout) -> str:
+    """Return the path of the cluster's systemd unit file."""
     return f"{UNIT_DIR}/{unit_name(layout)}"
 
 

@@ -48,6 +48,7 @@ class KubectlBinary:
 
     @property
     def is_new_enough(self) -> bool:
+        """Whether this kubectl's minor version is at least the minimum that Argosy supports."""
         return self.minor >= MIN_MINOR_VERSION
 
 

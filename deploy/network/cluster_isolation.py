@@ -38,6 +38,7 @@ class ClusterIsolation:
         self._blocked_cidrs: Collection[str] | None = None
 
     async def run(self) -> None:
+        """Keep blocking the routes to other clusters on this machine, rechecking periodically until cancelled."""
         while True:
             try:
                 await asyncio.to_thread(self.sync_routes)

@@ -182,6 +182,9 @@ class Lan:
         netns.run_ip_batch(commands, self._layout.netns_name("lan"))
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None:
+        """Delete the routes to these pod CIDRs from the network namespace of the cluster's LAN, ignoring missing
+        ones.
+        """
         netns.run_ip_batch([f"route del {cidr}" for cidr in cidrs], self._layout.netns_name("lan"), force=True)
 
     def _existing(self) -> list[str]:

@@ -142,6 +142,7 @@ class MachineNetwork:
         )
 
     def remove_pod_routes(self, cidrs: Sequence[str]) -> None:
+        """Delete the routes that Argosy added on this machine for these pod CIDRs, ignoring missing ones."""
         netns.run_ip_batch(
             [f"route del {cidr} proto {ROUTE_PROTOCOL} metric {ROUTE_METRIC}" for cidr in cidrs], force=True
         )

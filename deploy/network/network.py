@@ -36,7 +36,9 @@ class ClusterNetwork(Protocol):
     def set_pod_routes(self, routes: dict[str, str]) -> None:
         """Route each pod CIDR to its node's address, for the control plane."""
 
-    def remove_pod_routes(self, cidrs: Sequence[str]) -> None: ...
+    def remove_pod_routes(self, cidrs: Sequence[str]) -> None:
+        """Delete the routes to these pod CIDRs."""
+        ...
 
 
 def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:

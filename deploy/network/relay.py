@@ -33,6 +33,8 @@ log = logs.get("deploy.relay")
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the process that relays connections into and out of a cluster's LAN."""
+
     targets: tuple[str, ...] = option(
         help="target of each socket, in the format of argosy.deploy.network.relay_targets"
     )
@@ -195,6 +197,7 @@ async def run(config: Config) -> None:
 
 
 def main() -> None:
+    """Relay connections from the inherited listening sockets to their targets until interrupted."""
     config = parse(Config, "argosy.deploy.network.relay", "Relay connections into and out of a cluster's LAN.")
     logs.setup(config.log_level, config.log_file)
     with contextlib.suppress(KeyboardInterrupt):

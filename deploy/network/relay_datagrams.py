@@ -65,16 +65,22 @@ class UdpRelay(asyncio.DatagramProtocol):
         self._sweep: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Keep the listening UDP socket's transport, and start the periodic removal of idle clients."""
         self._transport = transport  # type: ignore[assignment]
         self._forget_idle()
 
     def connection_lost(self, exc: Exception | None) -> None:
+        """Drop all clients and stop checking for idle ones, because the listening UDP socket has closed."""
         if self._sweep is not None:
             self._sweep.cancel()
         for client in list(self._clients):
             self.drop_client(client)
 
     def datagram_received(self, data: bytes, addr: SocketAddress) -> None:
+        """Forward a client's datagram to the target, through a socket that is opened for that client on first use.
+
+        At the limit on clients, the one that has been idle longest is dropped.
+        """
         outer = self._clients.get(addr)
         if outer is None:
             if len(self._clients) >= MAX_CLIENTS:
@@ -98,6 +104,7 @@ class UdpRelay(asyncio.DatagramProtocol):
             self.drop_client(client, failed=True)
 
     def send_reply(self, data: bytes, client: SocketAddress) -> None:
+        """Send a datagram from the target back to a client, through the listening UDP socket."""
         if self._transport is not None:
             self._transport.sendto(data, client)
 

@@ -69,6 +69,9 @@ def _check(result: int, what: str) -> None:
 
 
 def mount(source: str, target: str, kind: str = "", flags: int = 0, data: str = "") -> None:
+    """Call mount(2). `kind` is the file system type, which is empty for a bind mount, and `data` holds its
+    options.
+    """
     _check(
         _libc.mount(source.encode(), target.encode(), kind.encode() or None, ctypes.c_ulong(flags), data.encode()),
         f"mount {kind or 'bind'} {source} on {target}",
@@ -323,6 +326,9 @@ def mount_kernel_filesystems(root: str, spec: BootSpec) -> None:
 
 
 def mount_cgroups(groups: str, spec: BootSpec) -> None:
+    """Mount a node's cgroup file systems at the directory `groups`: the unified v2 hierarchy, or each v1
+    hierarchy.
+    """
     if spec["unified"]:
         mount("cgroup2", groups, "cgroup2", MS_NOSUID | MS_NODEV | MS_NOEXEC)
         delegate_controllers(groups)

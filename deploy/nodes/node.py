@@ -128,6 +128,9 @@ JOINED_NODE_CREDENTIALS: Final = NodeCredentials(
 
 
 def node_credentials(config: ClusterConfig) -> NodeCredentials:
+    """Return the credentials that a node uses, which depend on whether this machine runs a control plane or only
+    joined one.
+    """
     return LOCAL_NODE_CREDENTIALS if config.has_control_plane else JOINED_NODE_CREDENTIALS
 
 

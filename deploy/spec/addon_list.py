@@ -26,7 +26,9 @@ ObjectReference = tuple[str, str, str, str, str]
 class AddonSwitch(Protocol):
     """The part of the configuration that enables an add-on."""
 
-    def is_enabled(self, config: ClusterConfig) -> bool: ...
+    def is_enabled(self, config: ClusterConfig) -> bool:
+        """Return whether the cluster's configuration turns this add-on on."""
+        ...
 
     def set_enabled(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
         """Return a copy of the configuration with the add-on enabled or disabled."""
@@ -41,9 +43,11 @@ class ConfigFieldSwitch:
     disabled_value: int = False
 
     def is_enabled(self, config: ClusterConfig) -> bool:
+        """Return whether the add-on's field in the cluster's configuration is set."""
         return bool(getattr(config, self.name))
 
     def set_enabled(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
+        """Return a copy of the cluster's configuration with the add-on's field turned on or off."""
         change: dict[str, Any] = {self.name: self.enabled_value if on else self.disabled_value}
         return replace(config, **change)
 
@@ -56,10 +60,16 @@ class ProcessFlagSwitch:
     flag: str
 
     def is_enabled(self, config: ClusterConfig) -> bool:
+        """Return whether the configured process flags turn this add-on on. If its flag is given several times, the
+        last one counts.
+        """
         matching = [one for given in self._given(config).values() for one in given if one in self._forms]
         return matching[-1:] == [self.flag]
 
     def set_enabled(self, config: ClusterConfig, *, on: bool) -> ClusterConfig:
+        """Return a copy of the cluster's configuration with the process flag that enables this add-on added or
+        removed.
+        """
         given = {
             name: [one for one in flags if one not in self._forms] for name, flags in self._given(config).items()
         }

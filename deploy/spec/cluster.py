@@ -236,10 +236,12 @@ class ClusterConfig:
 
     @property
     def pod_cidrs(self) -> tuple[str, ...]:
+        """The cluster's pod CIDRs, one per IP family."""
         return tuple(self.cluster_cidr.split(","))
 
     @property
     def service_cidrs(self) -> tuple[str, ...]:
+        """The cluster's Service CIDRs, one per IP family."""
         return tuple(self.service_cidr.split(","))
 
     @property
@@ -304,6 +306,9 @@ class ClusterConfig:
 
     @property
     def etcd_members(self) -> tuple[EtcdMemberConfig, ...]:
+        """The cluster's etcd members: the explicitly recorded ones if there are any, or else members 1 to
+        `stores`.
+        """
         founders = tuple(range(1, self.stores + 1))
         return self.store_members or tuple(EtcdMemberConfig(number, founders) for number in founders)
 
@@ -331,6 +336,7 @@ class ClusterConfig:
         return replace(self, nodes=(*self.nodes, node))
 
     def without_node(self, name: str) -> ClusterConfig:
+        """Return a copy of this configuration without the named node, which must exist."""
         self.get_node(name)
         return replace(self, nodes=tuple(node for node in self.nodes if node.name != name))
 

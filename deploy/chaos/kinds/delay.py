@@ -19,6 +19,7 @@ class DelayFault:
     name = links.DELAY
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Check the delay and jitter, and return the fault with its targets' LAN hosts added to its settings."""
         delay_ms, jitter_ms = float(fault.settings["delay_ms"]), float(fault.settings.get("jitter_ms") or 0)
         if not 0 < delay_ms <= MAX_DELAY_MS:
             raise FaultError(f"invalid delay of {delay_ms:g} ms: must be more than 0 and at most {MAX_DELAY_MS:g}")
@@ -32,21 +33,26 @@ class DelayFault:
         return replace(fault, settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return True, because a link stays delayed until the fault is healed."""
         return True
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says which links are delayed, and by how much."""
         jitter_ms = fault.settings["jitter_ms"]
         jitter = f" ± {jitter_ms:g} ms" if jitter_ms else ""
         which = "out" if fault.settings["one_way"] else "each way"
         return f"{join_names(fault.settings['members'])} delayed by {fault.settings['delay_ms']:g} ms{jitter} {which}"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the veths that would be delayed, and whether by netem or by a relay process."""
         lan = cluster.layout.netns_name("lan")
         how = "netem on both ends of" if links.has_netem(lan) else "a relay (this kernel has no netem) on"
         return [f"{how} the veth {veth_name(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Start delaying the targets' links, by reapplying all active network faults."""
         links.apply_link_faults(cluster, fault.settings["members"])
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Remove this fault's delay from the targets' links, by reapplying the network faults that remain active."""
         links.apply_link_faults(cluster, fault.settings["members"])

@@ -27,6 +27,10 @@ class FillDiskFault:
     name = controls.FILL_DISK
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Check that each target's disk can be filled to the requested percentage. Raises FaultError if not.
+
+        Return the fault with settings that say which disks are really filled and which are only simulated as full.
+        """
         percent = float(fault.settings.get("percent") or 100.0)
         if not 0 < percent <= 100:
             raise FaultError(f"invalid disk usage of {percent:g} %: must be more than 0 and at most 100")
@@ -61,12 +65,15 @@ class FillDiskFault:
         return replace(fault, settings={"percent": percent, "filled": filled, "controlled": controlled})
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return True, because a disk stays full until the fault is healed."""
         return True
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says whose disks are filled, and to what percentage."""
         return f"{join_names(fault.targets)}: disk {fault.settings['percent']:g} % full"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the files that would be written to fill the disks, or to simulate full ones."""
         result = []
         for directory in fault.settings["filled"]:
             wanted = bytes_to_fill(directory, fault.settings["percent"])
@@ -74,6 +81,7 @@ class FillDiskFault:
         return result + [f"write {cluster.layout.fault_controls_file(name)}" for name in fault.settings["controlled"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Allocate a filler file on each target's own disk. Make etcd members that have none simulate a full disk."""
         controls.write_control_files(cluster, fault.settings["controlled"])
         for directory in fault.settings["filled"]:
             allocate_file(
@@ -81,6 +89,7 @@ class FillDiskFault:
             )
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Delete this fault's filler files, and end its simulation of full disks."""
         controls.write_control_files(cluster, fault.settings["controlled"])
         for directory in fault.settings["filled"]:
             with contextlib.suppress(FileNotFoundError):

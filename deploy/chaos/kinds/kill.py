@@ -26,6 +26,11 @@ class KillFault:
     name = "kill"
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Check that the targets are running, and return the fault with their full names.
+
+        A fault with a duration gets the `hold` setting, which keeps its targets down. Raises FaultError if the
+        supervisor would be kept down.
+        """
         names = cluster.resolve_targets(fault.targets)
         for name in names:
             cluster.find_process(name)
@@ -36,12 +41,15 @@ class KillFault:
         return replace(fault, targets=names, settings={HOLD_SETTING: hold})
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return whether the fault keeps its targets down. Otherwise, there is nothing to undo after the kill."""
         return bool(fault.settings[HOLD_SETTING])
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says which targets are killed, and whether they are kept down."""
         return join_names(fault.targets) + (" killed and kept down" if fault.settings[HOLD_SETTING] else " killed")
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the processes that would get SIGKILL, and any files that would be created to prevent their restart."""
         result = []
         for name in fault.targets:
             if fault.settings[HOLD_SETTING]:
@@ -50,6 +58,10 @@ class KillFault:
         return result
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Send SIGKILL to the target processes, and to every process of a target node.
+
+        With the `hold` setting, first create the files that prevent their restart.
+        """
         pids = [cluster.find_process(name)[0] for name in fault.targets]
         if fault.settings[HOLD_SETTING]:
             for name in fault.targets:
@@ -65,6 +77,7 @@ class KillFault:
                 cgroups.kill_processes(cluster.layout.node_cgroup(node.name))
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Let the killed targets restart, except those that another active kill fault keeps down."""
         others = {
             name
             for other in journal.list_active_faults(cluster.layout)

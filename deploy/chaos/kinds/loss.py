@@ -15,6 +15,7 @@ class PacketLossFault:
     name = links.LOSS
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Check the loss percentage, and return the fault with its targets and their peers resolved to LAN hosts."""
         percent = float(fault.settings["percent"])
         if not 0 < percent <= 100:
             raise FaultError(f"invalid loss of {percent:g} %: must be more than 0 and at most 100")
@@ -29,14 +30,17 @@ class PacketLossFault:
         return replace(fault, settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return True, because packets are dropped until the fault is healed."""
         return True
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says which hosts lose packets, and what percentage."""
         what = "lost outbound at" if fault.settings["one_way"] else "lost at"
         others = f" with {join_names(fault.settings['others'])}" if fault.settings["others"] else ""
         return f"{fault.settings['percent']:g} % {what} {join_names(fault.settings['members'])}{others}"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the senders and receivers between which packets would be dropped."""
         losses = links.compute_link_faults([fault]).losses
         return [
             f"drop {item.percent:g} % of what {item.source or 'anyone'} sends to {item.target or 'anyone'}"
@@ -44,7 +48,9 @@ class PacketLossFault:
         ]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Start dropping the targets' packets, by rebuilding the nftables rules from all active faults."""
         links.apply_link_faults(cluster, ())
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """End this fault's packet loss, by rebuilding the nftables rules from the faults that remain active."""
         links.apply_link_faults(cluster, ())

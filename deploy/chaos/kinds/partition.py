@@ -18,6 +18,11 @@ class PartitionFault:
     name = links.PARTITION
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Return the fault with its groups resolved to LAN hosts. Raises FaultError if a group is empty or groups
+        overlap.
+
+        If only one group is given, all other hosts form the second.
+        """
         given: list[list[str]] = [list(group) for group in fault.settings["groups"]]
         groups = [list(dict.fromkeys(cluster.get_lan_member(name) for name in group)) for group in given]
         if len(groups) == 1:
@@ -34,13 +39,16 @@ class PartitionFault:
         return replace(fault, targets=tuple(groups[0]), settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return True, because a partition lasts until the fault is healed."""
         return True
 
     def describe(self, fault: Fault) -> str:
+        """Return the partition's groups as text, separated by `|`, or by `-/->` if it is one-way."""
         arrow = " -/-> " if fault.settings["one_way"] else " | "
         return arrow.join(join_names(group) for group in fault.settings["groups"])
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the pairs of hosts whose traffic would be dropped, and the components that share an affected link."""
         wires = links.compute_link_faults([fault])
         cuts = [f"drop what {one} sends to {two}" for one, two in sorted(wires.blocked_pairs)]
         shared = [
@@ -52,7 +60,9 @@ class PartitionFault:
         return cuts + shared
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Cut the network between the groups, by rebuilding the nftables rules from all active faults."""
         links.apply_link_faults(cluster, ())
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """End this partition, by rebuilding the nftables rules from the faults that remain active."""
         links.apply_link_faults(cluster, ())

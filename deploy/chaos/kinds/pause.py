@@ -28,20 +28,27 @@ class PauseFault:
     name = "pause"
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Check the targets, and return the fault with the PID and start time of each process to pause."""
         names = cluster.resolve_targets(fault.targets)
         stopped = sorted({item for name in names for item in cluster.list_process_tree(name)})
         return replace(fault, targets=names, settings={"stopped": [list(item) for item in stopped]})
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return True, because the processes stay paused until the fault is healed."""
         return True
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says which targets are paused."""
         return f"{join_names(fault.targets)} paused"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """Return one line that lists the PIDs that would get SIGSTOP."""
         return [f"SIGSTOP to {', '.join(str(pid) for pid, _ in fault.settings['stopped'])}"]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Send SIGSTOP to the targets' processes, including any that they fork meanwhile. Raises FaultError if they
+        keep forking.
+        """
         stopped = {(pid, ticks) for pid, ticks in fault.settings["stopped"]}
         _signal(stopped, signal.SIGSTOP)
         for _ in range(MAX_RESCANS):
@@ -55,6 +62,7 @@ class PauseFault:
         raise FaultError(f"{join_names(fault.targets)} start processes faster than they can be paused")
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Send SIGCONT to the paused processes, except those that another active fault also pauses."""
         held = {
             tuple(item)
             for other in journal.list_active_faults(cluster.layout)

@@ -19,6 +19,7 @@ class RateLimitFault:
     name = links.RATE
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Check the bandwidth limit, and return the fault with its targets' LAN hosts added to its settings."""
         bits_per_s = int(fault.settings["bits_per_s"])
         if bits_per_s < MIN_BITS_PER_S:
             raise FaultError(f"invalid rate of {bits_per_s} bit/s: must be at least {MIN_BITS_PER_S}")
@@ -29,19 +30,24 @@ class RateLimitFault:
         return replace(fault, settings={"bits_per_s": bits_per_s, "members": members, "one_way": one_way})
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return True, because the bandwidth stays limited until the fault is healed."""
         return True
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says which links are limited, and to what bandwidth."""
         which = "out" if fault.settings["one_way"] else "each way"
         return f"{join_names(fault.settings['members'])} at {fault.settings['bits_per_s'] / 1000:g} kbit/s {which}"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the tc qdisc that would be installed on each target's veth."""
         way = links.DirectionShaping(bits_per_s=fault.settings["bits_per_s"])
         how = " ".join(links.qdisc_args(way, netem=links.has_netem(cluster.layout.netns_name("lan"))))
         return [f"{how} on the veth {veth_name(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Start limiting the bandwidth of the targets' links, by reapplying all active network faults."""
         links.apply_link_faults(cluster, fault.settings["members"])
 
     def heal(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Remove this fault's bandwidth limit, by reapplying the network faults that remain active."""
         links.apply_link_faults(cluster, fault.settings["members"])

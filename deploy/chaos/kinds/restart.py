@@ -15,9 +15,14 @@ from argosy.deploy.chaos.kinds.pause import PauseFault
 
 
 class RestartFault:
+    """Stops the target processes or nodes gracefully with SIGTERM, so that their parent starts them again."""
+
     name = "restart"
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
+        """Return the fault with its targets' full names. Raises FaultError if a target is paused or would not be
+        started again.
+        """
         names = cluster.resolve_targets(fault.targets)
         if SUPERVISOR in names:
             raise FaultError(
@@ -38,15 +43,19 @@ class RestartFault:
         return replace(fault, targets=names)
 
     def needs_healing(self, fault: Fault) -> bool:
+        """Return False, because a restart leaves nothing to undo."""
         return False
 
     def describe(self, fault: Fault) -> str:
+        """Return a short text that says which targets are restarted."""
         return f"{join_names(fault.targets)} restarted"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
+        """List the processes that would get SIGTERM."""
         return [f"SIGTERM to {name}, pid {cluster.find_process(name)[0]}" for name in fault.targets]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:
+        """Send SIGTERM to each target, without waiting for it to restart."""
         for pid in [cluster.find_process(name)[0] for name in fault.targets]:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGTERM)

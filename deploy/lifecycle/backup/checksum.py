@@ -28,6 +28,7 @@ class HashingWriter:
         self.size_bytes = 0
 
     def write(self, data: bytes) -> None:
+        """Write `data` to the underlying file, and add it to the running checksum and size."""
         self._file.write(data)
         self._hash.update(data)
         self.size_bytes += len(data)

@@ -75,6 +75,9 @@ def renew_due_certificates(layout: Layout) -> None:
 
 
 def main() -> int:
+    """Renew the certificates that are due for renewal in the cluster named by the first argument. Return the exit
+    code.
+    """
     try:
         renew_due_certificates(Layout(sys.argv[1]))
     except BlockingIOError:

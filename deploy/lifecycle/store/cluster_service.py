@@ -34,6 +34,7 @@ class EtcdMembershipError(UserError):
 
 
 def peer_url(member: EtcdMemberLocation) -> str:
+    """Return the HTTPS URL at which the other etcd members reach this one."""
     return f"https://{join_host_port(member.ip, member.peer_port)}"
 
 

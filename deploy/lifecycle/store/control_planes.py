@@ -42,20 +42,24 @@ class ControlPlaneMachine:
 
     @property
     def client_address(self) -> str:
+        """The `host:port` at which this machine's etcd member serves clients."""
         return join_host_port(self.address, ETCD_CLIENT_PORT)
 
     @property
     def peer_url(self) -> str:
+        """The HTTPS URL at which the other etcd members reach this machine's member."""
         return f"https://{join_host_port(self.address, ETCD_PEER_PORT)}"
 
 
 def planes_from_members(members: Sequence[pb.Member]) -> list[ControlPlaneMachine]:
+    """Return one control-plane machine for each etcd member, taking its address from the member's peer URL."""
     return [
         ControlPlaneMachine(urlsplit(item.peerURLs[0]).hostname or "", item.name, item.isLearner) for item in members
     ]
 
 
 def serialize_planes(planes: Sequence[ControlPlaneMachine]) -> str:
+    """Encode a list of control-plane machines as JSON."""
     return json.dumps([asdict(item) for item in planes], indent=1)
 
 
