@@ -22,6 +22,7 @@ from argosy.wire.rpc import Tls
 
 
 def main() -> int:
+    """Run the autoscaler process and return its exit code, which is 2 if the configuration is invalid."""
     options = flags.parse(Config, "argosy-autoscaler", "Argosy's autoscalers.")
     logs.setup(options.log_level, options.log_file)
     process_memory.reduce_gc_frequency()

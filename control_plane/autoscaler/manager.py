@@ -27,6 +27,8 @@ VPA_CONTROLLERS: tuple[type[Controller[Config]], ...] = (Recommender, Updater, A
 
 
 class AutoscalerManager:
+    """Runs the enabled autoscaler controllers while this replica holds the leader election Lease."""
+
     def __init__(self, config: Config, host: Host, client: Client) -> None:
         """Create the manager. Raises ValueError if the configuration is invalid."""
         config.validate()

@@ -58,6 +58,8 @@ def _estimator(text: str) -> str:
 
 @dataclass(frozen=True, kw_only=True)
 class NodeAutoscalerConfig:
+    """The command-line flags of the node autoscaler, Argosy's equivalent of the Cluster Autoscaler."""
+
     node_provider: str = option(
         "", "unix:PATH of an argosy.v1.NodeGroups service that provides nodes; empty: no node autoscaling"
     )
@@ -186,6 +188,7 @@ class NodeAutoscalerConfig:
 
     @property
     def has_node_groups(self) -> bool:
+        """Whether a source of node groups is configured, with `--node-provider` or `--cloud-provider`."""
         return bool(self.node_provider or self.cloud_provider)
 
     def validate(self) -> None:

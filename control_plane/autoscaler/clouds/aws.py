@@ -91,6 +91,7 @@ class AutoScalingGroups:
         return session.client(service, endpoint_url=self._endpoint or None, config=limits)
 
     def list_groups(self) -> list[CloudGroup]:
+        """Return the Auto Scaling groups that are configured by name or discovered by their tags."""
         names = list(self._named)
         queries: list[JsonObject] = [
             {"AutoScalingGroupNames": names[at : at + MAX_NAMES_PER_REQUEST]}
@@ -125,6 +126,7 @@ class AutoScalingGroups:
         return CloudGroup(name, least, most, raw["DesiredCapacity"], raw, problem or raw.get("Status", ""))
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
+        """Return the Auto Scaling group's EC2 instances, from the data that was fetched with the group."""
         return [
             Instance(
                 item["InstanceId"],
@@ -136,6 +138,9 @@ class AutoScalingGroups:
         ]
 
     def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
+        """Return why the group's latest launch failed, or None if no instance is `missing` or there is no new
+        failure.
+        """
         last = self._last_launch(group) if missing > 0 else {}
         if last.get("StatusCode") not in _FAILED:
             return None
@@ -166,6 +171,7 @@ class AutoScalingGroups:
         return next(launches, {})
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
+        """Build the template for the group's new nodes from its instance type and tags."""
         launch = next(iter(_overrides(group.raw)), {})
         if not launch.keys() & {"InstanceType", "InstanceRequirements"}:
             launch = self._launch_data(group.raw, launch.get("LaunchTemplateSpecification"))
@@ -206,17 +212,20 @@ class AutoScalingGroups:
         return self._hardware[kind]
 
     def resize(self, group: CloudGroup, size: int) -> None:
+        """Set the Auto Scaling group's desired capacity to `size`, ignoring its cooldown."""
         if size > group.target_size:
             self._old_launch[group.name] = self._last_launch(group).get("ActivityId", "")
         self._scaling.set_desired_capacity(AutoScalingGroupName=group.name, DesiredCapacity=size, HonorCooldown=False)
 
     def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
+        """Terminate the EC2 instances and lower the group's desired capacity accordingly."""
         for instance in instances:
             self._scaling.terminate_instance_in_auto_scaling_group(
                 InstanceId=instance.name, ShouldDecrementDesiredCapacity=True
             )
 
     def is_gone(self, provider_id: str) -> bool:
+        """Return whether the EC2 instance is terminated or does not exist. An ID from another region gives False."""
         match = re.fullmatch(rf"aws:///{re.escape(self._region)}\D[^/]*/(i-\w+)", provider_id)
         if match is None:
             return False
@@ -226,6 +235,7 @@ class AutoScalingGroups:
         return all(state == "terminated" for state in pages.search("Reservations[].Instances[].State.Name"))
 
     def translate_error(self, error: Exception) -> ProviderError:
+        """Convert a boto3 exception to a ProviderError that says whether the failure is transient."""
         from botocore import exceptions
 
         if isinstance(error, exceptions.ClientError):

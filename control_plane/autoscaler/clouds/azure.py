@@ -93,6 +93,7 @@ class ScaleSets:
         return ComputeManagementClient(credential, self._subscription, **(other if self._endpoint else {}), **_LIMITS)
 
     def list_groups(self) -> list[CloudGroup]:
+        """Return the scale sets that are configured by name or discovered by their tags."""
         found = {name: CloudGroup.not_found(name, f"resource group {self._resource_group}") for name in self._named}
         for item in self._client.virtual_machine_scale_sets.list(self._resource_group):
             raw = item.as_dict()
@@ -113,6 +114,7 @@ class ScaleSets:
         return list(found.values())
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
+        """Fetch the virtual machines of the scale set."""
         is_spot = group.raw["properties"].get("virtualMachineProfile", {}).get("priority") == "Spot"
         listed = self._client.virtual_machine_scale_set_vms.list(
             self._resource_group, group.name, expand="instanceView"
@@ -120,6 +122,9 @@ class ScaleSets:
         return [_instance(item.as_dict(), is_spot) for item in listed]
 
     def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
+        """Return why the scale set's latest scale-up failed, or None. Each failure is returned once; transient ones
+        never are.
+        """
         from azure.core.exceptions import HttpResponseError
 
         poller = self._scale_up_pollers.get(group.name)
@@ -134,6 +139,7 @@ class ScaleSets:
         return None
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
+        """Build the template for the scale set's new nodes from its VM size, OS disk and tags."""
         raw, size = group.raw, group.raw["sku"]["name"]
         hardware = self._hardware(raw["location"]).get(size.lower())
         if hardware is None:
@@ -161,6 +167,7 @@ class ScaleSets:
         return found
 
     def resize(self, group: CloudGroup, size: int) -> None:
+        """Start setting the scale set's capacity to `size`, without waiting for the result."""
         grows = size > group.target_size
         poller = self._client.virtual_machine_scale_sets.begin_update(
             self._resource_group, group.name, {"sku": {**group.raw["sku"], "capacity": size}}, polling=grows
@@ -169,12 +176,14 @@ class ScaleSets:
             self._scale_up_pollers[group.name] = poller
 
     def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
+        """Start deleting the virtual machines from the scale set, without waiting for the result."""
         numbers = [item.provider_id.rpartition("/")[2] for item in instances]
         self._client.virtual_machine_scale_sets.begin_delete_instances(
             self._resource_group, group.name, {"instanceIds": numbers}, polling=False
         )
 
     def is_gone(self, provider_id: str) -> bool:
+        """Return whether the virtual machine no longer exists. An ID from another resource group gives False."""
         from azure.core.exceptions import ResourceNotFoundError
 
         own = f"azure:///subscriptions/{self._subscription}/resourceGroups/{self._resource_group}/providers"
@@ -188,6 +197,7 @@ class ScaleSets:
         return False
 
     def translate_error(self, error: Exception) -> ProviderError:
+        """Convert an Azure SDK exception to a ProviderError that says whether the failure is transient."""
         from azure.core.exceptions import HttpResponseError, ServiceRequestError, ServiceResponseError
 
         if isinstance(error, HttpResponseError):

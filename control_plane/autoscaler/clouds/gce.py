@@ -108,6 +108,7 @@ class ManagedInstanceGroups:
         return {"project": self._project, "zone": zone, "instance_group_manager": name}
 
     def list_groups(self) -> list[CloudGroup]:
+        """Return the managed instance groups that are configured by name or discovered by their name prefix."""
         found = {name: CloudGroup.not_found(name, f"project {self._project}") for name in self._named}
         request = {"project": self._project}
         for scope, listed in self._client("InstanceGroupManagers").aggregated_list(request, **_LIMITS):
@@ -122,6 +123,7 @@ class ManagedInstanceGroups:
         return list(found.values())
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
+        """Fetch the managed instance group's instances, including those whose creation failed."""
         address, found = self._address(group), []
         for item in self._client("InstanceGroupManagers").list_managed_instances(address, **_LIMITS):
             name = _last_segment(item.instance) or item.name
@@ -138,6 +140,7 @@ class ManagedInstanceGroups:
         return None
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
+        """Build the template for the group's new nodes from its instance template and machine type."""
         url, zone = group.raw.get("instanceTemplate", ""), self._address(group)["zone"]
         match = re.search(r"projects/([^/]+)/(?:global|regions/([^/]+))/instanceTemplates/([^/]+)$", url)
         if match is None:
@@ -159,10 +162,12 @@ class ManagedInstanceGroups:
         return template.build_node_template(gce_placement(kind, zone), hardware, _hints(metadata.get("kube-env", "")))
 
     def resize(self, group: CloudGroup, size: int) -> None:
+        """Set the managed instance group's target size to `size`."""
         request = {**self._address(group), "size": size}
         self._wait(group, self._client("InstanceGroupManagers").resize_unary(request, **_LIMITS))
 
     def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
+        """Delete the instances from the managed instance group, which lowers its target size."""
         request = self._address(group)
         paths = [f"zones/{request['zone']}/instances/{item.name}" for item in instances]
         request["instance_group_managers_delete_instances_request_resource"] = {"instances": paths}
@@ -177,6 +182,7 @@ class ManagedInstanceGroups:
             raise ProviderError(error.message, error.code, is_transient="RATE" in error.code)
 
     def is_gone(self, provider_id: str) -> bool:
+        """Return whether the Compute Engine instance no longer exists. An ID from another project gives False."""
         from google.api_core.exceptions import NotFound
 
         match = re.fullmatch(rf"gce://{re.escape(self._project)}/([a-z0-9-]+)/([a-z0-9-]+)", provider_id)
@@ -188,6 +194,7 @@ class ManagedInstanceGroups:
         return False
 
     def translate_error(self, error: Exception) -> ProviderError:
+        """Convert a Google SDK exception to a ProviderError that says whether the failure is transient."""
         from google.api_core.exceptions import GoogleAPICallError
         from google.auth.exceptions import TransportError
 

@@ -74,7 +74,9 @@ class CloudApi(Protocol):
     def list_groups(self) -> list[CloudGroup]:
         """Return the node groups that are configured by name or auto-discovered."""
 
-    def list_instances(self, group: CloudGroup) -> list[Instance]: ...
+    def list_instances(self, group: CloudGroup) -> list[Instance]:
+        """Return the machines that belong to the node group."""
+        ...
 
     def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
         """Return why the cloud failed to launch a machine that it does not list as an instance, or None.
@@ -85,7 +87,9 @@ class CloudApi(Protocol):
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         """Return the template for the group's new nodes. Raises ValueError if the group is misconfigured."""
 
-    def resize(self, group: CloudGroup, size: int) -> None: ...
+    def resize(self, group: CloudGroup, size: int) -> None:
+        """Set the node group's target size to `size` machines."""
+        ...
 
     def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
         """Delete the instances and lower the group's target size accordingly."""
@@ -128,28 +132,35 @@ class CloudProvider:
         """The cached template of each group, with its expiry time."""
 
     async def refresh(self) -> None:
+        """Reload the node groups from the cloud if the cached state has expired or a group was changed."""
         if self._is_changed or self._clock.monotonic() >= self._expires_s:
             await self._call(self._reload)
 
     async def list_groups(self) -> Sequence[NodeGroup]:
+        """Return the node groups from the cached state of the cloud."""
         return [seen.group for seen in (await self._current()).values()]
 
     async def list_instances(self, group: str) -> Sequence[Instance]:
+        """Return the node group's cached instances. Raises ProviderError if the group does not exist."""
         seen = (await self._current()).get(group)
         if seen is None:
             raise ProviderError(f"there is no node group {group}")
         return seen.instances
 
     async def increase_size(self, group: str, count: int) -> None:
+        """Raise the node group's target size by `count` machines."""
         await self._call(lambda: self._increase(self._fetch_for_update(group, count), count))
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        """Delete the named instances from the node group and lower its target size accordingly."""
         await self._call(lambda: self._delete(self._fetch_for_update(group, len(names)), names))
 
     async def decrease_target_size(self, group: str, count: int) -> None:
+        """Lower the node group's target size by `count`, without deleting any existing machine."""
         await self._call(lambda: self._decrease(self._fetch_for_update(group, count), count))
 
     async def is_gone(self, provider_id: str) -> bool:
+        """Ask the cloud whether the machine with this provider ID no longer exists."""
         return await self._call(lambda: self._cloud.is_gone(provider_id))
 
     async def close(self) -> None:

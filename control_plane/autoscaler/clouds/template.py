@@ -46,6 +46,8 @@ class NodeTemplateHints:
 
 @dataclass(frozen=True)
 class NodeTemplate:
+    """A model of the Node that a node group would create, and the group's autoscaling options."""
+
     node: JsonObject
     options: GroupOptions
 

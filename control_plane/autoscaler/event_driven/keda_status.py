@@ -49,6 +49,7 @@ def summarize_triggers(triggers: Sequence[JsonObject]) -> JsonObject:
 
 
 def build_paused_condition(item: JsonObject, kind: str, *, is_paused: bool) -> ConditionUpdate:
+    """Return the Paused condition of a ScaledObject or ScaledJob, with KEDA's reason and message."""
     if is_paused:
         return ("Paused", True, (f"{kind}Paused", f"{kind} is paused"))
     was_paused = (conditions.get(item, "Paused") or {}).get("reason")

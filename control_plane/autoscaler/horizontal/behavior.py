@@ -64,6 +64,10 @@ class BehaviorDefaults:
 
 
 def get_tolerances(behavior: JsonObject | None, defaults: BehaviorDefaults) -> Tolerances:
+    """Return the scale-up and scale-down tolerances from an HPA's `behavior`, using the default for any that is
+    unset.
+    """
+
     def of(direction: str) -> float:
         given = ((behavior or {}).get(direction) or {}).get("tolerance")
         return defaults.tolerance if given is None else quantity.parse_milli(given) / 1000

@@ -57,6 +57,7 @@ class ScaleTarget:
 
     @property
     def replicas(self) -> int:
+        """The workload's desired replica count."""
         return int(meta.spec(self.scale).get("replicas") or 0)
 
     async def scale_to(self, replicas: int) -> None:
@@ -77,6 +78,10 @@ class ScaleTarget:
 
 
 class HorizontalPodAutoscalerController(Controller[Config]):
+    """The controller that periodically sets a workload's replica count from the metrics in its
+    HorizontalPodAutoscaler.
+    """
+
     name = "horizontal-pod-autoscaler"
     watches = (HORIZONTAL_POD_AUTOSCALERS, PODS)
     writes = (HORIZONTAL_POD_AUTOSCALERS,)
@@ -102,6 +107,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
 
     @property
     def workers(self) -> int:
+        """The number of HPAs that are reconciled concurrently."""
         return self.config.concurrent_horizontal_pod_autoscaler_syncs
 
     def _on_update(self, old: JsonObject, new: JsonObject) -> None:
@@ -114,6 +120,9 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         self._selectors.pop(meta.key(obj), None)
 
     async def reconcile(self, key: str) -> float | None:
+        """Scale an HPA's target and write the HPA's status. Return the seconds until the next sync, or None if the
+        HPA is deleted.
+        """
         autoscaler = self._autoscalers.get(key)
         if autoscaler is None or meta.is_deleting(autoscaler):
             return None

@@ -32,9 +32,11 @@ class MetricsClient(Protocol):
     ) -> dict[str, PodMetric]:
         """Return a resource's usage by pod name, counting only `container` if that is set."""
 
-    async def get_pod_metric(
-        self, namespace: str, selector: str, metric: str, labels: str
-    ) -> dict[str, PodMetric]: ...
+    async def get_pod_metric(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
+        """Return a custom metric by pod name. `selector` selects the pods, and `labels` selects the metric's
+        series.
+        """
+        ...
 
     async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
         """Return an object's metric in thousandths.
@@ -57,6 +59,7 @@ class ApiMetricsClient:
     async def get_resource_metric(
         self, namespace: str, selector: str, resource: str, container: str
     ) -> dict[str, PodMetric]:
+        """Fetch a resource's usage by pod name from metrics.k8s.io, counting only `container` if that is set."""
         problem = f"unable to get metrics for resource {resource}: "
         try:
             found = await self._client.resource(*RESOURCE_METRICS).list(namespace=namespace, labels=selector)
@@ -74,6 +77,9 @@ class ApiMetricsClient:
         return result
 
     async def get_pod_metric(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
+        """Fetch a metric by pod name from custom.metrics.k8s.io. `selector` selects the pods, and `labels` the
+        metric's series.
+        """
         problem = f"unable to get metric {metric}: "
         query = {"labelSelector": selector, **({"metricLabelSelector": labels} if labels else {})}
         path = f"{CUSTOM_METRICS_PATH}/namespaces/{quote(namespace)}/pods/*/{quote(metric)}?{urlencode(query)}"
@@ -87,6 +93,7 @@ class ApiMetricsClient:
         return result
 
     async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
+        """Fetch one object's metric from custom.metrics.k8s.io, and return it in thousandths."""
         problem = f"unable to get metric {metric}: {resource} on {namespace} {name}/"
         query = f"?{urlencode({'metricLabelSelector': labels})}" if labels else ""
         path = f"{CUSTOM_METRICS_PATH}/namespaces/{quote(namespace)}/{resource}/{quote(name)}/{quote(metric)}{query}"
@@ -96,6 +103,7 @@ class ApiMetricsClient:
         return _parse_non_negative(items[0].get("value"), problem)
 
     async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
+        """Fetch the matching series of a metric from external.metrics.k8s.io, and return their sum in thousandths."""
         problem = f"unable to get external metric {namespace}/{metric}/{labels}: "
         query = f"?{urlencode({'labelSelector': labels})}" if labels else ""
         path = f"{EXTERNAL_METRICS_PATH}/namespaces/{quote(namespace)}/{quote(metric)}{query}"

@@ -43,6 +43,7 @@ class Tolerances:
     down: float = 0.1
 
     def is_within(self, ratio: float) -> bool:
+        """Return whether a ratio of usage to target is close enough to 1 that the HPA should not scale."""
         return 1.0 - self.down <= ratio <= 1.0 + self.up
 
 
@@ -68,6 +69,8 @@ class ReplicaProposal:
 
 @dataclass
 class PodGroups:
+    """The pods of an HPA's target, classified as ready, unready, missing a metric sample, or ignored."""
+
     ready: int = 0
     unready: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)

@@ -22,10 +22,14 @@ class HpaStatusBuilder:
         self.scaled = False
 
     def set_condition(self, type_: str, status: bool, reason: str, message: str) -> None:
+        """Add a condition to the HPA's status, replacing any existing one of the same type."""
         condition = conditions.new_condition(type_, status, self._now, reason, message)
         self._conditions = conditions.with_condition(self._conditions, condition)
 
     def build(self) -> JsonObject:
+        """Return the HPA's new status, keeping the previous metrics and last scale time if this sync did not change
+        them.
+        """
         status: JsonObject = {
             "currentReplicas": self.current,
             "desiredReplicas": self.desired,

@@ -13,6 +13,8 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class ClusterSnapshot:
+    """The nodes, node groups and unschedulable pods that the node autoscaler saw in one scan of the cluster."""
+
     now_s: float
     nodes: Sequence[JsonObject]
     """All nodes except those that are being removed."""

@@ -55,6 +55,7 @@ class GroupState:
 
     @property
     def registered_nodes(self) -> list[JsonObject]:
+        """The group's Node objects, whether ready, starting or unready."""
         return [*self.ready, *self.starting, *self.unready]
 
     @property
@@ -81,6 +82,8 @@ class ScaleUpRequest:
 
 @dataclass(frozen=True)
 class TimedOutScaleUp:
+    """A request to add `increase` nodes to a node group that did not complete in time."""
+
     group: str
     increase: int
 
@@ -97,6 +100,9 @@ class ClusterStateRegistry:
         """For each group, the time since which its target size has exceeded its number of instances."""
 
     def register_scale_up(self, group: NodeGroup, count: int, now_s: float) -> None:
+        """Record that `count` more nodes were requested from the group, and restart the deadline for their
+        arrival.
+        """
         before = self.requests.get(group.name)
         total = count + (before.increase if before is not None else 0)
         expected_s = now_s + group.options.apply_to(self._settings).max_node_provision_time
@@ -203,6 +209,7 @@ class ClusterStateRegistry:
 
 
 def creation_time_s(obj: JsonObject, default_s: float) -> float:
+    """Return the object's creationTimestamp as Unix time, or `default_s` if it is missing or invalid."""
     try:
         return parse_rfc3339(str(meta.metadata(obj).get("creationTimestamp", "")))
     except ValueError:

@@ -78,6 +78,10 @@ def _by_provider_id(node: JsonObject) -> Iterable[str]:
 
 
 class NodeAutoscaler(Controller[Config]):
+    """The controller that adds nodes for unschedulable pods and removes unneeded ones, like the Cluster
+    Autoscaler.
+    """
+
     name = "cluster-autoscaler"
     watches = (
         PODS,
@@ -121,9 +125,11 @@ class NodeAutoscaler(Controller[Config]):
         self._log_object = config_map_reference(self.config.status_config_map_name)
 
     async def reconcile(self, key: str) -> float | None:
+        """Do nothing, because the node autoscaler works in periodic scans and not on individual objects."""
         return None
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the controller's only background task, which scans the cluster periodically."""
         return (self._scan_forever,)
 
     def _node_of(self, instance: str) -> JsonObject | None:

@@ -45,6 +45,8 @@ FINISHED_CONDITIONS: Final = ("Complete", "Failed")
 
 
 class ScaledJobController(Controller[Config]):
+    """The controller that creates Jobs for the pending work that a KEDA ScaledJob's triggers report."""
+
     name = "keda-scaled-jobs"
     watches = (
         SCALED_JOBS,
@@ -77,6 +79,7 @@ class ScaledJobController(Controller[Config]):
 
     @property
     def workers(self) -> int:
+        """The number of ScaledJobs that are reconciled concurrently."""
         return self.config.concurrent_scaled_object_syncs
 
     def _on_update(self, old: JsonObject, new: JsonObject) -> None:
@@ -85,6 +88,9 @@ class ScaledJobController(Controller[Config]):
             self.enqueue(new)
 
     async def reconcile(self, key: str) -> float | None:
+        """Poll a ScaledJob's triggers and create its Jobs. Return the seconds until the next reconcile, or None for
+        no requeue.
+        """
         item, is_behind = self._objects.get(key), self.is_behind(key)
         if item is None or meta.is_deleting(item):
             self._poller.forget(key)

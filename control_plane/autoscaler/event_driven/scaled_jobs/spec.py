@@ -31,6 +31,8 @@ DEFAULT_HISTORY_LIMIT: Final = 100
 
 @dataclass(frozen=True)
 class ScaledJob:
+    """The parsed and validated spec of a KEDA ScaledJob."""
+
     polling_s: float
     strategy: JobScalingStrategy
     pending_conditions: frozenset[str]
@@ -108,6 +110,7 @@ def _check_triggers(triggers: list[JsonObject]) -> None:
 
 
 def build_job(item: JsonObject) -> JsonObject:
+    """Build a Job manifest from the `jobTargetRef` of the ScaledJob `item`, which becomes the Job's owner."""
     name, annotations = meta.name(item), meta.annotations(item)
     spec = meta.copy_object(meta.spec(item)["jobTargetRef"])
     template = spec.get("template") or {}

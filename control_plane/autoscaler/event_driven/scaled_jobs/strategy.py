@@ -26,6 +26,8 @@ class PendingWork(NamedTuple):
 
 @dataclass(frozen=True)
 class JobScalingStrategy:
+    """A ScaledJob's `scalingStrategy` and Job limits, which determine how many Jobs each poll creates."""
+
     name: str = "default"
     calculation: str = "max"
     """How the values of several triggers are combined."""
@@ -60,7 +62,7 @@ class JobScalingStrategy:
         return max(0, min(count, items))
 
     def _work(self, readings: Sequence[MetricReading]) -> PendingWork:
-        """Combine the readings of the active triggers."""
+        """Return the pending work that the active triggers report, combined by maximum, minimum, average or sum."""
         works = [
             PendingWork(each.value, min(each.value / each.goal.amount, self.max_extra_jobs))
             for each in readings

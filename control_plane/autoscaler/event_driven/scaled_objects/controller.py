@@ -70,14 +70,18 @@ class ScaleTarget:
 
     @property
     def replicas(self) -> int:
+        """The workload's desired replica count."""
         return int(meta.spec(self.scale).get("replicas") or 0)
 
     @property
     def selector(self) -> str:
+        """The label selector of the workload's pods, or "" if its scale subresource reports none."""
         return str(meta.status(self.scale).get("selector") or "")
 
 
 class ScaledObjectController(Controller[Config]):
+    """The controller that scales a workload according to the triggers of its ScaledObject (scaling.argosy.io)."""
+
     name = "event-driven-scaler"
     objects: ClassVar[ResourceName] = SCALED_OBJECTS
     watches: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS, ENDPOINT_SLICES, SERVICES, PODS)
@@ -113,6 +117,7 @@ class ScaledObjectController(Controller[Config]):
 
     @property
     def workers(self) -> int:
+        """The number of ScaledObjects that are reconciled concurrently."""
         return self.config.concurrent_scaled_object_syncs
 
     def parse_spec(self, item: JsonObject) -> ScaledObject:
@@ -135,6 +140,9 @@ class ScaledObjectController(Controller[Config]):
         self.poller.forget(meta.key(obj))
 
     async def reconcile(self, key: str) -> float | None:
+        """Poll a ScaledObject's triggers and scale its workload. Return the seconds until the next poll, or None for
+        no requeue.
+        """
         item = self._objects.get(key)
         if item is None or meta.is_deleting(item):
             return None
@@ -174,6 +182,7 @@ class ScaledObjectController(Controller[Config]):
         return self.next_poll_delay_s(scaled, decision.replicas)
 
     def next_poll_delay_s(self, scaled: ScaledObject, replicas: int) -> float:
+        """Return the seconds until the ScaledObject's triggers are polled again, which is its polling interval."""
         return scaled.polling_s
 
     async def fetch_target(self, item: JsonObject, scaled: ScaledObject) -> ScaleTarget:

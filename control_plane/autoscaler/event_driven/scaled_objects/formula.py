@@ -138,6 +138,8 @@ SUPPORTED_FUNCTIONS: Final = tuple(sorted((*_OF_NUMBER, *_OF_NUMBERS, *_OF_ARRAY
 
 
 class Formula:
+    """A parsed `scalingModifiers` formula, which computes one number from the metric values of several triggers."""
+
     def __init__(self, text: str, names: Collection[str]) -> None:
         """Parse a formula. Raises FormulaError if it is invalid or uses a variable that is not in `names`."""
         self._tree = _parse(text)
@@ -183,7 +185,7 @@ def _parse(text: str) -> Tree[Any]:
 
 
 class _Evaluator:
-    """One evaluation of a formula, which counts its steps."""
+    """The interpreter for one evaluation of a formula's syntax tree. It counts its steps to limit the cost."""
 
     def __init__(self) -> None:
         self._steps = 0

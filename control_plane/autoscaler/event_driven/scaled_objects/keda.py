@@ -58,6 +58,8 @@ def _by_target(obj: JsonObject) -> Iterable[str]:
 
 
 class KedaController(ScaledObjectController):
+    """The controller that scales a workload according to the triggers of its KEDA ScaledObject (keda.sh)."""
+
     name = "keda-scaler"
     objects = SCALED_OBJECTS
     watches = (
@@ -83,9 +85,13 @@ class KedaController(ScaledObjectController):
         self._operators = self.informer(OPERATOR_LEASES)
 
     def parse_spec(self, item: JsonObject) -> ScaledObject:
+        """Parse the spec of a keda.sh ScaledObject. Raises InvalidTriggerError if it is invalid."""
         return parse_keda_scaled_object(item)
 
     def make_credential_resolver(self) -> CredentialResolver:
+        """Create a resolver of trigger parameters that also reads TriggerAuthentications and
+        ClusterTriggerAuthentications.
+        """
         return CredentialResolver(
             self._client,
             self.config.filepath_auth_root_path,
@@ -94,6 +100,9 @@ class KedaController(ScaledObjectController):
         )
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background tasks, which restore deleted KEDA CRDs and close streams to external scalers at
+        shutdown.
+        """
         return (self._restore_crds_periodically, self.poller.close_streams_on_cancel)
 
     async def _restore_crds_periodically(self) -> None:
@@ -103,6 +112,10 @@ class KedaController(ScaledObjectController):
             await restore_deleted_crds(self._client, keda_crds.KEDA_CRDS)
 
     async def reconcile(self, key: str) -> float | None:
+        """Scale or finalize a KEDA ScaledObject, unless a real KEDA operator is running.
+
+        Return the seconds until the next reconcile, or None for no requeue.
+        """
         item = self._objects.get(key)
         if item is None:
             return None
@@ -115,6 +128,11 @@ class KedaController(ScaledObjectController):
         return await super().reconcile(key)
 
     async def poll_and_scale(self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> float:
+        """Take over the workload's HPA, scale the workload, and return the seconds until the next poll.
+
+        A paused ScaledObject's triggers are not polled. Its workload is set to the paused replica count, if there is
+        one.
+        """
         for hpa in self._check_target_conflicts(item, scaled):
             bounds = (scaled.limits.clamp_replicas(0), scaled.limits.max_replicas)
             if patch := build_adoption_patch(hpa, item, bounds):

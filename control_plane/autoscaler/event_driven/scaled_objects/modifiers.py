@@ -29,6 +29,10 @@ MODIFIERS_PATH: Final = "spec.advanced.scalingModifiers"
 
 @dataclass(frozen=True)
 class ScalingModifiers:
+    """A ScaledObject's parsed `scalingModifiers`: a formula over its triggers' metrics, and the target for the
+    result.
+    """
+
     formula: Formula
     target: MetricTarget
 

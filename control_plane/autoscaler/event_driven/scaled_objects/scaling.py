@@ -33,7 +33,7 @@ FORMULA_FALLBACK_BEHAVIOR: Final = "scalingModifiers"
 
 @dataclass(frozen=True)
 class Fallback:
-    """The demand to use in place of a trigger that keeps failing."""
+    """A ScaledObject's `spec.fallback`, which sets the replica count to ask for when a trigger keeps failing."""
 
     after_failures: int
     """The number of consecutive failures after which the fallback applies."""
@@ -41,6 +41,7 @@ class Fallback:
     behavior: str = "static"
 
     def compute_demand(self, current: int) -> ReplicaDemand:
+        """Return the replica count to ask for in place of a failing trigger, given the workload's `current` count."""
         match self.behavior:
             case "currentReplicas":
                 return ReplicaDemand(current, True)
@@ -53,6 +54,8 @@ class Fallback:
 
 @dataclass(frozen=True)
 class ScalingLimits:
+    """The replica bounds, cooldowns and fallback that constrain how a ScaledObject scales its workload."""
+
     min_replicas: int
     max_replicas: int
     cooldown_s: float
@@ -78,6 +81,8 @@ class ScalingLimits:
 
 @dataclass(frozen=True)
 class ScalingDecision:
+    """The replica count chosen for a ScaledObject's workload, and the state of its triggers that led to it."""
+
     replicas: int
     active: bool
     is_cooling_down: bool = False

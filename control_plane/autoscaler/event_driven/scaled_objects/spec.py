@@ -41,6 +41,8 @@ FORCE_ACTIVATION_ANNOTATION: Final = "autoscaling.keda.sh/force-activation"
 
 @dataclass(frozen=True)
 class ScaledObject:
+    """The parsed and validated spec of a ScaledObject from either API group, Argosy's or KEDA's."""
+
     target: JsonObject
     """The scaleTargetRef, with apiVersion and kind."""
     triggers: tuple[JsonObject, ...]
@@ -61,6 +63,7 @@ class ScaledObject:
 
     @property
     def has_only_resource_triggers(self) -> bool:
+        """Whether every trigger is of type `cpu` or `memory`."""
         return all(trigger.get("type") in RESOURCE_TRIGGER_TYPES for trigger in self.triggers)
 
 

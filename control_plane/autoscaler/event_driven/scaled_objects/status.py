@@ -111,6 +111,7 @@ def _ready_condition(scaled: ScaledObject, poll: PollResult, decision: ScalingDe
 
 
 def build_paused_status(item: JsonObject, scaled: ScaledObject, now: str) -> JsonObject:
+    """Return the complete status of a paused KEDA ScaledObject, whose Ready and Paused conditions are both True."""
     kept = {key: value for key, value in meta.status(item).items() if key != "pausedReplicaCount"}
     count = {} if scaled.paused_replicas is None else {"pausedReplicaCount": scaled.paused_replicas}
     paused = words.build_paused_condition(item, KIND, is_paused=True)

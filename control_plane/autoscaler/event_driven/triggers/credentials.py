@@ -48,6 +48,10 @@ class WorkloadEnvSource:
 
 
 class CredentialResolver:
+    """Reads the trigger parameters that are stored in Secrets, TriggerAuthentications, environment variables or
+    files.
+    """
+
     def __init__(
         self,
         client: Client,

@@ -19,6 +19,8 @@ from argosy.objects.cron import Schedule
 
 @dataclass(frozen=True)
 class CronTrigger:
+    """A trigger that asks for a fixed number of replicas between a start and an end cron schedule."""
+
     start: Schedule
     end: Schedule
     replicas: int
@@ -31,10 +33,12 @@ class CronTrigger:
         return ReplicaDemand(self.replicas, True) if within else IDLE_DEMAND
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Return one reading whose value is the desired replica count during a scheduled period, and 0 outside it."""
         return [MetricTarget(1).make_reading(self.demand_at(reach.clock.now()).replicas)]
 
 
 def parse(given: TriggerParameters) -> CronTrigger:
+    """Build a `cron` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys(("timezone", "start", "end", "desiredReplicas"))
     time_zone = given.require("timezone")
     try:

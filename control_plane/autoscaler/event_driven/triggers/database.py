@@ -16,6 +16,10 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
 
 @dataclass(frozen=True)
 class DatabaseTrigger:
+    """The base of triggers that scale on an SQL query. It holds the connection settings, the query and the target
+    value.
+    """
+
     host: str
     port: int
     user: str

@@ -30,6 +30,8 @@ GRPC_SERVICE_PATH: Final = "/externalscaler.ExternalScaler"
 
 @dataclass(frozen=True)
 class ExternalTrigger:
+    """A trigger that gets its metrics from a user-provided gRPC server, which KEDA calls an external scaler."""
+
     host: str
     port: int
     metadata: Mapping[str, str] = field(repr=False)
@@ -38,6 +40,7 @@ class ExternalTrigger:
     is_push: bool
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Query the external scaler over gRPC and return a reading for each of its metrics."""
         reference = self._reference(reach)
         payload, readings = reference.SerializeToString(), []
         async with self._channel(reach) as channel, guard_server_call(f"{self.host}:{self.port}"):
@@ -102,6 +105,9 @@ def _system_ca_bundle() -> bytes:
 
 
 def parse(given: TriggerParameters) -> ExternalTrigger:
+    """Build an `external` or `external-push` trigger from its parameters. Raises InvalidTriggerError if they are
+    invalid.
+    """
     given.check_keys_and_secrets(tuple(given.metadata), ("caCert", "tlsClientCert", "tlsClientKey"))
     for name in ("tlsCertFile", "caCert", "tlsClientCert", "tlsClientKey"):
         if name in given.metadata:

@@ -86,6 +86,7 @@ def parse_url_parameter(
 
 
 def parse_url_address(given: TriggerParameters, name: str, url: SplitResult, default_port: int) -> tuple[str, int]:
+    """Return the (host, port) of `url`, which is the value of the trigger parameter `name`."""
     return given.parse_address(name, url.netloc.rpartition("@")[2], default_port)
 
 

@@ -53,6 +53,8 @@ _UNSUPPORTED: Final = (
 
 @dataclass(frozen=True)
 class KafkaTrigger:
+    """A trigger that scales on the lag of a Kafka consumer group."""
+
     connection: KafkaConnectionConfig
     group: str
     topic: str
@@ -62,9 +64,11 @@ class KafkaTrigger:
     rules: LagPolicy
 
     def includes_partition(self, partition: int) -> bool:
+        """Return whether the partition counts toward the lag under the trigger's `partitionLimitation`."""
         return not self.partition_ranges or any(partition in each for each in self.partition_ranges)
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Fetch offsets from the Kafka brokers and return the consumer group's lag as a single reading."""
         async with guard_server_call("Kafka"):
             with contextlib.closing(BrokerConnections(self.connection, reach.services)) as brokers:
                 partitions = await brokers.fetch_partition_offsets(self.group, self.topic, self.includes_partition)
@@ -72,6 +76,7 @@ class KafkaTrigger:
 
 
 def parse(given: TriggerParameters) -> KafkaTrigger:
+    """Build a `kafka` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     access = _access(given)
     given.check_keys_and_secrets(_NAMES, (*TLS_PARAMETERS, "username", "password"), _UNSUPPORTED)
     topic = given.get_str("topic")

@@ -25,6 +25,8 @@ _LATEST: Final = -1
 
 @dataclass(frozen=True)
 class KafkaConnectionConfig:
+    """The bootstrap servers and the TLS and SASL settings for connecting to a Kafka cluster."""
+
     bootstrap: Sequence[Address]
     tls: TriggerTls | None = None
     mechanism: str = ""

@@ -13,6 +13,8 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Metric
 
 @dataclass(frozen=True)
 class PartitionOffsets:
+    """A Kafka partition's end offset and the offset that a consumer group has committed in it."""
+
     topic: str
     number: int
     committed: int
@@ -21,6 +23,7 @@ class PartitionOffsets:
 
     @property
     def key(self) -> str:
+        """The partition's identifier, in the form `topic/number`."""
         return f"{self.topic}/{self.number}"
 
 

@@ -32,6 +32,8 @@ _NAMES: Final = (
 
 @dataclass(frozen=True)
 class MetricsApiTrigger:
+    """A trigger that scales on a number extracted from an HTTP response."""
+
     server: http_source.HttpSource
     request_path: str = field(repr=False)
     """The request path, including the query string."""
@@ -41,6 +43,9 @@ class MetricsApiTrigger:
     """A key of AGGREGATIONS if all endpoints are queried, or empty to send a single request."""
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Fetch the metric over HTTP and return it as a single reading, aggregated over the Service's endpoints if
+        configured.
+        """
         if not self.aggregation:
             return [self.goal.make_reading(self.extract_value(await self.server.get(reach, self.request_path)))]
         seats = asyncio.Semaphore(MAX_CONCURRENT_REQUESTS)
@@ -61,6 +66,7 @@ class MetricsApiTrigger:
 
 
 def parse(given: TriggerParameters) -> MetricsApiTrigger:
+    """Build a `metrics-api` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys_and_secrets(_NAMES, http_source.AUTH_PARAMETERS)
     url = http_source.parse_url_parameter(given, "url")
     headers, query = http_source.build_auth_headers(given, url, ("apiKey", *http_source.AUTH_MODES)), url.query

@@ -51,7 +51,10 @@ _THREADS: Final = ThreadPoolExecutor(32, "mysql")
 
 @dataclass(frozen=True)
 class MysqlTrigger(DatabaseTrigger):
+    """A trigger that scales on the number that a MySQL or MariaDB query returns."""
+
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Run the trigger's SQL query and return its result as a single reading."""
         endpoint = reach.services.resolve(self.host, self.port)
         async with guard_server_call(f"{self.host}:{self.port}"):
             row = await asyncio.get_running_loop().run_in_executor(_THREADS, self._first_row, *endpoint)
@@ -85,6 +88,7 @@ class MysqlTrigger(DatabaseTrigger):
 
 
 def parse(given: TriggerParameters) -> MysqlTrigger:
+    """Build a `mysql` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys_and_secrets(_NAMES, TLS_PARAMETERS)
     if text := given.get_str("connectionString"):
         found = _DSN.fullmatch(text)

@@ -42,7 +42,7 @@ class TriggerReadings:
 
 @dataclass
 class _ObjectState:
-    """The state kept for one object between polls, by trigger index."""
+    """The state that the triggers of one ScaledObject or ScaledJob keep between polls, by trigger index."""
 
     version: tuple[str, int]
     memories: dict[int, dict[str, int]] = field(default_factory=dict)

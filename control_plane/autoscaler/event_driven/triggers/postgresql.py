@@ -38,9 +38,12 @@ _PAIR: Final = re.compile(r"\s*(\w+)\s*=\s*(?:'((?:[^'\\]|\\.)*)'|((?:[^\s\\]|\\
 
 @dataclass(frozen=True)
 class PostgresTrigger(DatabaseTrigger):
+    """A trigger that scales on the number that a PostgreSQL query returns."""
+
     settings: Mapping[str, str]
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Run the trigger's SQL query and return its result as a single reading."""
         endpoint = reach.services.resolve(self.host, self.port)
         async with guard_server_call(f"{self.host}:{self.port}"):
             connection = await self._connect(*endpoint)
@@ -70,6 +73,7 @@ class PostgresTrigger(DatabaseTrigger):
 
 
 def parse(given: TriggerParameters) -> PostgresTrigger:
+    """Build a `postgresql` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys_and_secrets(_NAMES, TLS_PARAMETERS)
     name = "connection" if given.get_str("connection") else "host"
     keywords = _parse_connection_string(given) if name == "connection" else _keywords_from_metadata(given)

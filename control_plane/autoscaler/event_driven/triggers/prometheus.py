@@ -18,6 +18,8 @@ from argosy.wire.prometheus import PrometheusClient, PrometheusError
 
 @dataclass(frozen=True)
 class PrometheusTrigger:
+    """A trigger that scales on the number that a PromQL query returns."""
+
     server: http_source.HttpSource
     path: str
     query: str
@@ -28,6 +30,7 @@ class PrometheusTrigger:
     """True if an empty or non-numeric result counts as 0 instead of failing."""
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Run the trigger's PromQL query and return its result as a single reading."""
         server = self.server
         url = server.origin(reach.services.resolve(server.host, server.port)) + self.path
         prometheus = PrometheusClient(reach.http, url, server.credentials(), timeout_s=server.timeout_s)
@@ -45,6 +48,7 @@ class PrometheusTrigger:
 
 
 def parse(given: TriggerParameters) -> PrometheusTrigger:
+    """Build a `prometheus` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys(
         ("serverAddress", "query", "threshold", "activationThreshold", "namespace", "queryParameters"),
         keda_only=(

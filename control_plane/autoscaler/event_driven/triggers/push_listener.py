@@ -25,7 +25,9 @@ MIN_WAKE_INTERVAL_S: Final = 1.0
 
 
 class PushListener:
-    """Keeps a stream to the scaler open from construction until `stop` is called."""
+    """Listens on a gRPC stream for the activity that an `external-push` trigger's server reports, until `stop` is
+    called.
+    """
 
     def __init__(self, trigger: ExternalTrigger, reach: PollContext, wake: Callable[[float], None]) -> None:
         """Start listening. `wake(seconds)` schedules a poll within that time."""

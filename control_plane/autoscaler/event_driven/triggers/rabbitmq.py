@@ -59,6 +59,8 @@ _OF_CONNECTION: Final = ("heartbeat", "connection_timeout", "channel_max")
 
 @dataclass(frozen=True)
 class AmqpTrigger:
+    """A trigger that scales on the length of one RabbitMQ queue, which it reads over AMQP."""
+
     host: str
     port: int
     vhost: str
@@ -69,6 +71,7 @@ class AmqpTrigger:
     tls: TriggerTls | None
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Connect to RabbitMQ and return the queue's message count as a single reading."""
         import aiormq
         from yarl import URL
 
@@ -102,6 +105,10 @@ class AmqpTrigger:
 
 @dataclass(frozen=True)
 class ManagementApiTrigger:
+    """A trigger that scales on RabbitMQ queue lengths or message rates, which it reads from the HTTP management
+    API.
+    """
+
     server: http_source.HttpSource
     request_path: str
     """The API path of one queue, or of a queue list together with its query string."""
@@ -113,6 +120,9 @@ class ManagementApiTrigger:
     """The key of OPERATIONS that combines a list of queues, or empty for a single queue."""
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Fetch the queue statistics from RabbitMQ and return the metric for the trigger's `mode` as a single
+        reading.
+        """
         body = await self.server.get(reach, self.request_path)
         try:
             found = orjson.loads(body)
@@ -160,6 +170,9 @@ class ManagementApiTrigger:
 
 
 def parse(given: TriggerParameters) -> AmqpTrigger | ManagementApiTrigger:
+    """Build a `rabbitmq` trigger for the protocol of its `host` URL. Raises InvalidTriggerError if a parameter is
+    invalid.
+    """
     given.check_keys_and_secrets(_NAMES, TLS_PARAMETERS, _UNSUPPORTED)
     protocol = given.get_enum("protocol", "auto", "amqp", "http")
     schemes = ("amqp", "amqps", "http", "https") if protocol == "auto" else (protocol, f"{protocol}s")

@@ -23,6 +23,8 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True)
 class RedisTrigger:
+    """A trigger that scales on the length of a Redis list, set, sorted set or hash."""
+
     host: str
     port: int
     list_name: str
@@ -34,12 +36,14 @@ class RedisTrigger:
     tls: TriggerTls | None = None
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
+        """Return the length of the trigger's Redis key as a single reading."""
         host, port = reach.services.resolve(self.host, self.port)
         async with guard_server_call(f"{self.host}:{self.port}"):
             return [self.goal.make_reading(await fetch_key_length(self, host, port))]
 
 
 def parse(given: TriggerParameters) -> RedisTrigger:
+    """Build a `redis` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys(
         ("address", "listName", "listLength", "activationListLength", "databaseIndex", "username"),
         keda_only=("addresses", "host", "hosts", "port", "ports", "password", "enableTLS", "unsafeSsl"),

@@ -26,6 +26,8 @@ UTILIZATION_TYPE: Final = "Utilization"
 
 @dataclass(frozen=True)
 class ResourceTrigger:
+    """A trigger that scales on the CPU or memory usage of a workload's pods, as an HPA does."""
+
     resource: str
     container: str
     target_percent: int | None
@@ -59,6 +61,7 @@ class ResourceTrigger:
 
 
 def parse(given: TriggerParameters) -> ResourceTrigger:
+    """Build a `cpu` or `memory` trigger from its parameters. Raises InvalidTriggerError if they are invalid."""
     given.check_keys(("value", "containerName", "type"))
     text, container = given.require("value"), given.get_str("containerName")
     resource, kind = str(given.trigger["type"]), given.trigger.get("metricType") or given.get_str("type")

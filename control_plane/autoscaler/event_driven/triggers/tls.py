@@ -26,6 +26,7 @@ class TriggerTls:
 
     @property
     def has_certificates(self) -> bool:
+        """Whether a CA certificate or a client certificate is set."""
         return bool(self.ca or self.certificate)
 
 

@@ -42,6 +42,8 @@ FORGET_REMOVED_S: Final = 900.0
 
 
 class ScaleDownActuator:
+    """Taints unneeded nodes, starts their removal when it is due, and tracks the removals in progress."""
+
     def __init__(self, owner: Controller[Config], provider: NodeProvider) -> None:
         """Use the informers, writers and event recorder of the `owner` controller."""
         self._owner = owner
@@ -58,6 +60,7 @@ class ScaleDownActuator:
         """The time until which scale-down is paused, by group. The key "" pauses all groups."""
 
     def is_being_removed(self, node: str) -> bool:
+        """Return whether the named node is being removed, or was deleted but is still listed."""
         return node in self._removing
 
     def instances_being_removed(self) -> dict[str, bool]:
@@ -65,7 +68,7 @@ class ScaleDownActuator:
         return {item.instance: name in self._removed_s for name, item in self._removing.items()}
 
     def reset_unneeded_timers(self) -> None:
-        """Reset the timers of all unneeded nodes."""
+        """Forget how long each node has been unneeded, so that the wait before its removal starts again."""
         self._unneeded.update({}, 0.0)
 
     def pause_scale_down(self, groups: Iterable[str], until_s: float) -> None:
@@ -87,6 +90,7 @@ class ScaleDownActuator:
                     log.warning("cannot remove taint", node=meta.name(node), error=error.message)
 
     async def close(self) -> None:
+        """Cancel the node removals in progress and wait for their tasks to end."""
         for task in self._removals.values():
             task.cancel()
         await asyncio.gather(*self._removals.values(), return_exceptions=True)

@@ -38,6 +38,8 @@ class BlockingReason(Enum):
 
 @dataclass(frozen=True)
 class BlockingPod:
+    """A pod that prevents its node from being removed, with the reason."""
+
     pod: JsonObject
     reason: BlockingReason
 
@@ -55,6 +57,7 @@ class DrainPlan:
 
     @property
     def is_empty(self) -> bool:
+        """Whether the node counts as empty: no pod blocks its removal, needs rescheduling or must be waited for."""
         return self.blocking is None and not self.pods and not self.pods_to_await
 
 
@@ -76,6 +79,7 @@ class PdbTracker:
             self._selectors.setdefault(meta.namespace(budget), []).append((key, selector))
 
     def matching_pdbs(self, pod: JsonObject) -> list[str]:
+        """Return the keys of the PodDisruptionBudgets that select the pod."""
         labels = meta.labels(pod)
         return [key for key, selector in self._selectors.get(meta.namespace(pod), ()) if selector.matches(labels)]
 
@@ -92,6 +96,7 @@ class PdbTracker:
         return None
 
     def record_evictions(self, pods: Iterable[JsonObject]) -> None:
+        """Deduct the planned eviction of each pod from the disruptions that its PDBs allow."""
         for pod in pods:
             for key in self.matching_pdbs(pod):
                 self._left[key] -= 1
@@ -165,10 +170,12 @@ def has_local_storage(pod: JsonObject) -> bool:
 
 
 def is_finished(pod: JsonObject) -> bool:
+    """Return whether the pod's phase is Succeeded or Failed."""
     return meta.status(pod).get("phase") in ("Succeeded", "Failed")
 
 
 def is_mirror(pod: JsonObject) -> bool:
+    """Return whether the pod is the mirror pod of a static pod."""
     return meta.is_mirror(pod)
 
 
@@ -179,5 +186,6 @@ def should_evict_daemon_pod(pod: JsonObject, default: bool) -> bool:
 
 
 def is_daemon_pod(pod: JsonObject) -> bool:
+    """Return whether the pod is controlled by a DaemonSet or is annotated to be treated as if it were."""
     owner = meta.controller_of(pod) or {}
     return owner.get("kind") == "DaemonSet" or meta.annotations(pod).get(DAEMONSET_POD_ANNOTATION) == "true"

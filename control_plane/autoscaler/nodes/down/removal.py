@@ -59,7 +59,7 @@ async def remove_nodes(removals: Sequence[NodeRemoval], provider: NodeProvider) 
 
 
 class NodeRemoval:
-    """The steps that remove one node."""
+    """The removal of one unneeded node, which taints and drains the node and reports the outcome in Events."""
 
     def __init__(
         self,
@@ -95,6 +95,7 @@ class NodeRemoval:
         await self._wait_for_delay_annotations()
 
     async def abort(self, message: str) -> None:
+        """Give up removing the node: record `message` in a Warning event and remove the node's deletion taint."""
         item, kind = self.item, "delete empty" if self.item.drain_plan.is_empty else "drain and delete"
         self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")
         log.warning("cannot remove node", node=item.name, error=message)
@@ -111,6 +112,7 @@ class NodeRemoval:
         self._recorder.event(self._log_object, "Normal", reason, text)
 
     def report_success(self) -> None:
+        """Record the Events which say that the node was removed."""
         item = self.item
         self._recorder.event(item.node, "Normal", "ScaleDown", "node removed by cluster autoscaler")
         if item.drain_plan.is_empty:

@@ -45,6 +45,8 @@ class UnneededNode:
 
 @dataclass
 class ScaleDownPlan:
+    """The nodes that scale-down found to be unneeded, and the reason why each other node must stay."""
+
     unneeded: dict[str, UnneededNode] = field(default_factory=dict)
     unremovable: dict[str, str] = field(default_factory=dict)
     """The reason why each other node in a node group cannot be removed, by node name."""
@@ -193,6 +195,7 @@ class UnneededTracker:
         self.unneeded_since_s: dict[str, float] = {}
 
     def update(self, unneeded: Mapping[str, UnneededNode], now_s: float) -> None:
+        """Start a timer for each newly unneeded node, and drop the timers of nodes that are not in `unneeded`."""
         self.unneeded_since_s = {name: self.unneeded_since_s.get(name, now_s) for name in unneeded}
 
     def select_for_removal(

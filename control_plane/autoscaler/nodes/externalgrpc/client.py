@@ -60,13 +60,18 @@ class ExternalGrpcProvider:
         self._is_used = False
 
     def set_node_lookup(self, find: Callable[[str], JsonObject | None]) -> None:
+        """Set the function that finds a Node by its provider ID, which is used to describe nodes in deletion
+        requests.
+        """
         self._find_node = find
 
     async def refresh(self) -> None:
+        """Ask the external provider to refresh its view of the cloud."""
         await self._call("Refresh", pb.Nothing(), pb.Nothing)
         self._is_used = True
 
     async def list_groups(self) -> Sequence[NodeGroup]:
+        """Fetch the node groups and their details from the external provider."""
         if self._gpu_label is None:
             self._gpu_label = (await self._optional("GPULabel", pb.Nothing(), pb.GpuLabel)).label
         listed = await self._call("NodeGroups", pb.Nothing(), pb.Groups)
@@ -101,13 +106,16 @@ class ExternalGrpcProvider:
             return None
 
     async def list_instances(self, group: str) -> Sequence[Instance]:
+        """Fetch the node group's instances from the external provider."""
         found = await self._call("NodeGroupNodes", pb.OfGroup(id=group), pb.Instances)
         return [messages.decode_instance(item) for item in found.instances]
 
     async def increase_size(self, group: str, count: int) -> None:
+        """Ask the external provider to add `count` nodes to the group."""
         await self._call("NodeGroupIncreaseSize", pb.Resize(id=group, delta=count), pb.Nothing)
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        """Ask the external provider to delete the group's instances whose IDs are in `names`."""
         nodes = [
             messages.encode_node(node) if (node := self._find_node(name)) else pb.Node(provider_id=name, name=name)
             for name in names
@@ -115,13 +123,16 @@ class ExternalGrpcProvider:
         await self._call("NodeGroupDeleteNodes", pb.DeleteNodes(id=group, nodes=nodes), pb.Nothing)
 
     async def decrease_target_size(self, group: str, count: int) -> None:
+        """Ask the external provider to lower the group's target size by `count`."""
         await self._call("NodeGroupDecreaseTargetSize", pb.Resize(id=group, delta=-count), pb.Nothing)
 
     async def node_price(self, node: JsonObject) -> float:
+        """Return the external provider's price for running the node for the next hour."""
         request = pb.NodePriceRequest(node=messages.encode_node(node), **messages.next_hour_range(self._clock.now()))
         return (await self._call("PricingNodePrice", request, pb.Price)).price
 
     async def pod_price(self, pod: JsonObject) -> float:
+        """Return the external provider's price for running the pod for the next hour."""
         data = messages.encode_object(pod, "Pod")
         request = pb.PodPriceRequest(pod=data, older_pod=data, **messages.next_hour_range(self._clock.now()))
         return (await self._call("PricingPodPrice", request, pb.Price)).price

@@ -17,6 +17,8 @@ _HOST_AND_PORT: Final = re.compile(r"(?:\[[^\]]+\]|[^:/\s]+):(\d{1,5})")
 
 @dataclass(frozen=True)
 class CloudConfig:
+    """The address, TLS settings and request timeout for connecting to an externalgrpc provider."""
+
     address: str
     tls: Tls | None
     timeout_s: float

@@ -39,10 +39,12 @@ _TIMED_OPTIONS: Final = ("scale_down_unneeded_time", "scale_down_unready_time", 
 
 
 def instance_id(instance: Instance) -> str:
+    """Return the instance's ID in the externalgrpc protocol: its provider ID, or else its name."""
     return instance.provider_id or instance.name
 
 
 def encode_instance(instance: Instance) -> pb.Instance:
+    """Convert an instance, with its state and any creation error, to an externalgrpc message."""
     status = pb.InstanceStatus(state=_STATES[instance.state])
     if instance.error_class is not None:
         is_other = instance.error_class is InstanceErrorClass.OTHER
@@ -53,6 +55,7 @@ def encode_instance(instance: Instance) -> pb.Instance:
 
 
 def decode_instance(item: pb.Instance) -> Instance:
+    """Convert an externalgrpc message to an instance whose name and provider ID are both the message's ID."""
     instance = Instance(item.id, _STATES_READ.get(item.status.state, InstanceState.RUNNING), item.id)
     error = item.status.error
     if not error.code:
@@ -66,6 +69,7 @@ def decode_instance(item: pb.Instance) -> Instance:
 
 
 def encode_node(node: JsonObject) -> pb.Node:
+    """Convert a Node to an externalgrpc message that has only its name, provider ID, labels and annotations."""
     return pb.Node(
         provider_id=meta.spec(node).get("providerID") or "",
         name=meta.name(node),
@@ -124,6 +128,7 @@ def next_hour_range(now_s: float) -> dict[str, Any]:
 
 
 def price_request_hours(request: pb.NodePriceRequest | pb.PodPriceRequest) -> float:
+    """Return the length in hours of the period that a price request asks about."""
     start, end = (request.start, request.end) if request.HasField("end") else (request.older_start, request.older_end)
     return (_seconds(end) - _seconds(start)) / HOUR_S
 

@@ -52,6 +52,7 @@ async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls
 
 
 def build_grpc_methods(provider: NodeProvider) -> Methods:
+    """Return the gRPC method handlers that serve `provider` over the externalgrpc protocol."""
     service = _Service(provider)
     handlers: dict[str, tuple[type[Message], Callable[[Any], Awaitable[Message]]]] = {
         "Refresh": (pb.Nothing, service.refresh),
