@@ -146,6 +146,7 @@ def _managers(
 
 
 async def main(config: Config) -> None:
+    """Build the kubelet for a real node, and run it and its servers until a signal stops it."""
     host, network = real_host(), Http2Network()
     tls = Tls.load(config.ca, config.certificate, config.key) if config.ca else None
     calls = ApiCallMetrics(host.clock)

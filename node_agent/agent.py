@@ -68,6 +68,10 @@ SHUTDOWN_REPORT_TIMEOUT_S = 3.0
 
 
 class NodeAgent:
+    """The kubelet of one node. It runs the node's pods, maintains its Node object and lease, and configures its pod
+    network.
+    """
+
     def __init__(
         self,
         config: Config,

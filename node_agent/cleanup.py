@@ -122,6 +122,7 @@ def render_port_mapping_removal(saved: str, network: str = NETWORK_NAME) -> str:
 
 
 def main() -> None:
+    """Remove the node's network setup. If any step fails, print the errors and exit with a failure status."""
     problems = asyncio.run(clean_up_network())
     if problems:
         sys.exit("\n".join(problems))

@@ -25,6 +25,8 @@ def _id_count(text: str) -> int:
 
 @dataclass(frozen=True)
 class Config:
+    """The kubelet's settings, each of which is a command-line flag."""
+
     node_name: str = option(help="name of the Node object; the certificate's user is system:node:NAME")
     node_ip: str = option(help="IP addresses of the node, comma-separated; the first is the primary")
     api_servers: tuple[str, ...] = option(help="gRPC addresses of the API servers, host:port,…")
@@ -199,4 +201,5 @@ class Config:
 
     @property
     def node_ips(self) -> tuple[str, ...]:
+        """The node's IP addresses, split from the comma-separated `node_ip` setting."""
         return tuple(part for part in self.node_ip.split(",") if part)

@@ -58,6 +58,7 @@ class Service:
     exit: str = ""
 
     def to_status(self) -> dict[str, object]:
+        """Return the supervised process's name, PID, restart count and last exit, for the node's status file."""
         return {"name": self.name, "pid": self.pid, "restarts": self.restarts, "exit": self.exit}
 
 
@@ -280,6 +281,7 @@ def supervise(init: Init) -> None:
 
 
 def main() -> None:
+    """Supervise the services listed in the JSON file that the first command-line argument names."""
     init = load_services(sys.argv[1])
     init.fork_services = "argosy.node_agent.agent" in sys.modules
     supervise(init)

@@ -20,6 +20,10 @@ NO_NUMA_NODE: Final = -1
 
 @dataclass(frozen=True)
 class DeviceAllocation:
+    """The devices of one resource that a container was given, and the device plugin's response to the Allocate
+    call.
+    """
+
     devices: Mapping[str, NumaNodeSet]
     """The NUMA nodes of each device, by device ID."""
     allocate_response: bytes | None

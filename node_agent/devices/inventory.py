@@ -15,6 +15,8 @@ DeviceIds = frozenset[str]
 
 @dataclass(frozen=True)
 class Device:
+    """The health and NUMA nodes of one device that a device plugin advertises."""
+
     healthy: bool
     numa_nodes: NumaNodeSet = frozenset()
     """The device's NUMA nodes; empty if the plugin reports no topology."""

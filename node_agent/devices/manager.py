@@ -28,6 +28,8 @@ if TYPE_CHECKING:
 
 
 class DeviceManager:
+    """Allocates the devices that device plugins advertise to containers, and tracks which container holds each."""
+
     def __init__(self, directory: str, network: Network, clock: Clock, on_change: Callable[[str], None]) -> None:
         """Create the manager. `on_change` is called with a resource's name when its plugin or devices change."""
         self.plugins = DevicePlugins(directory, network, clock, on_change)
@@ -142,6 +144,7 @@ class DeviceManager:
     # Container start
 
     def container_allocations(self, pod_uid: str, container_name: str) -> dict[str, DeviceAllocation]:
+        """Return the devices allocated to the container, by resource name."""
         return self.pod_devices.get(pod_uid, {}).get(container_name, {})
 
     def allocate_responses(self, pod_uid: str, container_name: str) -> list[bytes]:
@@ -214,6 +217,9 @@ class DeviceManager:
         return "Healthy" if source.devices[name].healthy else "Unhealthy"
 
     def to_checkpoint(self) -> JsonObject:
+        """Return the device allocations and each resource's usable devices, in the layout of upstream's checkpoint
+        file.
+        """
         return allocation.encode_checkpoint(
             self.pod_devices, {resource: each.usable_devices for resource, each in self.plugins.resources.items()}
         )

@@ -36,6 +36,9 @@ class PluginClient:
         self._options = pb.DevicePluginOptions()
 
     async def connect(self) -> None:
+        """Fetch the device plugin's options, retrying a limited number of times while it is unavailable. Raises
+        UnexpectedAdmissionError on failure.
+        """
         for left in reversed(range(MAX_CONNECT_ATTEMPTS)):
             try:
                 self._options = await self._call("GetDevicePluginOptions", pb.Empty(), pb.DevicePluginOptions)
@@ -91,6 +94,7 @@ class PluginClient:
         return response.container_responses[0].SerializeToString()
 
     async def pre_start(self, ids: Iterable[str]) -> None:
+        """Call PreStartContainer for the devices with these IDs, if the device plugin requires that call."""
         if not self._options.pre_start_required:
             return
         request = pb.PreStartContainerRequest(devices_ids=ids)

@@ -109,6 +109,7 @@ class DevicePlugins:
         return b""
 
     def validate(self, plugin: PluginInfo) -> None:
+        """Raise PluginError unless the device plugin supports our API version and names a valid extended resource."""
         from argosy.kinds.resource_lists import is_extended_resource
 
         if API_VERSION not in plugin.versions:
@@ -141,6 +142,7 @@ class DevicePlugins:
         log.info("device plugin registered", resource=plugin.name, endpoint=plugin.endpoint)
 
     async def deregister(self, plugin: PluginInfo) -> None:
+        """Mark the device plugin's resource as disconnected, unless a plugin at another endpoint has replaced it."""
         source = self.resources.get(plugin.name)
         if source is not None and source.client is not None and source.client.endpoint == plugin.endpoint:
             self._following[plugin.name].cancel()

@@ -33,10 +33,13 @@ class ClaimRecord:
 
     @property
     def key(self) -> str:
+        """The ResourceClaim's `namespace/name`."""
         return f"{self.namespace}/{self.name}"
 
 
 class ClaimCheckpoint:
+    """The persistent record of the ResourceClaims that DRA drivers may have prepared on this node."""
+
     def __init__(self, store: CheckpointStore) -> None:
         self._store = store
         self.records: dict[str, ClaimRecord] = {}

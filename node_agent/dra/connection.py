@@ -30,6 +30,10 @@ def _code_name(code: Code) -> str:
 
 
 class DriverConnection:
+    """A gRPC client for one process of a DRA driver, which prepares and unprepares claims and reports device
+    health.
+    """
+
     def __init__(self, driver: str, service: str, channel: Channel, clock: Clock, calls: Histogram) -> None:
         """Create the client. `service` is the name that the driver registered, such as `v1.DRAPlugin`."""
         self.driver = driver

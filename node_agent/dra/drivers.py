@@ -88,6 +88,7 @@ class DriverRegistry:
         return [connection for (name, _), (connection, _) in self._connections.items() if name == driver]
 
     def validate(self, plugin: PluginInfo) -> None:
+        """Raise PluginError if the DRA driver's name is invalid or it offers no supported gRPC service."""
         where = f"DRA driver plugin {plugin.name} at endpoint {plugin.endpoint}"
         if field_selectors.escape_value(plugin.name) != plugin.name or not plugin.name:
             raise PluginError(f"{where}: invalid driver name")
@@ -98,6 +99,9 @@ class DriverRegistry:
             )
 
     async def register(self, plugin: PluginInfo) -> None:
+        """Record the DRA driver on disk, connect to it and start watching its devices' health. Raises PluginError if
+        the endpoint is already registered or the record cannot be written.
+        """
         from argosy.node_agent.dra.connection import DriverConnection  # Lazy: most nodes never need its messages.
 
         if (plugin.name, plugin.endpoint) in self._connections:
@@ -117,6 +121,9 @@ class DriverRegistry:
         self._on_registered()
 
     async def deregister(self, plugin: PluginInfo) -> None:
+        """Close the connection to this endpoint of a DRA driver, and stop watching the device health that it
+        reports.
+        """
         connection, watch = self._connections.pop((plugin.name, plugin.endpoint))
         watch.cancel()
         self._update_slice_cleanup(plugin.name)

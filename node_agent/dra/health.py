@@ -17,16 +17,23 @@ HEALTH_UNKNOWN: Final = "Unknown"
 
 
 class HealthReport(NamedTuple):
+    """A device's health as its DRA driver reported it, with an optional message."""
+
     health: str
     message: str = ""
 
 
 class DeviceHealth:
+    """Holds the latest health report for each DRA device until the report expires."""
+
     def __init__(self, on_change: Callable[[DeviceId], None]) -> None:
         self._changed = on_change
         self._reports: dict[DeviceId, tuple[HealthReport, asyncio.TimerHandle]] = {}
 
     def record_report(self, device: DeviceId, report: HealthReport, timeout_s: int) -> None:
+        """Store a device's health report for `timeout_s` seconds, or for a default time if that is not positive.
+        Reports for new devices are ignored once `MAX_DEVICES` are tracked.
+        """
         before = self._reports.get(device)
         if before is not None:
             before[1].cancel()
@@ -42,11 +49,13 @@ class DeviceHealth:
             self._changed(device)
 
     def forget(self, device: DeviceId) -> None:
+        """Discard the device's health report."""
         if (before := self._reports.pop(device, None)) is not None:
             before[1].cancel()
             self._changed(device)
 
     def forget_driver(self, driver: str) -> None:
+        """Discard the health reports of all devices of a DRA driver."""
         for device in [device for device in self._reports if device[0] == driver]:
             self.forget(device)
 

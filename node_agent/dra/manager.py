@@ -29,6 +29,10 @@ from argosy.scheduling.devices import claims
 
 
 class DraManager(ClaimPreparer):
+    """Has DRA drivers prepare a ResourceClaim's devices for its first pod on this node, and unprepare them after its
+    last.
+    """
+
     def __init__(
         self,
         node_name: str,
@@ -116,6 +120,9 @@ class DraManager(ClaimPreparer):
             self._prepared.add(record.key)
 
     async def unprepare(self, pod_uid: str) -> None:
+        """Remove the pod from its ResourceClaims' records, and have the DRA drivers unprepare the claims that no
+        other pod here uses.
+        """
         self._waiting.discard(pod_uid)
         if not self.has_prepared_claims(pod_uid):
             return
@@ -157,6 +164,9 @@ class DraManager(ClaimPreparer):
             self._wake(uid)
 
     def has_prepared_claims(self, pod_uid: str) -> bool:
+        """Return whether the checkpoint lists any ResourceClaim for the pod, which a DRA driver may therefore have
+        prepared.
+        """
         return bool(self._checkpoint.records_for_pod(pod_uid))
 
     def pod_uids(self) -> list[str]:
@@ -170,6 +180,9 @@ class DraManager(ClaimPreparer):
     # Containers' devices
 
     def claims_for_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
+        """Return the container's ResourceClaims that are prepared on this node, each with the devices that the
+        container uses.
+        """
         requests: dict[str, list[str]] = {}
         for _, name, request in _uses(pod, container):
             requests.setdefault(name, []).append(request)
@@ -181,6 +194,9 @@ class DraManager(ClaimPreparer):
         ]
 
     def cdi_devices(self, pod: JsonObject, container: JsonObject) -> list[str]:
+        """Return the CDI names of the container's DRA devices. Raises ClaimError if one of its ResourceClaims is not
+        prepared.
+        """
         for _, name, _ in _uses(pod, container):
             if self._record(pod, name) is None:
                 raise ClaimError(f"ResourceClaim {name} is not prepared on this node")

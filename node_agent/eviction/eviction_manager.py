@@ -41,6 +41,10 @@ POD_CLEANUP_POLL_INTERVAL_S = 0.5
 
 
 class EvictionManager:
+    """Keeps the node from running out of memory, disk or PIDs by reclaiming unused resources and then evicting
+    pods.
+    """
+
     def __init__(
         self, config: Config, context: PodContext, registration: NodeStatusManager, facts: MachineInfoProvider
     ) -> None:
@@ -59,7 +63,7 @@ class EvictionManager:
         self._collected_s = context.host.clock.monotonic()
 
     async def run(self, workers: Mapping[str, PodWorker]) -> None:
-        """Monitor the thresholds and collect images until cancelled."""
+        """Monitor the eviction thresholds and garbage-collect unused images until cancelled."""
         while True:
             await asyncio.sleep(self._config.eviction_monitoring_period_s)
             try:
@@ -159,7 +163,9 @@ class EvictionManager:
     # Images
 
     async def _collect_images(self, workers: Collection[PodWorker]) -> None:
-        """Collect unused images once per GC period, before the node comes under disk pressure."""
+        """Garbage-collect unused images once per GC period, so that they are deleted before the node comes under disk
+        pressure.
+        """
         now_s = self._context.host.clock.monotonic()
         if now_s - self._collected_s < self._config.image_gc_period_s:
             return

@@ -62,6 +62,7 @@ class ImageRecords:
 
 
 def is_used(image: Image, names: set[str]) -> bool:
+    """Return whether `names` contains the image's ID or one of its tags or digests."""
     return bool({image.id, *image.tags, *image.digests} & names)
 
 

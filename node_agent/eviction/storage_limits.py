@@ -78,11 +78,13 @@ def find_exceeded_limit(pod: JsonObject, usage: StorageUsage) -> tuple[str, str]
 
 
 class StorageLimitEnforcer:
+    """Evicts the pods that exceed an emptyDir size limit or an ephemeral-storage limit."""
+
     def __init__(self, context: PodContext) -> None:
         self._context = context
 
     async def run(self, workers: Mapping[str, PodWorker]) -> None:
-        """Check the limits periodically until cancelled."""
+        """Periodically evict the pods that exceed their emptyDir or ephemeral-storage limits, until cancelled."""
         while True:
             await asyncio.sleep(CHECK_INTERVAL_S)
             try:

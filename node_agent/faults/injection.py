@@ -45,5 +45,6 @@ class HollowInjector:
     """Rejects every injection, because a hollow node has no processes or network to apply them to."""
 
     async def apply(self, injections: list[Injection]) -> dict[str, str]:
+        """Apply nothing, and return a "not supported" error message for every injection, by ID."""
         reason = "is not supported on a hollow node, which runs no containers; use kill, containerKill or failure"
         return {each.id: f"{next(iter(each.effects))} {reason}" for each in injections}

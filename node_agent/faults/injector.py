@@ -110,6 +110,9 @@ class FaultInjector:
 
 
 def main(directory: str) -> None:
+    """Detach from the kubelet and apply the faults that it sends on stdin, then undo them all on exit. `directory`
+    holds the journal of frozen containers, and is locked so that only one injector runs at a time.
+    """
     # Leave the kubelet's process tree. Pausing the kubelet must not stop the packets that pass through here.
     if os.fork():
         os._exit(0)

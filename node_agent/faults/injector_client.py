@@ -28,12 +28,19 @@ class _Connection:
 
 
 class InjectorClient:
+    """The kubelet's client for the fault injector process, which it starts for the first PodFault and stops after the
+    last.
+    """
+
     def __init__(self, directory: str) -> None:
         """Create the client. The injector keeps its journal in `directory`."""
         self._directory = directory
         self._connection: _Connection | None = None
 
     async def apply(self, injections: list[Injection]) -> dict[str, str]:
+        """Have the fault injector process make exactly these injections active, and return an error message for each
+        that failed, by ID. Raises OSError if the process exits, does not respond or cannot undo its effects.
+        """
         # A journal without a process was left by an injector that was killed. A new one undoes its effects.
         if not injections and self._connection is None and not self._has_journal():
             return {}

@@ -51,6 +51,8 @@ class _Plan:
 
 
 class PodFaultManager:
+    """Applies PodFaults to this node's pods, and reports the results in each PodFault's status."""
+
     def __init__(
         self,
         context: PodContext,

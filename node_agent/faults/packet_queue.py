@@ -28,6 +28,8 @@ _MAX_MESSAGE_BYTES: Final = 1 << 17
 
 
 class PacketQueue:
+    """A netfilter queue (NFQUEUE), in which the kernel holds packets until this process accepts or drops them."""
+
     def __init__(self) -> None:
         """Bind the queue. The kernel then splits large segments and completes checksums. Raises OSError."""
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)

@@ -52,7 +52,9 @@ class PacketRelay:
         return [self._held[0][0]] if self._held else []
 
     def apply(self, injections: list[Injection]) -> dict[str, str]:
-        """Make exactly these injections active, and return the errors by ID."""
+        """Make exactly these network and DNS faults active, and return an error message for each that failed, by
+        injection ID.
+        """
         if injections == self._applied:
             return {}
         self._applied = None
@@ -72,7 +74,7 @@ class PacketRelay:
         return {}
 
     def pump(self) -> None:
-        """Decide the fate of newly queued packets, and release those that are due."""
+        """Apply the active faults to newly queued packets, and release the delayed packets whose time has come."""
         if self._queue is None:
             return
         for packet_id, data in self._queue.receive():

@@ -45,6 +45,7 @@ class Packet:
 
     @property
     def header_bytes(self) -> int:
+        """The length of the packet's IP header in bytes, not counting IPv6 extension headers."""
         return 40 if self.is_ipv6 else (self.data[0] & 15) * 4
 
 
@@ -82,7 +83,7 @@ class Shaper:
         self._since_reordered = 0
 
     def shape(self, packet: Packet) -> None:
-        """Apply the effects to a packet."""
+        """Apply this network fault to a packet, by recording on it whether to delay, drop or otherwise disturb it."""
         if "dnsError" in self._effects:
             packet.data = dns_responses.falsify(packet.data, packet.header_bytes, self.injection, self._rng)
         if "partition" in self._effects or self._strikes("loss") or not self._transmit(packet):

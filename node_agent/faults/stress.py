@@ -28,6 +28,8 @@ class _Run:
 
 
 class StressWorkers:
+    """Runs processes that use CPU time or memory inside containers' cgroups, for PodFaults that stress them."""
+
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._runs: dict[str, _Run] = {}

@@ -53,6 +53,10 @@ class AddressBlock:
 
 
 class HollowServer:
+    """Serves the kubelet API of all hollow nodes in a process on one socket. A request's destination address selects
+    the node.
+    """
+
     def __init__(
         self,
         addresses: AddressBlock,
@@ -83,6 +87,9 @@ class HollowServer:
         await self.server.run()
 
     async def handle_request(self, request: StatusRequest) -> StatusResponse:
+        """Authorize and answer a kubelet API request for the hollow node to whose address it was sent. The status is
+        404 for an unknown address and 503 for a powered-off node.
+        """
         try:
             name, agent = self._agents(request.local_address)
         except KeyError:

@@ -55,6 +55,8 @@ GC_ALLOCATION_THRESHOLD = 200_000
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of a process that runs hollow (simulated) nodes."""
+
     count: int = option(help="how many nodes: hollow-1, hollow-2, …")
     first_ip: str = option(help="IP addresses of the first node, one per IP family; later nodes count up from them")
     api_servers: tuple[str, ...] = option(help="gRPC addresses of the API servers, host:port,…")
@@ -172,6 +174,7 @@ class HollowVolumeDirectory:
     """A fake local-path directory whose volumes hold no data."""
 
     def path_for(self, claim: JsonObject) -> str:
+        """Return a made-up directory path for the PVC's volume."""
         return f"/hollow/pvc-{meta.uid(claim)}"
 
     def create(self, path: str) -> None:
@@ -189,6 +192,7 @@ class HollowVolumeDirectory:
     clear_pending = mark_pending
 
     def pending_paths(self) -> list[str]:
+        """Return no paths, since a hollow node creates no volume directories that could be left behind."""
         return []
 
 
@@ -202,6 +206,8 @@ def build_hollow_provisioner(names: frozenset[str], host: Host, client: Client) 
 
 
 def build_hollow_server(config: Config, nodes: Sequence[HollowNode], host: Host, client: Client) -> HollowServer:
+    """Build the one HTTPS server that serves the kubelet API of all these hollow nodes."""
+
     def agent_of(node: HollowNode) -> Callable[[], NodeAgent | None]:
         return lambda: node.agent
 
@@ -242,11 +248,13 @@ class ConcurrencyLimitedClient(Client):
         self._places = asyncio.Semaphore(MAX_CONCURRENT_API_CALLS)
 
     async def call(self, method: str, request: bytes, *, read: bool) -> Response:
+        """Make the API call once the number of calls in flight is below the limit."""
         async with self._places:
             return await super().call(method, request, read=read)
 
 
 async def main(config: Config) -> None:
+    """Connect to the API servers and run the hollow nodes until SIGTERM or SIGINT."""
     tls = Tls.load(config.ca, config.certificate, config.key) if config.ca else None
     client = ConcurrencyLimitedClient(Http2Network(), config.api_servers, tls)
     running = asyncio.create_task(run(config, real_host(), client))

@@ -29,10 +29,12 @@ class InformerView:
         return self._synced.is_set()
 
     def get(self, key: str) -> JsonObject | None:
+        """Return the cached object with this key, or None if it is missing or belongs to another view."""
         found = self._whole.informer.get(key)
         return found if found is not None and self._whole.index_value(found) == self._value else None
 
     def list(self) -> list[JsonObject]:
+        """Return the shared informer's cached objects that belong to this view."""
         return self._whole.informer.by_index(VIEW_INDEX, self._value)
 
     def add_handler(
@@ -42,6 +44,9 @@ class InformerView:
         updated: Callable[[JsonObject, JsonObject], None] | None = None,
         deleted: Callable[[JsonObject], None] | None = None,
     ) -> Handler:
+        """Register callbacks for changes to this view's objects. If the view has synced, `added` is called at once
+        for each existing object.
+        """
         handler = Handler(added, updated, deleted)
         self._handlers.append(handler)
         if self.has_synced and added is not None:
@@ -67,16 +72,19 @@ class InformerView:
     # Callbacks from the shared informer
 
     def on_add(self, obj: JsonObject) -> None:
+        """Pass a new object to every handler's `added` callback."""
         for handler in self._handlers:
             if handler.added is not None:
                 handler.added(obj)
 
     def on_update(self, old: JsonObject, new: JsonObject) -> None:
+        """Pass an object's old and new versions to every handler's `updated` callback."""
         for handler in self._handlers:
             if handler.updated is not None:
                 handler.updated(old, new)
 
     def on_delete(self, obj: JsonObject) -> None:
+        """Pass a deleted object to every handler's `deleted` callback."""
         for handler in self._handlers:
             if handler.deleted is not None:
                 handler.deleted(obj)
@@ -101,6 +109,7 @@ class SharedInformer:
         self._parts.setdefault(value, {})[part] = None
 
     def remove_view(self, value: str, part: InformerView) -> None:
+        """Stop delivering the events of the objects whose key is `value` to the view `part`."""
         del self._parts[value][part]
 
     def _added(self, obj: JsonObject) -> None:
@@ -122,9 +131,11 @@ class EmptyInformer:
     has_synced = False
 
     def get(self, key: str) -> JsonObject | None:
+        """Return None, since this informer caches nothing."""
         return None
 
     def list(self) -> list[JsonObject]:
+        """Return an empty list, since this informer caches nothing."""
         return []
 
     def add_handler(
@@ -134,6 +145,7 @@ class EmptyInformer:
         updated: Callable[[JsonObject, JsonObject], None] | None = None,
         deleted: Callable[[JsonObject], None] | None = None,
     ) -> Handler:
+        """Return a handler whose callbacks are never called."""
         return Handler(added, updated, deleted)
 
     async def wait_synced(self) -> None:
@@ -156,18 +168,23 @@ class SharedInformers:
         self._pod_faults = SharedInformer(build_pod_fault_informer(client, host), lambda _fault: "")
 
     def pods(self, node: str) -> AnyInformer:
+        """Return a view of the shared pod informer that shows only the pods bound to `node`."""
         return InformerView(self._pods, node)
 
     def nodes(self, node: str) -> AnyInformer:
+        """Return a view of the shared Node informer that shows only the Node named `node`."""
         return InformerView(self._nodes, node)
 
     def services(self) -> AnyInformer:
+        """Return a view of the shared informer for all Services."""
         return InformerView(self._services, "")
 
     def pod_faults(self) -> AnyInformer:
+        """Return a view of the shared informer for all PodFaults."""
         return InformerView(self._pod_faults, "")
 
     def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
+        """Return an empty informer, since hollow nodes fetch single objects on demand instead of watching them."""
         return EmptyInformer()
 
     def pod(self, key: str) -> JsonObject | None:

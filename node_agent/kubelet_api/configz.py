@@ -15,6 +15,7 @@ from argosy.objects.types import JsonObject
 
 
 def build_configz(config: Config) -> JsonObject:
+    """Return the body of the kubelet's `/configz` endpoint: its settings as a KubeletConfiguration."""
     address, _, port = config.listen.rpartition(":")
     return {
         "kubeletconfig": {

@@ -29,11 +29,17 @@ POD_SYNC_TIMEOUT_S: Final = 10.0
 class KnownPods(Protocol):
     """A source of the pods that are bound to this node."""
 
-    async def wait_synced(self) -> None: ...
+    async def wait_synced(self) -> None:
+        """Wait until the initial list of this node's pods has been loaded."""
+        ...
 
-    def get(self, namespace: str, name: str) -> JsonObject | None: ...
+    def get(self, namespace: str, name: str) -> JsonObject | None:
+        """Return the pod with this namespace and name, or None if it is not on this node."""
+        ...
 
-    def list(self) -> Sequence[JsonObject]: ...
+    def list(self) -> Sequence[JsonObject]:
+        """Return all pods that are bound to this node."""
+        ...
 
 
 class ContainerLister(Protocol):
@@ -72,6 +78,7 @@ class ContainerLookup:
         self._runtime = runtime
 
     async def list_pods(self) -> Sequence[JsonObject]:
+        """Return the pods bound to this node, first waiting until the kubelet has loaded them."""
         await self._wait_known()
         return self._pods.list()
 
@@ -93,6 +100,9 @@ class ContainerLookup:
         ]
 
     async def find_pod(self, namespace: str, name: str, uid: str = "") -> JsonObject:
+        """Return the named pod. Raises LookupFailure (404) if it is not on this node, or if `uid` is given and
+        differs.
+        """
         await self._wait_known()
         pod = self._pods.get(namespace, name)
         if pod is None or (uid and pod["metadata"].get("uid") != uid):

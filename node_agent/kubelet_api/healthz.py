@@ -17,6 +17,8 @@ MAX_RELIST_AGE_S: Final = 180.0
 
 
 class Healthz:
+    """The kubelet's `/healthz` check, which fails if listing the runtime's containers has not succeeded recently."""
+
     def __init__(self, relister: Relister, clock: Clock) -> None:
         self._relister = relister
         self._clock = clock
@@ -32,6 +34,8 @@ class Healthz:
         return 500, "[+]ping ok\n[-]syncloop failed: reason withheld\nhealthz check failed"
 
     def build_server(self, address: str) -> StatusServer:
+        """Build a plain HTTP server for `address` that serves only `/healthz`."""
+
         async def answer(request: StatusRequest) -> StatusResponse:
             if request.path != "/healthz":
                 return NOT_FOUND

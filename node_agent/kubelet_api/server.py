@@ -54,13 +54,24 @@ class ServerSettings(Protocol):
     """The part of the kubelet's config that the server reads."""
 
     @property
-    def listen(self) -> str: ...
+    def listen(self) -> str:
+        """The `HOST:PORT` on which the kubelet API listens."""
+        ...
+
     @property
-    def server_certificate(self) -> str: ...
+    def server_certificate(self) -> str:
+        """The path of the kubelet API's serving certificate."""
+        ...
+
     @property
-    def server_key(self) -> str: ...
+    def server_key(self) -> str:
+        """The path of the serving certificate's private key."""
+        ...
+
     @property
-    def client_ca(self) -> str: ...
+    def client_ca(self) -> str:
+        """The path of the CA bundle that verifies client certificates."""
+        ...
 
 
 class KubeletServer:
@@ -92,6 +103,7 @@ class KubeletServer:
         self.listening = asyncio.Event()
 
     async def run(self) -> None:
+        """Serve the kubelet API over HTTPS until cancelled."""
         host, _, port = self._config.listen.rpartition(":")
         config = self._config
         context = optional_client_auth_context(config.server_certificate, config.server_key, config.client_ca)
@@ -118,6 +130,9 @@ class KubeletServer:
             listener.close()
 
     async def handle(self, request: web.BaseRequest) -> web.StreamResponse:
+        """Authenticate, authorize and route one kubelet API request, turning known failures into HTTP error
+        responses.
+        """
         certificate = request.transport.get_extra_info("peercert") if request.transport else None
         authorization = request.headers.get("Authorization", "")
         refused = await self._access.check_request(certificate, authorization, request.method, request.path)

@@ -97,9 +97,11 @@ class StatsProvider:
         return list(self._pods.workers.values())
 
     def configz(self) -> JsonObject:
+        """Return the body of `/configz`: the kubelet's settings as a KubeletConfiguration."""
         return configz.build_configz(self._config)
 
     async def cadvisor_metrics(self) -> bytes:
+        """Measure cgroup and network usage, and return the body of `/metrics/cadvisor`."""
         found, machine = await self._usage.read(), self._machine
         cpus = self._config.node_cpus or machine.capacity.cpus
         memory = self._config.node_memory_bytes or machine.capacity.memory_bytes
@@ -108,10 +110,14 @@ class StatsProvider:
         )
 
     async def resource_metrics(self) -> bytes:
+        """Measure CPU and memory usage, and return the body of `/metrics/resource`."""
         found = await self._usage.read(brief=True)
         return render_body(resource_metrics(found, self._machine.cgroups.usage()))
 
     async def kubelet_metrics(self) -> bytes:
+        """Return the body of `/metrics`, which covers the kubelet's operations, pods, volumes, certificates and
+        process.
+        """
         config = self._config
         pods = [worker.pod for worker in self._workers() if worker.is_active]
 
@@ -136,9 +142,11 @@ class StatsProvider:
         )
 
     def probe_metrics(self) -> bytes:
+        """Return the body of `/metrics/probes`, which covers the containers' probes."""
         return render_body(metrics.probe_metrics(self._context.probes.metrics))
 
     async def summary(self) -> JsonObject:
+        """Measure the usage of the node and its pods, and return the body of `/stats/summary`."""
         found, nano_cores = await self._rates()
         config, machine = self._config, self._machine
         memory = config.node_memory_bytes or machine.capacity.memory_bytes

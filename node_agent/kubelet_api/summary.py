@@ -20,6 +20,8 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class VolumeStats:
+    """The disk usage of one pod volume, with the name of its PVC if it has one."""
+
     name: str
     space: FilesystemStats
     pvc_name: str = ""

@@ -42,6 +42,8 @@ class InterfaceStats:
 
 @dataclass(frozen=True)
 class ContainerUsage:
+    """One container's identity, start time and measured cgroup usage."""
+
     id: str
     name: str
     image: str
@@ -52,6 +54,8 @@ class ContainerUsage:
 
 @dataclass(frozen=True)
 class PodUsage:
+    """The measured cgroup and network usage of one pod, and the usage of each of its containers."""
+
     pod: JsonObject
     cgroup_path: str
     usage: CgroupUsage
@@ -64,6 +68,8 @@ class PodUsage:
 
 @dataclass(frozen=True)
 class UsageSnapshot:
+    """The resource usage of the node and its pods at one moment."""
+
     measured_at: float
     node_cgroup_path: str
     node: CgroupUsage | None
@@ -82,6 +88,8 @@ class _PodSnapshot:
 
 
 class UsageReader:
+    """Measures the current usage of the node, its pods and their containers from cgroups and network namespaces."""
+
     def __init__(
         self,
         clock: Clock,

@@ -51,6 +51,8 @@ class CgroupDetails:
 
 @dataclass(frozen=True)
 class CgroupUsage:
+    """The CPU, memory and page fault counters of one cgroup."""
+
     cpu_ns: int
     memory_bytes: int
     """The memory in use, including caches."""
@@ -66,6 +68,8 @@ class CgroupUsage:
 
 
 class CgroupReader:
+    """Reads cgroups' usage counters on cgroup v1 and v2 machines, without caching."""
+
     def __init__(self, mounts: Mapping[str, str], *, is_v2: bool) -> None:
         """Create the reader. `mounts` comes from `argosy.node_agent.machine.cgroups.parse_cgroup_mounts`."""
         self._mounts = mounts

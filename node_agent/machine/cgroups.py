@@ -71,6 +71,8 @@ class NodeUsage:
 
 
 class NodeCgroups:
+    """Creates, limits, measures and removes the cgroups of pods on a real node, with cgroup v1 or v2."""
+
     def __init__(
         self,
         root: str,
@@ -108,9 +110,11 @@ class NodeCgroups:
         return {"memory.oom.group": "1"} if self.is_v2 else {}
 
     def pod_cgroup_path(self, pod_uid: str, qos: str) -> str:
+        """Return the path of the pod's cgroup within a hierarchy, which depends on its QoS class."""
         return "/".join(part for part in (self._base, _QOS_DIRS[qos], f"pod{pod_uid}") if part)
 
     def ensure_pod_cgroup(self, pod_uid: str, qos: str, limits: PodCgroupLimits) -> None:
+        """Create the pod's cgroup if needed and apply `limits`. Does nothing if these limits were already applied."""
         if self._made.get(pod_uid) == limits:
             return
         path = self.pod_cgroup_path(pod_uid, qos)
@@ -221,6 +225,7 @@ class NodeCgroups:
         return NodeUsage(cpu, _working_set(memory, "memory.usage_in_bytes", "total_inactive_file"))
 
     def pod_uids(self) -> list[str]:
+        """Return the UIDs of the pods that have a cgroup in any hierarchy."""
         uids: dict[str, None] = {}
         for mount in dict.fromkeys(self._mounts.values()):
             for directory in _QOS_DIRS.values():

@@ -67,6 +67,8 @@ def thermal_throttle_dirs(processors: str = "/sys/devices/system/cpu") -> list[s
 
 
 class MachineFacts:
+    """Reads a real machine's capacity, system information and eviction signals."""
+
     def __init__(self, config: Config, cgroups: NodeCgroups) -> None:
         self._config = config
         self._cgroups = cgroups
@@ -80,6 +82,9 @@ class MachineFacts:
         )
 
     def capacity(self) -> Capacity:
+        """Return the CPUs that this process may use, the machine's memory and huge pages, and the size of the
+        kubelet's filesystem.
+        """
         cpus = float(len(os.sched_getaffinity(0)))
         stat = os.statvfs(self._existing(self._config.root_dir))
         return Capacity(
@@ -87,6 +92,7 @@ class MachineFacts:
         )
 
     def eviction_signals(self) -> dict[str, SignalLevel]:
+        """Return the available and total memory, PIDs, disk space and inodes, by eviction signal name."""
         root, images = self._existing(self._config.root_dir), self._existing(self._config.image_dir)
         found = {MEMORY_SIGNAL: self._memory(), PID_SIGNAL: _free_pids()}
         for path, room, inodes in (
@@ -116,6 +122,7 @@ class MachineFacts:
             return SignalLevel(machine.get("MemAvailable", whole), whole)
 
     def system_info(self) -> SystemInfo:
+        """Return the machine's details for the Node's `status.nodeInfo`, such as its kernel version and OS image."""
         return self._system
 
     def has_apparmor(self) -> bool:
@@ -124,6 +131,9 @@ class MachineFacts:
         return is_enabled and os.path.exists("/sys/kernel/security/apparmor")
 
     def masked_paths(self) -> list[str]:
+        """Return the machine-specific paths to hide from containers, which are the CPUs' thermal throttle
+        directories.
+        """
         return thermal_throttle_dirs()
 
     def _existing(self, path: str) -> str:
@@ -157,9 +167,11 @@ class BootIdFile:
         self._path = os.path.join(root_dir, "boot-id")
 
     def has_rebooted(self) -> bool:
+        """Return whether the current boot ID differs from the one recorded in the file."""
         return _read(self._path).strip() != boot_id()
 
     def record_boot(self) -> None:
+        """Write the current boot ID to the file, so that `has_rebooted` returns False until the next boot."""
         os.makedirs(self._root_dir, mode=0o750, exist_ok=True)
         # In place, so that it needs no new block: on a full disk the kubelet must still get to delete pods.
         with open(os.open(self._path, os.O_WRONLY | os.O_CREAT, 0o644), "w", encoding="utf-8") as file:

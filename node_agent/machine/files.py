@@ -36,6 +36,10 @@ LOG_RETENTION_SWEEPS = 6
 
 
 class NodeFiles:
+    """Manages pods' files on a real node: logs, hosts files, termination messages and resource allocation
+    checkpoints.
+    """
+
     def __init__(
         self,
         root_dir: str,
@@ -102,6 +106,9 @@ class NodeFiles:
         return path
 
     def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str:
+        """Return the message in the container's termination log. If it is empty, the container failed and its policy
+        is FallbackToLogsOnError, return the end of the container's log instead.
+        """
         text = _tail(self._message_file(pod, status.name, status.attempt), MAX_TERMINATION_MESSAGE_BYTES)
         policy = (container or {}).get("terminationMessagePolicy")
         if not text and status.exit_code != 0 and policy == "FallbackToLogsOnError":
@@ -117,10 +124,12 @@ class NodeFiles:
         return max(numbers, default=-1)
 
     def link_log(self, pod: JsonObject, container_name: str, container_id: str, log_path: str) -> None:
+        """Create the symlink to the container's log that log collectors look for in /var/log/containers."""
         name = link_name(meta.name(pod), meta.namespace(pod), container_name, container_id)
         self._links.add(log_path, name)
 
     def log_bytes(self, pod: JsonObject, container_name: str) -> int:
+        """Return the disk space used by all of the container's log files, including rotated logs and earlier runs."""
         directory = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
         total = 0
         for name in _names(directory):
@@ -145,6 +154,7 @@ class NodeFiles:
         return content if isinstance(content, dict) else None
 
     def save_allocation(self, uid: str, content: JsonObject) -> None:
+        """Atomically write the checkpoint of the resources allocated to the pod with this UID."""
         path = self._allocation_file(uid)
         os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
         with open(f"{path}.new", "w", encoding="utf-8") as file:
@@ -161,6 +171,9 @@ class NodeFiles:
         return self._ids.get_or_allocate(uid)
 
     def node_dns(self) -> DnsConfig:
+        """Return the DNS settings in the node's resolv.conf, or the name server 127.0.0.1 if no file is configured.
+        Raises ContainerConfigError if the file cannot be read.
+        """
         if not self._resolv_conf:
             return DnsConfig(("127.0.0.1",))  # As upstream. With none, the runtime would copy the node's.
         try:
@@ -173,6 +186,9 @@ class NodeFiles:
             ) from None
 
     def delete_attempt_log(self, pod: JsonObject, container_name: str, attempt: int) -> None:
+        """Delete the logs, log symlink and termination message of one run of a container. `attempt` is that run's
+        restart count.
+        """
         directory = os.path.join(self._log_folder(meta.namespace(pod), meta.name(pod), meta.uid(pod)), container_name)
         self._links.remove(os.path.join(directory, f"{attempt}.log"))
         for name in _names(directory):
@@ -181,6 +197,7 @@ class NodeFiles:
         _unlink(self._message_file(pod, container_name, attempt))
 
     def remove_expired_logs(self) -> None:
+        """Delete the logs of removed pods that have been kept for `LOG_RETENTION_SWEEPS` calls of this method."""
         for uid in list(self._ended):
             self._ended[uid] -= 1
             if self._ended[uid] > 0:
@@ -191,6 +208,9 @@ class NodeFiles:
             del self._ended[uid]
 
     def remove(self, uid: str) -> None:
+        """Delete the state files of the pod with this UID. Its logs are kept until `remove_expired_logs` deletes
+        them.
+        """
         if self._log_folders(uid):
             self._ended.setdefault(uid, LOG_RETENTION_SWEEPS)
         directory = os.path.join(self._pods, uid)
@@ -211,6 +231,9 @@ class NodeFiles:
             log.warning("cannot remove pod directory", directory=directory, error=error)
 
     def pod_uids(self) -> list[str]:
+        """Return the UIDs of the pods that have a state or log directory, except removed pods whose logs are waiting
+        to expire.
+        """
         uids = [name.rpartition("_")[2] for name in _names(self._logs) if name.count("_") >= 2]
         return [uid for uid in dict.fromkeys([*_names(self._pods), *uids]) if uid not in self._ended]
 

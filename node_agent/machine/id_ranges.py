@@ -23,6 +23,8 @@ INVALID_ID: Final = (1 << 32) - 1
 
 
 class IdRangeAllocator:
+    """Allocates ranges of host user and group IDs to pods that run in their own user namespace."""
+
     def __init__(self, pods_dir: str, length: int = USER_IDS_PER_POD, etc: str = "/etc") -> None:
         self._pods = pods_dir
         self._length = length

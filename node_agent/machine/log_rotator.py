@@ -18,6 +18,8 @@ log = logs.get("node_agent.machine.log_rotator")
 
 
 class LogRotator:
+    """Rotates container logs that exceed a size limit, and deletes the oldest rotated files."""
+
     def __init__(self, max_bytes: int, max_files: int) -> None:
         self._max_bytes = max_bytes
         self._max_files = max(2, max_files)
@@ -25,6 +27,9 @@ class LogRotator:
         """The containers whose logs the runtime may or may not have reopened."""
 
     async def rotate_if_needed(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
+        """Rotate the container's log if it has reached the size limit, then prune and compress the rotated files.
+        `reopen` takes a container ID and makes the runtime reopen its log. Failures are only logged.
+        """
         path = container.log_path
         if not path:
             return

@@ -27,6 +27,8 @@ from argosy.wire.http import HttpClient
 
 
 class NodeNetwork(AddressLeases, Protocol):
+    """The interface through which the kubelet configures the node's pod network."""
+
     def configure(self, pod_cidrs: Sequence[str]) -> None:
         """Configure the runtime's network with the node's pod CIDRs. Idempotent. Raises OSError on failure."""
 
@@ -45,10 +47,14 @@ class ContainerLogManager(Protocol):
 
 
 class BootTracker(Protocol):
+    """Tells the kubelet whether the node has rebooted since the kubelet last ran."""
+
     def has_rebooted(self) -> bool:
         """Return whether the node has rebooted since `record_boot` was last called."""
 
-    def record_boot(self) -> None: ...
+    def record_boot(self) -> None:
+        """Remember the current boot, so that `has_rebooted` returns False until the next one."""
+        ...
 
 
 @dataclass(frozen=True)
@@ -104,6 +110,8 @@ class NodeContext:
 
 
 class VolumesFactory(Protocol):
+    """A callable that builds the node's volume manager."""
+
     def __call__(self, source: ObjectSource, links: NodeContext) -> PodVolumeManager:
         """Return the node's volume manager, which reads ConfigMaps, Secrets and tokens from `source`."""
 

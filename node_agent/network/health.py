@@ -31,6 +31,9 @@ class NetworkProblemReporter:
         self._sources = sources
 
     async def run(self) -> None:
+        """Poll for network problems until cancelled, and rewrite the file that the kubelet reads whenever they
+        change.
+        """
         written = None
         while True:
             await asyncio.sleep(POLL_INTERVAL_S)

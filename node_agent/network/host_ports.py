@@ -50,6 +50,7 @@ class HostPortRestorer:
             self._sync_needed.set()
 
     async def run(self) -> None:
+        """Restore missing hostPort rules at startup and after each relevant netfilter change, until cancelled."""
         while True:
             self._sync_needed.clear()
             try:
