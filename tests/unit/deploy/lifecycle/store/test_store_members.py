@@ -46,7 +46,7 @@ def written(monkeypatch: pytest.MonkeyPatch) -> FakeClusterState:
         (control_socket, "call", lambda *_: {}),
         (disks, "delete_disk", lambda _folder: None),
         (shutil, "rmtree", lambda *_, **__: None),
-        (store_members, "topology_of", build_lan_topology),
+        (store_members, "build_topology", build_lan_topology),
         (store_members, "_call_etcd", found.ask),
         (store_members, "_wait_for_api_servers", lambda _layout: None),
     ):
