@@ -1,6 +1,6 @@
 """Creates CAs, certificates and keys for a cluster.
 
-All keys are EC P-256, which take under a millisecond to generate, and private keys are written with mode 0600.
+Certificates' keys are EC P-256, which take under a millisecond to generate. Private keys are written with mode 0600.
 `deploy`, the controller manager and the tests use this module.
 """
 
@@ -14,7 +14,7 @@ from datetime import UTC, datetime, timedelta
 
 from cryptography import x509
 from cryptography.hazmat.primitives import hashes, serialization
-from cryptography.hazmat.primitives.asymmetric import ec
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
 from cryptography.x509.oid import ExtendedKeyUsageOID, NameOID
 
 from argosy.files import atomic_file
@@ -165,8 +165,11 @@ def _load_private_key(key: bytes) -> ec.EllipticCurvePrivateKey:
 
 
 def generate_signing_keys() -> tuple[bytes, bytes]:
-    """Generate a private and a public key in PEM, for signing and verifying service account tokens."""
-    key = ec.generate_private_key(ec.SECP256R1())
+    """Generate a private and a public key in PEM, for signing and verifying service account tokens.
+
+    They are RSA keys, as kubeadm's are, because many verifiers of tokens support only RS256.
+    """
+    key = rsa.generate_private_key(public_exponent=65537, key_size=2048)
     public = key.public_key().public_bytes(
         serialization.Encoding.PEM, serialization.PublicFormat.SubjectPublicKeyInfo
     )
@@ -244,7 +247,7 @@ def _general_name(host: str) -> x509.GeneralName:
         return x509.DNSName(host)
 
 
-def _key_pem(key: ec.EllipticCurvePrivateKey) -> bytes:
+def _key_pem(key: ec.EllipticCurvePrivateKey | rsa.RSAPrivateKey) -> bytes:
     return key.private_bytes(
         serialization.Encoding.PEM, serialization.PrivateFormat.PKCS8, serialization.NoEncryption()
     )

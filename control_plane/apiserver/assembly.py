@@ -105,7 +105,7 @@ def build_components(
     rbac = RbacAuthorizer(resources)
     authorization = AuthorizerChain(modes.build_authorizers(config.authorization_mode, resources, rbac))
     tokens = _tokens(config, host, resources)
-    authentication = _authentication(config, host, resources, tokens)
+    authentication = _authentication(config, host, resources, tokens, http)
     endpoints = ServiceResolver(resources, host.rng)
     counted = InstrumentedHttpClient(http, host.clock)
     webhooks = WebhookClient(counted, endpoints, host.clock)
@@ -186,12 +186,21 @@ def _members(config: Config, store: EtcdStorage) -> EtcdMemberSyncer:
 
 
 def _authentication(
-    config: Config, host: Host, resources: ResourceRegistry, tokens: ServiceAccountTokens | None
+    config: Config,
+    host: Host,
+    resources: ResourceRegistry,
+    tokens: ServiceAccountTokens | None,
+    http: PooledHttpClient,
 ) -> Authenticator:
     listed = static_tokens.read_token_file(config.token_auth_file) if config.token_auth_file else {}
     anonymous = modes.allows_anonymous(config.authorization_mode, config.anonymous_auth)
     bootstrap = BootstrapTokenAuthenticator(host.clock, resources)
-    return Authenticator(tokens, bootstrap, listed, config.audiences, anonymous=anonymous)
+    oidc = None
+    if config.authentication_config or config.oidc_issuer_url or config.oidc_client_id:
+        from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
+
+        oidc = OidcAuthenticator(config, http, host.clock)
+    return Authenticator(tokens, bootstrap, listed, config.audiences, anonymous=anonymous, oidc=oidc)
 
 
 def _subresources(tokens: ServiceAccountTokens | None) -> SubresourceDispatcher:

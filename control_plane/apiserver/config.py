@@ -51,6 +51,18 @@ class Config:
     )
     api_audiences: tuple[str, ...] = option((), "accepted token audiences (default: the issuer)")
     token_auth_file: str = option("", 'file of static bearer tokens: token,user,uid,"group1,group2"')
+    authentication_config: str = option("", "AuthenticationConfiguration file that lists OIDC issuers")
+    oidc_ca_file: str = option("", "CA that verifies the OIDC issuer (default: the system's CAs)")
+    oidc_client_id: str = option("", "audience that ID tokens must have")
+    oidc_groups_claim: str = option("", "claim that lists the user's groups")
+    oidc_groups_prefix: str = option("", "prefix for the names of OIDC groups")
+    oidc_issuer_url: str = option("", "https URL of the OIDC issuer whose ID tokens are accepted")
+    oidc_required_claim: tuple[str, ...] = option(
+        (), "CLAIM=VALUE that ID tokens must have; may be repeated", repeated=True
+    )
+    oidc_signing_algs: tuple[str, ...] = option(("RS256",), "accepted signing algorithms of ID tokens")
+    oidc_username_claim: str = option("sub", "claim that holds the username")
+    oidc_username_prefix: str = option("", "prefix for usernames, or - (default: ISSUER#, except for email)")
     authorization_mode: tuple[str, ...] = option(("Node", "RBAC"), "Node, RBAC, AlwaysAllow, AlwaysDeny")
     anonymous_auth: bool = option(True, "allow anonymous requests; always off with AlwaysAllow")
     enable_admission_plugins: tuple[str, ...] = option(

@@ -119,6 +119,8 @@ class ApiServer:
             background.spawn(self.components.feeder.run(), "feeder"),
             background.spawn(self.components.etcd_members.run(), "store-members"),
         ]
+        if (oidc := self.components.authentication.oidc) is not None:
+            tasks.append(background.spawn(oidc.run(), "oidc"))
         if self.config.encryption_provider_config:
             tasks.append(
                 background.spawn(encryption.run(self.components.feeder.reload_if_undecryptable), "encryption")

@@ -42,7 +42,13 @@ _OWN_VALUES: Final = {
 }
 """The flag values that describe what Argosy does anyway. The paths are kubeadm's names for the cluster's own keys."""
 _FILES: Final = {
-    "apiServer": ("audit-policy-file", "encryption-provider-config", "token-auth-file"),
+    "apiServer": (
+        "audit-policy-file",
+        "encryption-provider-config",
+        "token-auth-file",
+        "authentication-config",
+        "oidc-ca-file",
+    ),
     "scheduler": ("config",),
 }
 """Flags that name a file within the node."""

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
+from typing import TYPE_CHECKING
 
 from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokenAuthenticator
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens, TokenError
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
 from argosy.objects import errors
+
+if TYPE_CHECKING:
+    from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
 
 
 class Authenticator:
@@ -19,17 +23,24 @@ class Authenticator:
         audiences: Sequence[str],
         *,
         anonymous: bool,
+        oidc: OidcAuthenticator | None = None,
     ) -> None:
         """Set up the authenticators.
 
-        `static_tokens` maps static tokens to users. Static and bootstrap tokens are valid for `audiences`, the API
-        server's own. `anonymous` allows requests without credentials.
+        `static_tokens` maps static tokens to users. Static, bootstrap and OIDC tokens are valid for `audiences`, the
+        API server's own. `anonymous` allows requests without credentials.
         """
         self._tokens = tokens
         self._bootstrap = bootstrap
         self._static_tokens = static_tokens
         self._audiences = tuple(audiences)
         self._anonymous = anonymous
+        self.oidc = oidc
+
+    async def fetch_missing_keys(self, authorization: str) -> None:
+        """Fetch the OIDC keys that `authenticate` needs for this Authorization header, if there are any."""
+        if self.oidc is not None and (token := _bearer_token(authorization)):
+            await self.oidc.fetch_missing_keys(token)
 
     def authenticate(self, certificate: User | None, authorization: str) -> User:
         """Return the user of a request, or the anonymous user if it has no credentials.
@@ -38,8 +49,7 @@ class Authenticator:
         """
         if certificate is not None:
             return certificate
-        scheme, _, token = authorization.partition(" ")
-        if scheme.lower() == "bearer" and (token := token.strip()):
+        if token := _bearer_token(authorization):
             try:
                 return self.authenticate_token(token)[0]
             except TokenError:
@@ -54,6 +64,8 @@ class Authenticator:
         `audiences` defaults to the API server's own. Raises TokenError if the token is invalid.
         """
         user = self._static_tokens.get(token) or self._bootstrap.authenticate(token)
+        if user is None and self.oidc is not None:
+            user = self.oidc.authenticate(token)
         if user is not None:
             common = [item for item in audiences or self._audiences if item in self._audiences]
             if not common:
@@ -62,3 +74,8 @@ class Authenticator:
         if self._tokens is None or token.count(".") != 2:
             raise TokenError
         return self._tokens.verify(token, audiences)
+
+
+def _bearer_token(authorization: str) -> str:
+    scheme, _, token = authorization.partition(" ")
+    return token.strip() if scheme.lower() == "bearer" else ""

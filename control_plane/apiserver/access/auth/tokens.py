@@ -77,7 +77,8 @@ class ServiceAccountTokens:
     def __init__(
         self, host: Host, resources: ResourceRegistry, key_pem: bytes, issuer: str, audiences: Sequence[str]
     ) -> None:
-        key = serialization.load_pem_private_key(key_pem, None)
+        # The key is the administrator's own, and testing its primes would add 35 ms to every start.
+        key = serialization.load_pem_private_key(key_pem, None, unsafe_skip_rsa_key_validation=True)
         if isinstance(key, rsa.RSAPrivateKey):
             self._algorithm = "RS256"
         elif isinstance(key, ec.EllipticCurvePrivateKey) and key.curve.key_size == 256:

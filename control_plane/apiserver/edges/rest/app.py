@@ -131,6 +131,8 @@ class RestServer:
         auditing.assign_audit_id(http, self._rng)
         record: AuditRecord | None = None
         try:
+            if self._authentication.oidc is not None:
+                await self._authentication.fetch_missing_keys(http.headers.get("Authorization", ""))
             user = self._authenticate(http)
             seconds = self._clock.monotonic() - started
             self._pipeline.request_metrics.filter_latency.observe(seconds, "authentication")

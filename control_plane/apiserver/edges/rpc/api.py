@@ -145,6 +145,7 @@ class GrpcApi:
             methods = GrpcAuditor(
                 self._auditor, self.callers.authenticate, context.host.rng, context.resources
             ).wrap_handlers(guarded, streams)
+        methods = self.callers.with_key_fetching(methods)
         get_raw = METHOD_PREFIX + "GetRaw"
         # The REST server audits the raw requests that it serves.
         raw = Methods({get_raw: self._route_get_raw(methods.unary[get_raw])}, {METHOD_PREFIX + "Raw": self._send_raw})

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import AsyncGenerator, AsyncIterator
+from functools import partial
 from typing import Final
 from urllib.parse import quote
 
@@ -14,7 +16,7 @@ from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.edges.rpc.audit import describe_call, parse_call
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
 from argosy.objects import errors
-from argosy.wire.rpc import Call, Metadata
+from argosy.wire.rpc import Call, Metadata, Methods, Stream, Unary
 
 IMPERSONATE_KEY: Final = "impersonate-bin"
 """Carries a UserInfo as JSON, because gRPC libraries allow only ASCII in other values and no `%` in keys."""
@@ -59,6 +61,31 @@ class Callers:
         """Return the user who made a call. Raises ApiError 401 if authentication fails."""
         token = str(call.metadata.get("authorization", ""))
         return self._parts.authentication.authenticate(self.connection_user(call), token)
+
+    def with_key_fetching(self, methods: Methods) -> Methods:
+        """Return `methods` with handlers that first fetch the OIDC keys that a call's token needs."""
+        authentication = self._parts.authentication
+        if authentication.oidc is None:
+            return methods
+
+        async def unary(handler: Unary, request: bytes, call: Call) -> bytes:
+            await authentication.fetch_missing_keys(str(call.metadata.get("authorization", "")))
+            return await handler(request, call)
+
+        async def stream(handler: Stream, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
+            await authentication.fetch_missing_keys(str(call.metadata.get("authorization", "")))
+            responses = handler(requests, call)
+            try:
+                async for response in responses:
+                    yield response
+            finally:
+                if isinstance(responses, AsyncGenerator):
+                    await responses.aclose()
+
+        return Methods(
+            {name: partial(unary, handler) for name, handler in methods.unary.items()},
+            {name: partial(stream, handler) for name, handler in methods.stream.items()},
+        )
 
     def has_valid_credentials(self, call: Call) -> bool:
         try:

@@ -37,6 +37,8 @@ class IdentityReviewHandler:
         token = spec.get("token", "")
         if not token:
             raise errors.bad_request("token is required for TokenReview in authentication")
+        if self._authentication.oidc is not None:
+            await self._authentication.oidc.fetch_missing_keys(token)
         status: JsonObject
         try:
             user, audiences = self._authentication.authenticate_token(token, spec.get("audiences") or ())

@@ -60,9 +60,9 @@ def test_unsupported_flags_are_rejected_by_name(folder: Path, tmp_path: Path) ->
         done = subprocess.run(line, capture_output=True, text=True, timeout=60, cwd=tmp_path, check=False)
         return done.returncode, done.stderr
 
-    code, said = run("kube-apiserver", "--oidc-issuer-url=https://example.com")
+    code, said = run("kube-apiserver", "--authorization-webhook-config-file=webhook.yaml")
     assert (code, said.count("\n")) == (2, 1)
-    assert "--oidc-issuer-url" in said
+    assert "--authorization-webhook-config-file" in said
     code, said = run("etcd", "--discovery=https://example.com")
     assert (code, said.count("\n")) == (2, 1)
     assert "--discovery" in said

@@ -5,6 +5,9 @@ from __future__ import annotations
 import jwt
 import pytest
 
+from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
+from argosy.host import real_host
+from argosy.wire import pki
 from tests.scene import real_time, scene
 from tests.unit.control_plane.apiserver.api_cases import OffsetClock, assert_rejected, make_object, pod
 from tests.unit.control_plane.apiserver.conftest import run_api_server
@@ -132,3 +135,12 @@ async def test_token_of_a_token_secret_has_legacy_claims_and_lasts_as_long_as_th
     await secrets.delete("s", namespace="default")
     await secrets.create(secret)
     assert not await is_token_valid(api, token)
+
+
+@scene("with_api")
+async def test_new_keys_sign_with_rs256_and_stored_ec_keys_with_es256(api) -> None:
+    for key, algorithm in ((pki.generate_signing_keys()[0], "RS256"), (pki.private_key(), "ES256")):
+        tokens = ServiceAccountTokens(real_host(), api.server.components.resources, key, "issuer", ["api"])
+        token, _ = tokens.sign("default", "default", "uid", (), 600, BoundObject())
+        published = jwt.PyJWK(tokens.jwks()["keys"][0])
+        assert jwt.decode(token, published.key, [algorithm], audience="api")["iss"] == "issuer"

@@ -1,0 +1,118 @@
+"""Fetch an OIDC issuer's public keys through its discovery document, and verify signatures with them."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+import ssl
+from collections.abc import Sequence
+from typing import Any, Final
+
+import jwt
+import orjson
+
+from argosy import logs
+from argosy.control_plane.apiserver.access.auth.tokens import TokenError
+from argosy.host import Clock
+from argosy.objects.types import JsonObject
+from argosy.tasks import background
+from argosy.wire.http import HttpClient, HttpError, Request, verifying_tls_context
+
+log = logs.get("apiserver")
+MIN_FETCH_INTERVAL_S: Final = 1.0
+"""Anyone can send a token with an unknown key, so this limits the load that reaches the issuer."""
+FETCH_TIMEOUT_S: Final = 10.0
+MAX_DOCUMENT_BYTES: Final = 1 << 20
+MAX_KEYS: Final = 100
+
+
+class UnknownKeyError(TokenError):
+    """No known key verifies the token. The issuer may have rotated its keys."""
+
+
+class IssuerKeys:
+    """The public keys of one issuer. A failed fetch keeps the previous keys."""
+
+    def __init__(self, issuer: JsonObject, algorithms: Sequence[str], http: HttpClient, clock: Clock) -> None:
+        self._url: str = issuer["url"]
+        self._discovery_url = (
+            issuer.get("discoveryURL") or f"{self._url.removesuffix('/')}/.well-known/openid-configuration"
+        )
+        try:
+            self._tls = verifying_tls_context(issuer.get("certificateAuthority", ""))
+        except (ssl.SSLError, TypeError):
+            raise ValueError(f"the CA of the OIDC issuer {self._url} is not a PEM certificate") from None
+        self._algorithms = list(algorithms)
+        self._http = http
+        self._clock = clock
+        self._keys: list[jwt.PyJWK] = []
+        self._fetched_s = -math.inf
+        self._fetch: asyncio.Task[None] | None = None
+
+    @property
+    def is_loaded(self) -> bool:
+        return bool(self._keys)
+
+    def check_signature(self, token: str, header: JsonObject) -> None:
+        """Raise TokenError unless one of the issuer's keys signed the token with an accepted algorithm."""
+        if header.get("alg") not in self._algorithms:
+            raise TokenError(f"oidc: the signing algorithm must be one of {', '.join(self._algorithms)}")
+        key_type = "EC" if header["alg"].startswith("ES") else "RSA"
+        for key in self._keys:
+            if key.key_type == key_type and (not header.get("kid") or header["kid"] == key.key_id):
+                try:
+                    jwt.PyJWS().decode(token, key.key, algorithms=self._algorithms)
+                except jwt.PyJWTError:
+                    continue
+                return
+        raise UnknownKeyError("oidc: no key of the issuer verifies the signature")
+
+    async def refresh(self) -> None:
+        """Fetch the keys again. Concurrent callers share one fetch, and a failure is only logged."""
+        if self._fetch is None or self._fetch.done():
+            self._fetch = background.spawn(self._fetch_when_due(), "oidc-keys")
+        await asyncio.shield(self._fetch)
+
+    def cancel_refresh(self) -> None:
+        if self._fetch is not None:
+            self._fetch.cancel()
+
+    async def _fetch_when_due(self) -> None:
+        await asyncio.sleep(max(0.0, self._fetched_s + MIN_FETCH_INTERVAL_S - self._clock.monotonic()))
+        try:
+            discovery = await self._get(self._discovery_url)
+            if discovery.get("issuer") != self._url:
+                raise ValueError(f"the discovery document names another issuer, {discovery.get('issuer')!r}")
+            self._keys = _parse_keys((await self._get(str(discovery.get("jwks_uri")))).get("keys"))
+        except (HttpError, ValueError) as error:
+            log.warning("cannot fetch the keys of an OIDC issuer", issuer=self._url, error=str(error))
+        finally:
+            self._fetched_s = self._clock.monotonic()
+
+    async def _get(self, url: str) -> JsonObject:
+        if not url.startswith("https://"):
+            raise ValueError(f"{url!r} is not an https URL")
+        response = await self._http.send(
+            Request("GET", url), timeout_s=FETCH_TIMEOUT_S, tls=self._tls, max_body_bytes=MAX_DOCUMENT_BYTES
+        )
+        if response.status != 200:
+            raise ValueError(f"{url} responded with status {response.status}")
+        document = orjson.loads(response.body)
+        if not isinstance(document, dict):
+            raise ValueError(f"{url} did not respond with a JSON object")
+        return document
+
+
+def _parse_keys(listed: Any) -> list[jwt.PyJWK]:
+    """Return the public RSA and EC keys of a key set, skipping all others."""
+    if not isinstance(listed, list) or len(listed) > MAX_KEYS:
+        raise ValueError(f"the key set must list at most {MAX_KEYS} keys")
+    keys = []
+    for item in listed:
+        if isinstance(item, dict) and item.get("kty") in ("RSA", "EC"):
+            public = {name: item[name] for name in ("kty", "kid", "n", "e", "crv", "x", "y") if name in item}
+            try:
+                keys.append(jwt.PyJWK(public))
+            except (jwt.PyJWTError, ValueError, TypeError):
+                continue
+    return keys

@@ -1,0 +1,225 @@
+"""Tests for OIDC authentication, against an issuer on loopback."""
+
+from __future__ import annotations
+
+import asyncio
+import json
+import ssl
+import threading
+from http.server import BaseHTTPRequestHandler, HTTPServer
+
+import grpc
+import jwt
+import pytest
+from cryptography.hazmat.primitives.asymmetric import ec, rsa
+
+from argosy.control_plane.apiserver.access.auth import oidc_keys
+from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
+from argosy.control_plane.apiserver.access.auth.tokens import TokenError
+from argosy.control_plane.apiserver.config import Config
+from argosy.control_plane.apiserver.state.request import User
+from argosy.host import real_host
+from argosy.pb import api_pb2 as pb
+from argosy.wire import pki
+from argosy.wire.http import StreamHttpClient
+from tests.unit.control_plane.apiserver.edges.rpc.https_port import connect
+
+RSA_KEY = rsa.generate_private_key(65537, 2048)
+EC_KEY = ec.generate_private_key(ec.SECP256R1())
+HOST = real_host()
+
+
+class Issuer(HTTPServer):
+    """An OIDC issuer whose one RSA key has the ID `key_id`."""
+
+    def __init__(self, directory) -> None:
+        super().__init__(("127.0.0.1", 0), IssuerHandler)
+        authority = pki.CertificateAuthority.create("issuer-ca", HOST)
+        serving = authority.issue("issuer", hosts=["127.0.0.1"], server=True)
+        (directory / "issuer.pem").write_bytes(serving.certificate + serving.key)
+        (directory / "issuer-ca.crt").write_bytes(authority.certificate)
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        context.load_cert_chain(directory / "issuer.pem")
+        self.socket = context.wrap_socket(self.socket, server_side=True)
+        self.address = self.url = f"https://127.0.0.1:{self.server_port}"
+        self.ca, self.directory, self.key_id, self.fetches = authority.certificate.decode(), directory, "first", 0
+        self.flags = {
+            "oidc_issuer_url": self.url,
+            "oidc_client_id": "kube",
+            "oidc_ca_file": str(directory / "issuer-ca.crt"),
+        }
+
+    def token(self, key=RSA_KEY, algorithm="RS256", kid=None, **claims) -> str:
+        claims = {"iss": self.url, "aud": "kube", "sub": "jane", "exp": HOST.clock.now() + 600, **claims}
+        present = {name: value for name, value in claims.items() if value is not None}
+        return jwt.encode(present, key, algorithm, headers={"kid": kid or self.key_id})
+
+    def file(self, issuer=(), top=(), **entry) -> dict[str, str]:
+        """Write an AuthenticationConfiguration and return the flag that names it."""
+        entry["issuer"] = {"url": self.url, "audiences": ["kube"], "certificateAuthority": self.ca, **dict(issuer)}
+        entry.setdefault("claimMappings", {"username": {"claim": "sub", "prefix": ""}})
+        body = {"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration", "jwt": [entry]}
+        (self.directory / "auth.yaml").write_text(json.dumps(body | dict(top)))
+        return {"authentication_config": str(self.directory / "auth.yaml")}
+
+
+class IssuerHandler(BaseHTTPRequestHandler):
+    def do_GET(self) -> None:
+        body = {"issuer": self.server.url, "jwks_uri": f"{self.server.address}/keys"}
+        if self.path == "/keys":
+            self.server.fetches += 1
+            first = jwt.algorithms.RSAAlgorithm.to_jwk(RSA_KEY.public_key(), as_dict=True)
+            second = jwt.algorithms.ECAlgorithm.to_jwk(EC_KEY.public_key(), as_dict=True)
+            body = {"keys": [{"kty": "RSA"}, first | {"kid": self.server.key_id}, second | {"kid": "ec"}]}
+        content = json.dumps(body).encode()
+        self.wfile.write(
+            b"HTTP/1.1 200 OK\r\nConnection: close\r\nContent-Length: %d\r\n\r\n" % len(content) + content
+        )
+
+
+@pytest.fixture
+def issuer(tmp_path, monkeypatch):
+    monkeypatch.setattr(oidc_keys, "MIN_FETCH_INTERVAL_S", 0)
+    with Issuer(tmp_path) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+def build(flags) -> OidcAuthenticator:
+    return OidcAuthenticator(Config(etcd_servers=(), **flags), StreamHttpClient(), HOST.clock)
+
+
+def authenticate(flags, token: str) -> User | None:
+    oidc = build(flags)
+    asyncio.run(oidc.fetch_missing_keys(token))
+    return oidc.authenticate(token)
+
+
+def test_rest_grpc_and_token_reviews_accept_tokens_of_rotated_keys(with_rest, issuer) -> None:
+    async def test(api, http) -> None:
+        async def status(token: str) -> int:
+            client = await api.http_of(headers={"Authorization": f"Bearer {token}"})
+            return (await client.call("GET", "/api/v1/secrets"))[0].status
+
+        admin = {"groups": "system:masters"}
+        assert await status(issuer.token()) == 403
+        assert await status(issuer.token(aud="other", **admin)) == 401
+        issuer.key_id = "second"
+        assert await status(issuer.token(**admin)) == 200
+        async with connect(api) as client:
+            issuer.key_id = "third"
+            assert (await client.who_am_i(token=issuer.token()))["username"] == f"{issuer.url}#jane"
+            issuer.key_id = "fourth"
+            watch = pb.WatchRequest(target=pb.Target(version="v1", resource="secrets"))
+            with pytest.raises(grpc.aio.AioRpcError, match="PERMISSION_DENIED"):
+                await client.call("Watch", watch, token=issuer.token()).read()
+        issuer.key_id = "fifth"
+        reviews = api.client("admin", "system:masters").resource("authentication.k8s.io", "v1", "tokenreviews")
+        review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": issuer.token()}}
+        assert (await reviews.create(review))["status"]["user"]["groups"] == ["system:authenticated"]
+        assert await status(issuer.token(kid="first", sub="withdrawn")) == 401
+
+    with_rest(test, oidc_groups_claim="groups", **issuer.flags)
+
+
+@pytest.mark.parametrize(
+    ("change", "reason"),
+    [
+        ({"exp": 1}, "expired"),
+        ({"exp": None}, "no expiry"),
+        ({"nbf": 1e12}, "not valid yet"),
+        ({"aud": ["other"]}, "audience"),
+        ({"key": None, "algorithm": "none"}, "algorithm"),
+        ({"key": "s" * 32, "algorithm": "HS256"}, "algorithm"),
+        ({"key": EC_KEY, "algorithm": "ES256", "kid": "ec"}, "algorithm"),
+        ({"email": None}, "username"),
+        ({"email_verified": "true"}, "not verified"),
+        ({"team": "b"}, "required claim team"),
+        ({"groups": [1]}, "list of strings"),
+        ({"_claim_names": {"groups": "source"}}, "distributed"),
+    ],
+)
+def test_invalid_tokens_are_rejected(issuer, change, reason) -> None:
+    flags = {"oidc_username_claim": "email", "oidc_required_claim": ("team=a",), "oidc_groups_claim": "groups"}
+    valid = {"email": "jane@example.org", "team": "a"}
+    assert authenticate(issuer.flags | flags, issuer.token(**valid)).name == "jane@example.org"
+    with pytest.raises(TokenError, match=reason):
+        authenticate(issuer.flags | flags, issuer.token(**valid | change))
+
+
+def test_keys_must_come_from_the_trusted_issuer_and_match_the_signature(issuer) -> None:
+    other_ca = pki.CertificateAuthority.create("other", HOST).certificate.decode()
+    for change, token in (
+        ({}, issuer.token(ec.generate_private_key(ec.SECP256R1()), "ES256", "ec")),
+        ({"certificateAuthority": other_ca}, issuer.token()),
+        ({"url": f"{issuer.url}/other"}, issuer.token(iss=f"{issuer.url}/other")),
+    ):
+        with pytest.raises(TokenError, match="no key"):
+            authenticate(issuer.file(change), token)
+
+
+def test_unknown_keys_share_one_fetch_and_other_issuers_cause_none(issuer) -> None:
+    async def test() -> None:
+        oidc = build(issuer.flags)
+        for token in (issuer.token(iss=f"{issuer.url}/other"), "a.b.c"):
+            await oidc.fetch_missing_keys(token)
+            assert (oidc.authenticate(token), issuer.fetches) == (None, 0)
+        await asyncio.gather(*(oidc.fetch_missing_keys(issuer.token(kid=str(number))) for number in range(20)))
+        assert issuer.fetches == 1
+
+    asyncio.run(test())
+
+
+def test_expressions_map_and_validate_claims(issuer) -> None:
+    issuer.url += "/public"
+    flags = issuer.file(
+        {"discoveryURL": f"{issuer.address}/found", "audiences": ["a", "kube"], "audienceMatchPolicy": "MatchAny"},
+        claimMappings={
+            "username": {"expression": "claims.sub + ':external'"},
+            "groups": {"expression": "claims.roles.split(',')"},
+            "uid": {"claim": "sub"},
+            "extra": [
+                {"key": "example.org/teams", "valueExpression": "claims.teams"},
+                {"key": "example.org/absent", "valueExpression": "claims.?absent.orValue('')"},
+            ],
+        },
+        claimValidationRules=[{"expression": "claims.?banned.orValue(false) == false", "message": "banned user"}],
+        userValidationRules=[{"expression": "user.groups.all(g, !g.startsWith('system:'))", "message": "reserved"}],
+    )
+    claims = {"roles": "dev,,ops", "teams": ["x"], "jti": "7"}
+    extra = {"example.org/teams": ("x",), "authentication.kubernetes.io/credential-id": ("JTI=7",)}
+    expected = User("jane:external", ("dev", "ops", "system:authenticated"), "jane", extra)
+    assert authenticate(flags, issuer.token(EC_KEY, "ES256", "ec", **claims)) == expected
+    for change, reason in (
+        ({"banned": True}, "banned user"),
+        ({"roles": "system:a"}, "reserved"),
+        ({"roles": None}, "roles"),
+    ):
+        with pytest.raises(TokenError, match=reason):
+            authenticate(flags, issuer.token(**claims | change))
+
+
+def test_invalid_settings_are_rejected_by_name(issuer) -> None:
+    for change, name in (
+        ({"oidc_client_id": ""}, "--oidc-client-id"),
+        ({"oidc_signing_algs": ("HS256",)}, "HS256"),
+        ({"oidc_issuer_url": "http://127.0.0.1"}, "https"),
+        (issuer.file(), "mutually exclusive"),
+    ):
+        with pytest.raises(ValueError, match=name):
+            build(issuer.flags | change)
+    for entry, name in (
+        ({"top": {"anonymous": {"enabled": False}}}, "anonymous"),
+        ({"issuer": {"egressSelectorType": "cluster"}}, "egressSelectorType"),
+        ({"issuer": {"audiences": ["a", "b"]}}, "audienceMatchPolicy"),
+        ({"issuer": {"certificateAuthority": "text"}}, "PEM"),
+        ({"userValidationRule": []}, "userValidationRule"),
+        ({"userValidationRules": [{"expression": "1"}]}, "bool"),
+        ({"claimValidationRules": [{"requiredValue": "a"}]}, "claimValidationRules"),
+        ({"claimMappings": {"username": {"claim": "sub"}}}, "prefix"),
+        ({"claimMappings": {"username": {"expression": "claims.email"}}}, "email_verified"),
+        ({"claimMappings": {"username": {"expression": "claims."}}}, "does not compile"),
+    ):
+        with pytest.raises(ValueError, match=name):
+            build(issuer.file(**entry))

@@ -1,0 +1,30 @@
+"""Tests that kind files pass the OIDC flags to the API server."""
+
+from __future__ import annotations
+
+from argosy.config_file.documents import parse_documents
+from argosy.config_file.schema import ValidationReport
+from argosy.deploy.config.kubeadm import KubeadmPatchReader
+from argosy.deploy.spec.cluster import Mount
+
+PATCH = """
+kind: ClusterConfiguration
+apiServer:
+  extraArgs:
+    oidc-client-id: kube
+    oidc-required-claim: team=a
+    oidc-ca-file: /etc/oidc/ca.crt
+    authentication-config: /etc/oidc/auth.yaml
+"""
+
+
+def test_oidc_flags_are_passed_with_host_paths() -> None:
+    report = ValidationReport(parse_documents("kind.yaml", PATCH)[0])
+    reader = KubeadmPatchReader(report, (Mount("/home/me", "/etc/oidc"),))
+    reader.apply((), PATCH, None, is_first=True)
+    assert reader.cluster.flags["apiserver"] == [
+        "--oidc-client-id=kube",
+        "--oidc-required-claim=team=a",
+        "--oidc-ca-file=/home/me/ca.crt",
+        "--authentication-config=/home/me/auth.yaml",
+    ]
