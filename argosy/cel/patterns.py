@@ -33,6 +33,8 @@ class PatternError(ValueError):
 
 
 class Match(Protocol):
+    """The subset of `re.Match` that callers use on the result of an RE2 search."""
+
     def __getitem__(self, group: int) -> str: ...
 
     def groups(self, default: str) -> tuple[str, ...]: ...

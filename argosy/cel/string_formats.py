@@ -154,6 +154,7 @@ def is_known_format(name: str, type_: str) -> bool:
 
 
 def normalize_format_name(name: str) -> str:
+    """Return an OpenAPI format name in lower case and without dashes, the form in which names are compared."""
     return name.replace("-", "").lower()
 
 

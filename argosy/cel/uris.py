@@ -26,17 +26,20 @@ class Uri:
 
     @property
     def hostname(self) -> str:
+        """Return the host without its port and without the brackets around an IPv6 address."""
         if self.host.startswith("["):
             return self.host[1:].partition("]")[0]
         return self.host.rpartition(":")[0] if ":" in self.host else self.host
 
     @property
     def port(self) -> str:
+        """Return the port as text, or an empty string if the URI has none."""
         found = self.host.rpartition("]")[2].rpartition(":")
         return found[2] if found[1] else ""
 
     @property
     def query(self) -> dict[str, list[str]]:
+        """Return the values of each query parameter by name, including blank values."""
         return parse_qs(self.raw_query, keep_blank_values=True)
 
 

@@ -72,7 +72,9 @@ def is_paused(obj: JsonObject) -> bool:
 
 
 def is_one_shot(experiment: JsonObject) -> bool:
-    """Return whether an experiment strikes once, so that it ignores its duration and cannot be paused."""
+    """Return whether a Chaos Mesh experiment acts only once, like a pod kill. Such an experiment ignores its duration
+    and cannot be paused.
+    """
     return experiment["kind"] == "PodChaos" and meta.spec(experiment)["action"] in ("pod-kill", "container-kill")
 
 

@@ -12,7 +12,7 @@ from argosy.objects.types import JsonObject
 
 
 def label_selector(selector: JsonObject) -> JsonObject:
-    """Return a selector's label conditions as a Kubernetes LabelSelector."""
+    """Return the label conditions of a Chaos Mesh pod selector as a Kubernetes LabelSelector."""
     return {
         "matchLabels": selector.get("labelSelectors") or {},
         "matchExpressions": selector.get("expressionSelectors") or [],

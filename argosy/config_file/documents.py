@@ -71,6 +71,7 @@ class Document:
 
 
 def display_name(file: str) -> str:
+    """Return a file's name for messages, which is "standard input" for `-`."""
     return "standard input" if file == STANDARD_INPUT else file
 
 

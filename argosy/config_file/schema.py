@@ -28,17 +28,21 @@ class StringType:
     example: str = ""
 
     def name(self) -> str:
+        """Describe the accepted strings for the user: the choices, or else an example, or else "text"."""
         return " or ".join(self.choices) if self.choices else self.example or "text"
 
 
 @dataclass(frozen=True)
 class NumberType:
+    """The schema type of a number from `minimum` to `maximum`, or of one of the numbers in `choices`."""
+
     minimum: float
     maximum: float
     is_integer: bool = True
     choices: Sequence[int] = ()
 
     def name(self) -> str:
+        """Describe the accepted numbers for the user, such as "1 to 10" or "0 or more"."""
         if self.choices:
             return " or ".join(map(str, self.choices))
         most = "" if self.maximum == float("inf") else f" to {self.maximum:g}"
@@ -47,7 +51,10 @@ class NumberType:
 
 @dataclass(frozen=True)
 class BooleanType:
+    """The schema type of a configuration value that is true or false."""
+
     def name(self) -> str:
+        """Describe the accepted values for the user, as "true or false"."""
         return "true or false"
 
 
@@ -56,6 +63,7 @@ class AnyType:
     """A value of any type, which is validated elsewhere."""
 
     def name(self) -> str:
+        """Describe the accepted values for the user, as "any"."""
         return "any"
 
 
@@ -66,6 +74,7 @@ class ListType:
     item_type: SchemaType
 
     def name(self) -> str:
+        """Describe this type for the user, such as "list of text". A list of records is just "list"."""
         return "list" if isinstance(self.item_type, RecordType) else f"list of {self.item_type.name()}"
 
 
@@ -77,6 +86,7 @@ class MapType:
     check_key: Callable[[str], object] | None = None
 
     def name(self) -> str:
+        """Describe this type for the user, such as "map of text". A map of records is described as "names"."""
         return "names" if isinstance(self.item_type, RecordType) else f"map of {self.item_type.name()}"
 
 
@@ -103,9 +113,11 @@ class RecordType:
     fields: Sequence[Field] = field(default=())
 
     def name(self) -> str:
+        """Describe this type for the user, as "fields"."""
         return "fields"
 
     def get(self, name: str) -> Field | None:
+        """Return the field with this name, or None if the record has no such field."""
         return next((item for item in self.fields if item.name == name), None)
 
 

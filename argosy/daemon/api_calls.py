@@ -69,6 +69,7 @@ class ObservedChannel:
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
     ) -> bytes:
+        """Make a unary gRPC call, report its outcome and duration to the callback, and return the response."""
         started_s = self._clock.monotonic()
         try:
             response = await self._channel.unary(method, request, timeout_s=timeout_s, metadata=metadata)

@@ -37,6 +37,7 @@ class RestClientMetrics:
             self._seconds.observe(seconds, verb, host)
 
     def metric_families(self) -> list[MetricLines]:
+        """Return the request count and the request latency histogram as lines of Prometheus text."""
         requests = "Number of HTTP requests, partitioned by status code, method, and host."
         return [
             render_family(

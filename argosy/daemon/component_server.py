@@ -30,13 +30,24 @@ class ServingFlags(Protocol):
     """The command-line flags from which a ComponentServer takes its listen address and TLS files."""
 
     @property
-    def listen(self) -> str: ...
+    def listen(self) -> str:
+        """The address on which the health and metrics endpoints are served."""
+        ...
+
     @property
-    def server_certificate(self) -> str: ...
+    def server_certificate(self) -> str:
+        """The path of the server's TLS certificate."""
+        ...
+
     @property
-    def server_key(self) -> str: ...
+    def server_key(self) -> str:
+        """The path of the server's TLS private key."""
+        ...
+
     @property
-    def ca(self) -> str: ...
+    def ca(self) -> str:
+        """The path of the cluster's CA certificate."""
+        ...
 
 
 class ComponentServer:
@@ -60,13 +71,16 @@ class ComponentServer:
         self.server = StatusServer(flags.listen, self.handle_request, self._tls)
 
     async def run(self) -> None:
-        """Serve until cancelled."""
+        """Serve the health and metrics endpoints until cancelled."""
         await self.server.run()
 
     def _tls(self) -> ssl.SSLContext:
         return optional_client_auth_context(self._flags.server_certificate, self._flags.server_key, self._flags.ca)
 
     async def handle_request(self, request: StatusRequest) -> StatusResponse:
+        """Answer a health check from any client, or a request for `/metrics` or `/metrics/slis` from an authorized
+        one.
+        """
         if request.path in HEALTH_PATHS:
             self._health.observe("ping", request.path[1:], is_healthy=True)
             return StatusResponse(200, b"ok")

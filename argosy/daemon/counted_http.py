@@ -23,7 +23,9 @@ class StreamingHttpClient(HttpClient, Protocol):
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
-    ) -> http1.Response: ...
+    ) -> http1.Response:
+        """Send an HTTP request, and return the response as soon as it begins so that its body can be streamed."""
+        ...
 
 
 class InstrumentedHttpClient:

@@ -19,13 +19,24 @@ class ApiFlags(Protocol):
     """The flags of every client of the API servers."""
 
     @property
-    def api_servers(self) -> tuple[str, ...]: ...
+    def api_servers(self) -> tuple[str, ...]:
+        """The addresses of the API servers to connect to."""
+        ...
+
     @property
-    def ca(self) -> str: ...
+    def ca(self) -> str:
+        """The path of the CA certificate that verifies the API servers."""
+        ...
+
     @property
-    def certificate(self) -> str: ...
+    def certificate(self) -> str:
+        """The path of the TLS client certificate."""
+        ...
+
     @property
-    def key(self) -> str: ...
+    def key(self) -> str:
+        """The path of the TLS client certificate's private key."""
+        ...
 
 
 def build_client(flags: ApiFlags, field_manager: str, calls: ApiCallMetrics | None = None) -> Client:

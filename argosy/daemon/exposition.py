@@ -25,10 +25,18 @@ class HistogramData(Protocol):
     """The parts of a Histogram that are needed to render it."""
 
     @property
-    def bounds(self) -> Sequence[float]: ...
+    def bounds(self) -> Sequence[float]:
+        """The upper bounds of the histogram's buckets."""
+        ...
+
     @property
-    def labels(self) -> Sequence[str]: ...
-    def rows(self) -> Iterable[tuple[tuple[str, ...], list[int], float]]: ...
+    def labels(self) -> Sequence[str]:
+        """The names of the histogram's labels."""
+        ...
+
+    def rows(self) -> Iterable[tuple[tuple[str, ...], list[int], float]]:
+        """Return (label values, bucket counts, sum of observations) for each series of the histogram."""
+        ...
 
 
 MetricLines = list[str]
@@ -44,6 +52,7 @@ def format_labels(names: Sequence[str], values: Sequence[str]) -> str:
 
 
 def header_lines(name: str, kind: str, help_text: str) -> MetricLines:
+    """Return the `# HELP` and `# TYPE` lines that start a Prometheus metric family."""
     return [f"# HELP {name} {help_text}", f"# TYPE {name} {kind}"]
 
 

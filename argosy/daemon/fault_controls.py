@@ -86,6 +86,7 @@ class MappedControlsFile:
             self._memory = mmap.mmap(file.fileno(), FILE_SIZE_BYTES, access=mmap.ACCESS_READ)
 
     def read_faults(self) -> FaultSettings:
+        """Return the clock and disk faults that the controls file currently sets."""
         return _parse(self._memory)
 
     def skew_s(self) -> float:
@@ -101,9 +102,11 @@ class SkewedClock:
         self._mapped = mapped
 
     def now(self) -> float:
+        """Return the real Unix time plus the injected clock skew."""
         return self._real.now() + self._mapped.skew_s()
 
     def monotonic(self) -> float:
+        """Return the real monotonic time, which the injected skew does not affect."""
         return self._real.monotonic()
 
 
@@ -115,11 +118,13 @@ class FaultyDisk:
         self._mapped = mapped
 
     def makedirs(self, path: str) -> None:
+        """Create a directory and its parents. This fails if it is new and the disk-full fault is set."""
         if not self._real.exists(path):
             self._raise_if_full(path)
         self._real.makedirs(path)
 
     def open(self, path: str, *, create: bool = False) -> File:
+        """Open a file that obeys the injected disk faults. Creating one fails while the disk-full fault is set."""
         if create and not self._real.exists(path):
             self._raise_if_full(path)
         return FaultyFile(self._real.open(path, create=create), path, self._mapped)
@@ -137,10 +142,12 @@ class FaultyDisk:
         return self._real.exists(path)
 
     def sync_dir(self, path: str) -> None:
+        """Sync a directory to disk, after waiting for the injected sync latency."""
         _delay_sync(self._mapped)
         self._real.sync_dir(path)
 
     def free_bytes(self, path: str) -> int:
+        """Return the real free space, or 0 while the disk-full fault is set."""
         return 0 if self._mapped.read_faults().disk_full else self._real.free_bytes(path)
 
     def _raise_if_full(self, path: str) -> None:
@@ -149,12 +156,17 @@ class FaultyDisk:
 
 
 class FaultyFile:
+    """An open file that obeys injected disk faults: it cannot grow while the disk is "full", and syncs can be
+    slow.
+    """
+
     def __init__(self, real: File, path: str, mapped: MappedControlsFile) -> None:
         self._real = real
         self._path = path
         self._mapped = mapped
 
     def pwrite(self, data: bytes, offset: int) -> None:
+        """Write `data` at `offset`. This fails if it would extend the file while the disk-full fault is set."""
         if self._mapped.read_faults().disk_full and offset + len(data) > self._real.size():
             raise _no_space(self._path)
         self._real.pwrite(data, offset)
@@ -166,11 +178,13 @@ class FaultyFile:
         return self._real.size()
 
     def truncate(self, size_bytes: int) -> None:
+        """Resize the file. This fails if it would extend the file while the disk-full fault is set."""
         if self._mapped.read_faults().disk_full and size_bytes > self._real.size():
             raise _no_space(self._path)
         self._real.truncate(size_bytes)
 
     def datasync(self) -> None:
+        """Sync the file's data to disk, after waiting for the injected sync latency."""
         _delay_sync(self._mapped)
         self._real.datasync()
 

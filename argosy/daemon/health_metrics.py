@@ -24,6 +24,9 @@ class HealthMetrics:
         return is_healthy
 
     def render(self) -> bytes:
+        """Return the body of `/metrics/slis`: each health check's last result and counts, and the process's start
+        time.
+        """
         last = "Whether a health check passed when it was last run"
         counts = "Health checks that were run, by their result"
         return render_body(

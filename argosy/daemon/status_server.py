@@ -32,6 +32,8 @@ TEXT_CONTENT_TYPE: Final = "text/plain; charset=utf-8"
 
 @dataclass(frozen=True)
 class StatusRequest:
+    """An HTTP request to a process's health and metrics server."""
+
     path: str
     query: str = ""
     headers: Mapping[str, str] = field(default_factory=dict)
@@ -44,6 +46,8 @@ class StatusRequest:
 
 @dataclass(frozen=True)
 class StatusResponse:
+    """An HTTP response from a process's health and metrics server."""
+
     code: int
     body: bytes
     content_type: str = TEXT_CONTENT_TYPE
@@ -75,6 +79,7 @@ class StatusServer:
         self.listening = asyncio.Event()
 
     async def run(self) -> None:
+        """Serve HTTP requests until cancelled. If the TLS certificate cannot be read, log an error and return."""
         listener = self._listener or await self._bind()
         try:
             self.port = listener.getsockname()[1]

@@ -22,16 +22,19 @@ def get_path(obj: object, *path: str) -> object:
 
 
 def get_str(obj: object, *path: str) -> str:
+    """Return the value at a path of nested keys as a string, which is empty if the value is missing."""
     value = get_path(obj, *path)
     return "" if value is None else str(value)
 
 
 def get_int(obj: object, *path: str) -> int:
+    """Return the integer at a path of nested keys, or 0 if there is none."""
     value = get_path(obj, *path)
     return value if isinstance(value, int) else 0
 
 
 def get_list(obj: object, *path: str) -> list[JsonObject]:
+    """Return the list at a path of nested keys, or an empty list if there is none."""
     value = get_path(obj, *path)
     return value if isinstance(value, list) else []
 
@@ -42,6 +45,7 @@ def text_column(name: str, *path: str, empty: str = "", priority: int = 0, descr
 
 
 def integer_column(name: str, *path: str, description: str = "") -> Column:
+    """Return a printer column that shows the integer field at `path`, or 0 if the field is unset."""
     return Column(name, lambda obj, _now: get_int(obj, *path), type="integer", description=description)
 
 
@@ -51,6 +55,7 @@ def number_as_text_column(name: str, *path: str, description: str = "") -> Colum
 
 
 def created_at_column(description: str) -> Column:
+    """Return the "Created At" printer column, which shows an object's creationTimestamp."""
     return Column(
         "Created At",
         lambda obj, _now: get_str(obj, "metadata", "creationTimestamp"),
@@ -100,10 +105,12 @@ def format_selector(selector: object) -> str:
 
 
 def format_container_names(pod_spec: object) -> str:
+    """Return the names of a PodSpec's regular containers, separated by commas."""
     return join_values([item.get("name", "") for item in get_list(pod_spec, "containers")], "")
 
 
 def format_images(pod_spec: object) -> str:
+    """Return the images of a PodSpec's regular containers, separated by commas."""
     return join_values([item.get("image", "") for item in get_list(pod_spec, "containers")], "")
 
 

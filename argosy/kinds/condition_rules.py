@@ -25,6 +25,7 @@ _REASON_MESSAGE = (
 
 
 def validate_conditions(conditions: Sequence[JsonObject] | None, path: str) -> list[FieldError]:
+    """Validate each `metav1.Condition` in a list, and that no two have the same type."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, condition in enumerate(conditions or ()):

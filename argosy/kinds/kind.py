@@ -169,11 +169,14 @@ def no_status_changes(_new: JsonObject, _old: JsonObject, _now: str) -> None:
 
 
 def drop_status(obj: JsonObject) -> None:
+    """Remove the object's status, in place."""
     obj.pop("status", None)
 
 
 def reset_status(obj: JsonObject) -> None:
-    """Reset the status to `{}`, for kinds whose status Go always serializes."""
+    """Set the object's status to `{}`. This is for kinds whose JSON always has a `status` upstream, even when
+    empty.
+    """
     obj["status"] = {}
 
 
@@ -284,18 +287,22 @@ class Kind:
         return (NAME_COLUMN, *(self.columns or (AGE_COLUMN,)))
 
     def subresource(self, name: str) -> Subresource | None:
+        """Return the kind's subresource with this name, or None if it has none."""
         return next((sub for sub in self.subresources if sub.name == name), None)
 
     @property
     def list_kind(self) -> str:
+        """Return the kind name of a list of these objects, such as PodList."""
         return self.list_kind_override or self.kind + "List"
 
     @property
     def has_status(self) -> bool:
+        """Return whether the kind has a /status subresource."""
         return any(sub.name == "status" for sub in self.subresources)
 
 
 def status_subresource(group: str, version: str, kind: str) -> Subresource:
+    """Return the description of the /status subresource of `kind`."""
     return Subresource("status", kind, group, version)
 
 
@@ -305,6 +312,7 @@ def proxy_subresource(kind: str) -> Subresource:
 
 
 def scale_subresource() -> Subresource:
+    """Return the description of a /scale subresource, which serves autoscaling/v1 Scale objects."""
     return Subresource("scale", "Scale", "autoscaling", "v1")
 
 

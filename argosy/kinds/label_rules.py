@@ -12,6 +12,7 @@ SELECTOR_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
 
 
 def validate_labels(labels: object, path: str) -> list[FieldError]:
+    """Validate the keys and values of a map of labels."""
     errors: list[FieldError] = []
     if not isinstance(labels, dict):
         return errors
@@ -24,6 +25,7 @@ def validate_labels(labels: object, path: str) -> list[FieldError]:
 
 
 def validate_selector(selector: JsonObject | None, path: str) -> list[FieldError]:
+    """Validate the matchLabels and matchExpressions of a LabelSelector. None is valid."""
     errors: list[FieldError] = []
     if selector is None:
         return errors
@@ -52,6 +54,7 @@ MAX_ANNOTATION_BYTES = 256 << 10
 
 
 def validate_annotations(annotations: object, path: str) -> list[FieldError]:
+    """Validate the keys and the total size of a map of annotations."""
     errors: list[FieldError] = []
     if not isinstance(annotations, dict):
         return errors

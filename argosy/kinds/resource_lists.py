@@ -83,6 +83,7 @@ def validate_quantity(name: str, text: object, path: str) -> list[FieldError]:
 
 
 def validate_resource_name(name: str, path: str) -> list[FieldError]:
+    """Validate that a compute resource name is a standard one, such as `cpu`, or has a domain prefix."""
     errors = [invalid_value(path, name, text) for text in names.check_qualified_name(name)]
     is_standard = (
         name in STANDARD_CONTAINER_RESOURCES or name in OTHER_STANDARD_RESOURCES or name.startswith(HUGE_PAGES_PREFIX)

@@ -28,6 +28,7 @@ def validate_access_modes(modes: list[str] | None, path: str, *, empty_detail: s
 
 
 def validate_class_name(name: object, path: str) -> list[FieldError]:
+    """Validate that the name of a StorageClass or VolumeAttributesClass, if set, is a DNS subdomain."""
     return [invalid_value(path, name, text) for text in names.check_dns_subdomain(str(name))] if name else []
 
 
@@ -71,6 +72,7 @@ def validate_driver_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_provisioner(name: str, path: str) -> list[FieldError]:
+    """Validate that a storage provisioner's name is set and is a qualified name, ignoring case."""
     if not name:
         return [required(path)]
     return [invalid_value(path, name.lower(), text) for text in names.check_qualified_name(name.lower())]

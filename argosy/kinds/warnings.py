@@ -39,6 +39,7 @@ def get_deprecated_key_warnings(expressions: Iterable[JsonObject] | None, path: 
 
 
 def get_node_selector_warnings(selector: Mapping[str, object] | None, path: str) -> list[str]:
+    """Return an API warning for each deprecated node label in a nodeSelector."""
     return [
         f"{path}[{key}]: {DEPRECATED_NODE_LABELS[key]}"
         for key in sorted(selector or ())

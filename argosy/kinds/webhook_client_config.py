@@ -41,6 +41,7 @@ def validate(config: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_url(url: str, path: str) -> list[FieldError]:
+    """Validate a webhook URL: it must use HTTPS, have a host, and have no user information, query or fragment."""
     try:
         parts = urlsplit(url)
         _ = parts.port

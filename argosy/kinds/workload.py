@@ -17,6 +17,7 @@ NON_NEGATIVE_MESSAGE = "must be greater than or equal to 0"
 
 
 def validate_non_negative(spec: Mapping[str, object], *fields: str) -> list[FieldError]:
+    """Validate that the named integer fields of a spec are not negative."""
     errors = []
     for field in fields:
         value = spec.get(field)
@@ -120,6 +121,7 @@ def get_warnings(obj: JsonObject) -> list[str]:
 
 
 def get_pod_template_warnings(obj: JsonObject) -> list[str]:
+    """Return the API warnings about a workload's `spec.template`."""
     return get_template_warnings(meta.spec(obj).get("template"), "spec.template.")
 
 

@@ -31,6 +31,9 @@ class RotatingLogHandler(logging.Handler):
                 raise
 
     def emit(self, record: logging.LogRecord) -> None:
+        """Append a record to the log file. Lines that cannot be written are counted, and the next write reports
+        them.
+        """
         try:
             text = self.format(record) + "\n"
             if self._lost_lines:

@@ -32,6 +32,7 @@ class InstancePlacement:
     zone: str
 
     def node_labels(self) -> dict[str, str]:
+        """Return the well-known Node labels for the instance type, region and zone."""
         return {
             "node.kubernetes.io/instance-type": self.instance_type,
             "topology.kubernetes.io/region": self.region,
@@ -52,21 +53,26 @@ class InstanceIdentity:
 class MetadataService(Protocol):
     """A cloud's metadata service. Both methods raise MetadataError on failure."""
 
-    async def identity(self) -> InstanceIdentity: ...
+    async def identity(self) -> InstanceIdentity:
+        """Return this machine's Node name, provider ID, instance type and location."""
+        ...
 
     async def termination_notice(self) -> str:
         """Return why the machine is about to be terminated, or an empty string if it is not."""
 
 
 def aws_provider_id(zone: str, instance_id: str) -> str:
+    """Return the Node `spec.providerID` of an EC2 instance."""
     return f"aws:///{zone}/{instance_id}"
 
 
 def gce_provider_id(project: str, zone: str, name: str) -> str:
+    """Return the Node `spec.providerID` of a Compute Engine instance."""
     return f"gce://{project}/{zone}/{name}"
 
 
 def gce_placement(machine_type: str, zone: str) -> InstancePlacement:
+    """Return a Compute Engine machine's instance type, region and zone. The region is derived from the zone."""
     return InstancePlacement(machine_type, zone.rpartition("-")[0], zone)
 
 
@@ -76,6 +82,7 @@ def azure_provider_id(resource_id: str) -> str:
 
 
 def azure_placement(size: str, location: str, zone: str) -> InstancePlacement:
+    """Return an Azure VM's instance type, region and zone. The zone is `REGION-ZONE`, or "0" if the VM has none."""
     region = location.lower()
     return InstancePlacement(size, region, f"{region}-{zone}" if zone else "0")
 

@@ -16,6 +16,7 @@ class OptionalInformer(Informer):
     """An informer that stays empty, and checks quietly once a minute, until it can list its resource."""
 
     async def run(self) -> None:
+        """Retry with backoff until the resource can be listed, and then run as a normal informer."""
         retry_s = FIRST_RETRY_S
         while True:
             try:

@@ -36,9 +36,11 @@ class ServiceLookup:
 
     @classmethod
     def from_informers(cls, informers: InformerFactory) -> ServiceLookup:
+        """Create a ServiceLookup that uses the factory's EndpointSlice and Service informers."""
         return cls(informers.informer(*ENDPOINT_SLICES), informers.informer("", "v1", "services"))
 
     async def wait_synced(self) -> None:
+        """Wait until the EndpointSlice and Service informers have loaded their caches."""
         await self._slices.wait_synced()
         if self._services is not None:
             await self._services.wait_synced()

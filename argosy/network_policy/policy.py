@@ -53,6 +53,8 @@ class PodPeer:
 
 @dataclass(frozen=True)
 class IpBlock:
+    """A NetworkPolicy `ipBlock` peer: the addresses in `cidr` that are not in `except_cidrs`."""
+
     cidr: str
     except_cidrs: tuple[str, ...] = ()
 

@@ -17,6 +17,7 @@ def get(obj: JsonObject, type_: str) -> JsonObject | None:
 
 
 def is_true(obj: JsonObject, type_: str) -> bool:
+    """Return whether the object has a status condition of this type whose status is True."""
     condition = get(obj, type_)
     return condition is not None and condition.get("status") == "True"
 
@@ -58,6 +59,7 @@ def with_condition(conditions: Sequence[JsonObject], new: JsonObject) -> list[Js
 
 
 def without_condition(conditions: Sequence[JsonObject], type_: str) -> list[JsonObject]:
+    """Return a new list without the conditions of the given type."""
     return [condition for condition in conditions if condition.get("type") != type_]
 
 

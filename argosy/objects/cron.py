@@ -31,6 +31,8 @@ class CronError(ValueError):
 
 
 class Schedule(Protocol):
+    """A parsed cron schedule, which can find its next and its most recent run time."""
+
     def next_time(self, after_s: float) -> float | None:
         """Return the first scheduled Unix time after `after_s`, or None if there is none within five years."""
         ...
@@ -74,9 +76,11 @@ class IntervalSchedule:
     seconds: int
 
     def next_time(self, after_s: float) -> float | None:
+        """Return the Unix time one interval after `after_s`, rounded down to a whole second."""
         return float(int(after_s) + self.seconds)
 
     def latest_time(self, after_s: float, until_s: float) -> float | None:
+        """Return the last time up to `until_s` that is one or more whole intervals after `after_s`, or None."""
         count = int(until_s - int(after_s)) // self.seconds
         return float(int(after_s) + count * self.seconds) if count > 0 else None
 
@@ -95,6 +99,7 @@ class CalendarSchedule:
     zone: tzinfo
 
     def next_time(self, after_s: float) -> float | None:
+        """Return the first scheduled Unix time after `after_s`, or None if there is none within five years."""
         at = int(after_s) // 60 * 60 + 60
         last_year = datetime.fromtimestamp(after_s, self.zone).year + MAX_SEARCH_YEARS
         while True:
@@ -114,6 +119,7 @@ class CalendarSchedule:
                 return float(at)
 
     def latest_time(self, after_s: float, until_s: float) -> float | None:
+        """Return the last scheduled Unix time after `after_s` and no later than `until_s`, or None."""
         # Search backwards in growing windows, because years of runs may have been missed.
         reach_s = 120.0
         while True:
@@ -145,6 +151,7 @@ class SecondsSchedule:
     minutes: Schedule
 
     def next_time(self, after_s: float) -> float | None:
+        """Return the first scheduled Unix time after `after_s`, or None if there is none within five years."""
         minute = self.minutes.next_time(after_s - 60)
         while minute is not None and self.seconds:
             if later := [minute + second for second in self.seconds if minute + second > after_s]:
@@ -153,6 +160,7 @@ class SecondsSchedule:
         return None
 
     def latest_time(self, after_s: float, until_s: float) -> float | None:
+        """Return the last scheduled Unix time after `after_s` and no later than `until_s`, or None."""
         minute = self.minutes.latest_time(after_s - 60, until_s - min(self.seconds, default=0))
         times = () if minute is None else (minute + second for second in self.seconds)
         return max((at for at in times if after_s < at <= until_s), default=None)

@@ -19,6 +19,7 @@ MUTATING_BINDINGS_PLURAL: Final = "mutatingadmissionpolicybindings"
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a MutatingAdmissionPolicyBinding, including the operations that it matches."""
     spec = meta.spec(obj)
     return policy_rules.validate_binding(spec) + validate_operations(
         spec.get("matchResources"), "spec.matchResources"

@@ -29,6 +29,7 @@ _RESERVED: Final = frozenset(
 
 
 def default_policy(obj: JsonObject) -> None:
+    """Default an admission policy's failurePolicy to Fail and fill in its matchConstraints defaults, in place."""
     spec = obj["spec"] = obj.get("spec") or {}
     if spec.get("failurePolicy") is None:
         spec["failurePolicy"] = "Fail"
@@ -36,6 +37,7 @@ def default_policy(obj: JsonObject) -> None:
 
 
 def default_binding(obj: JsonObject) -> None:
+    """Apply the defaults to an admission policy binding's matchResources, in place."""
     admission_rules.default_match_resources(meta.spec(obj).get("matchResources"))
 
 

@@ -89,6 +89,7 @@ def _validate_annotations(policy: str, annotations: Sequence[JsonObject], path: 
 
 
 def validate_status(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the type-checking warnings and the conditions in a ValidatingAdmissionPolicy's status."""
     failures: list[FieldError] = []
     warnings = (meta.status(new).get("typeChecking") or {}).get("expressionWarnings") or ()
     for index, warning in enumerate(warnings):

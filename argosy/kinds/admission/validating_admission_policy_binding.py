@@ -20,6 +20,7 @@ VALIDATION_ACTIONS: Final = ("Audit", "Deny", "Warn")
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a ValidatingAdmissionPolicyBinding, including its validationActions."""
     spec = meta.spec(obj)
     return policy_rules.validate_binding(spec) + _validate_actions(
         spec.get("validationActions") or [], "spec.validationActions"

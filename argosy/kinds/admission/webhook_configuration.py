@@ -38,10 +38,12 @@ def _default(obj: JsonObject, *, mutating: bool) -> None:
 
 
 def default_mutating(obj: JsonObject) -> None:
+    """Apply the defaults to a MutatingWebhookConfiguration, in place."""
     _default(obj, mutating=True)
 
 
 def default_validating(obj: JsonObject) -> None:
+    """Apply the defaults to a ValidatingWebhookConfiguration, in place."""
     _default(obj, mutating=False)
 
 

@@ -10,6 +10,7 @@ from argosy.objects.types import JsonObject
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate that a ControllerRevision's data is a JSON object and that its revision is not negative."""
     errors: list[FieldError] = []
     if obj.get("data") is None:
         errors.append(required("data", "data is mandatory"))
@@ -22,6 +23,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a ControllerRevision's data."""
     if new.get("data") != old.get("data"):
         return [invalid_value("data", new.get("data"), "field is immutable")]
     return []

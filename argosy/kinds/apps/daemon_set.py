@@ -27,6 +27,7 @@ STATUS_COUNT_FIELDS = (
 
 
 def default(obj: JsonObject) -> None:
+    """Default a DaemonSet's update strategy, history limit, pod template and template generation, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -62,6 +63,7 @@ def _set_template_generation(obj: JsonObject, number: int) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new DaemonSet's status to zero counts, and set its template generation annotation to at least 1."""
     obj["status"] = dict.fromkeys(
         ("currentNumberScheduled", "desiredNumberScheduled", "numberMisscheduled", "numberReady"), 0
     )
@@ -69,6 +71,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Keep a DaemonSet's old status, and increment its template generation if the pod template changed."""
     preserve_status(new, old)
     changed = meta.spec(new).get("template") != meta.spec(old).get("template")
     number = template_generation(old) + changed
@@ -113,6 +116,7 @@ def _validate_pods(spec: JsonObject) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a DaemonSet's selector, pod template, update strategy, minReadySeconds and history limit."""
     spec = obj.get("spec") or {}
     errors = _validate_pods(spec)
     errors += workload.validate_non_negative(spec, "minReadySeconds")
@@ -121,6 +125,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a DaemonSet's selector."""
     selector = (new.get("spec") or {}).get("selector")
     if selector != (old.get("spec") or {}).get("selector"):
         return [invalid_value("spec.selector", selector, "field is immutable")]
@@ -128,6 +133,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate that a DaemonSet's status counts are not negative and that collisionCount does not decrease."""
     status = new.get("status") or {}
     errors = [
         invalid_value(f"status.{field}", status[field], workload.NON_NEGATIVE_MESSAGE)

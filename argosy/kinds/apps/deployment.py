@@ -15,6 +15,7 @@ DEFAULT_SURGE_AND_UNAVAILABLE = "25%"
 
 
 def default(obj: JsonObject) -> None:
+    """Default a Deployment's replicas, history limit, progress deadline, strategy and pod template, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -41,6 +42,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Clear the status of a new Deployment."""
     obj["status"] = {}
 
 
@@ -67,6 +69,7 @@ def _validate_strategy(strategy: JsonObject) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a Deployment's numeric fields, selector, pod template and rollout strategy."""
     spec = obj.get("spec") or {}
     errors = workload.validate_non_negative(
         spec, "replicas", "minReadySeconds", "revisionHistoryLimit", "progressDeadlineSeconds"
@@ -80,6 +83,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a Deployment's selector."""
     selector = (new.get("spec") or {}).get("selector")
     if selector != (old.get("spec") or {}).get("selector"):
         return [invalid_value("spec.selector", selector, "field is immutable")]

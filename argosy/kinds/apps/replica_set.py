@@ -16,6 +16,7 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
+    """Default a ReplicaSet's replicas to 1 and apply the pod template defaults, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -25,10 +26,12 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new ReplicaSet's status to zero replicas."""
     obj["status"] = {"replicas": 0}
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a ReplicaSet's replicas, minReadySeconds, selector and pod template."""
     spec = obj.get("spec") or {}
     return workload.validate_non_negative(
         spec, "replicas", "minReadySeconds"
@@ -36,6 +39,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a ReplicaSet's selector."""
     selector = (new.get("spec") or {}).get("selector")
     if selector != (old.get("spec") or {}).get("selector"):
         return [invalid_value("spec.selector", selector, "field is immutable")]

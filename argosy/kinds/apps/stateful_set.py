@@ -32,6 +32,7 @@ OTHER_COUNTER_FIELDS = ("observedGeneration", "collisionCount")
 
 
 def default(obj: JsonObject) -> None:
+    """Default a StatefulSet's replicas, policies, history limit, update strategy and PVC templates, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -76,6 +77,7 @@ def _default_claim(claim: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new StatefulSet's status to zero replicas."""
     obj["status"] = {"replicas": 0, "availableReplicas": 0}
 
 
@@ -120,6 +122,7 @@ def build_pvc_volumes(spec: JsonObject) -> list[JsonObject]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a StatefulSet's policies, update strategy, numeric fields, selector and pod template."""
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     policy = spec.get("podManagementPolicy")
@@ -159,6 +162,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a StatefulSet's spec, except to the fields in `MUTABLE_SPEC_FIELDS`."""
     changed = {**(new.get("spec") or {})}
     before = old.get("spec") or {}
     for field in MUTABLE_SPEC_FIELDS:
@@ -171,6 +175,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate that a StatefulSet's status counts are consistent and that collisionCount does not decrease."""
     status = new.get("status") or {}
     counts = {field: status.get(field) or 0 for field in (*STATUS_COUNT_FIELDS, *OTHER_COUNTER_FIELDS)}
     errors = [
@@ -194,6 +199,7 @@ def _ready(obj: JsonObject) -> str:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings about a StatefulSet's pod template, its PVC templates and a negative history limit."""
     spec = meta.spec(obj)
     found = workload.get_pod_template_warnings(obj)
     for index, claim in enumerate(spec.get("volumeClaimTemplates") or ()):

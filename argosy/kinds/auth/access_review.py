@@ -49,14 +49,17 @@ def _validate_subject(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_subject_review(obj: JsonObject) -> list[FieldError]:
+    """Validate the spec and metadata of a SubjectAccessReview."""
     return _validate_subject(obj) + _validate_metadata(obj)
 
 
 def validate_self_review(obj: JsonObject) -> list[FieldError]:
+    """Validate the request attributes and metadata of a SelfSubjectAccessReview."""
     return _validate_attributes(obj.get("spec") or {}) + _validate_metadata(obj)
 
 
 def validate_local_review(obj: JsonObject) -> list[FieldError]:
+    """Validate a LocalSubjectAccessReview, which may ask only about resources in its own namespace."""
     errors = _validate_subject(obj) + _validate_metadata(obj, "namespace")
     spec = obj.get("spec") or {}
     resource, path = spec.get("resourceAttributes"), spec.get("nonResourceAttributes")

@@ -52,6 +52,7 @@ def _validate_signer(name: str) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a CSR's PEM request, key usages, signer name and expirationSeconds."""
     spec = obj.get("spec") or {}
     request = spec.get("request")
     errors: list[FieldError] = []
@@ -164,6 +165,7 @@ def _certificate_error(text: str) -> str:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Keep a CSR's old spec and status, discarding any changes that the update makes to them."""
     preserve_status(new, old)
     new["spec"] = old.get("spec")
 

@@ -16,6 +16,7 @@ GROUP = "rbac.authorization.k8s.io"
 
 
 def validate_rule(rule: JsonObject, namespaced: bool, path: str) -> list[FieldError]:
+    """Validate an RBAC PolicyRule. If `namespaced`, the rule belongs to a Role and cannot name non-resource URLs."""
     errors: list[FieldError] = []
     if not rule.get("verbs"):
         errors.append(required(f"{path}.verbs", "verbs must contain at least one value"))
@@ -44,10 +45,12 @@ def _validate_rules(obj: JsonObject, namespaced: bool) -> list[FieldError]:
 
 
 def validate_role(obj: JsonObject) -> list[FieldError]:
+    """Validate the rules of a Role."""
     return _validate_rules(obj, namespaced=True)
 
 
 def validate_cluster_role(obj: JsonObject) -> list[FieldError]:
+    """Validate the rules and the aggregationRule of a ClusterRole."""
     errors = _validate_rules(obj, namespaced=False)
     aggregation = obj.get("aggregationRule")
     if aggregation is not None and not aggregation.get("clusterRoleSelectors"):
@@ -71,6 +74,7 @@ def prepare_role(obj: JsonObject, _old: JsonObject | None = None) -> None:
 
 
 def default_binding(obj: JsonObject) -> None:
+    """Default the apiGroup of an RBAC binding's roleRef and of its User and Group subjects, in place."""
     reference = obj.get("roleRef")
     if isinstance(reference, dict) and not reference.get("apiGroup"):
         obj["roleRef"] = {"apiGroup": GROUP, **{k: v for k, v in reference.items() if k != "apiGroup"}}
@@ -118,14 +122,17 @@ def _validate_binding(obj: JsonObject, role_kinds: list[str], namespaced: bool) 
 
 
 def validate_role_binding(obj: JsonObject) -> list[FieldError]:
+    """Validate a RoleBinding, which may refer to a Role or a ClusterRole."""
     return _validate_binding(obj, ["Role", "ClusterRole"], namespaced=True)
 
 
 def validate_cluster_role_binding(obj: JsonObject) -> list[FieldError]:
+    """Validate a ClusterRoleBinding, which may refer only to a ClusterRole."""
     return _validate_binding(obj, ["ClusterRole"], namespaced=False)
 
 
 def validate_binding_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to the roleRef of a RoleBinding or ClusterRoleBinding."""
     if new.get("roleRef") != old.get("roleRef"):
         return [invalid_value("roleRef", new.get("roleRef"), "cannot change roleRef")]
     return []

@@ -31,6 +31,7 @@ _POSITIVE = "must be positive"
 
 
 def default(obj: JsonObject) -> None:
+    """Default an HPA's minReplicas to 1 and its metrics to a CPU target, and complete its `behavior`, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         return
@@ -51,6 +52,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new HPA's status to zero desired replicas."""
     obj["status"] = {"desiredReplicas": 0}
 
 
@@ -60,6 +62,7 @@ def _rules(given: JsonObject | None, defaults: JsonObject) -> JsonObject:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate an HPA's replica bounds, scale target, metrics and scaling behavior."""
     spec = obj.get("spec") or {}
     minimum, maximum = spec.get("minReplicas"), spec.get("maxReplicas", 0)
     errors: list[FieldError] = []
@@ -84,6 +87,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate the apiVersions of a new HPA's scale target and of the objects that its metrics describe."""
     return validate_update(obj, {})
 
 
@@ -105,6 +109,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate that an HPA's currentReplicas and desiredReplicas are not negative."""
     status = new.get("status") or {}
     return [
         invalid_value(f"status.{field}", status[field], "must be greater than or equal to 0")

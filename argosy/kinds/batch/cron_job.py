@@ -22,6 +22,7 @@ _ZONE_PART = re.compile(r"[A-Za-z._0-9+-]{1,14}", re.ASCII)
 
 
 def default(obj: JsonObject) -> None:
+    """Default a CronJob's concurrency policy, suspend flag, history limits and Job template, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -41,6 +42,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Clear the status of a new CronJob."""
     obj["status"] = {}
 
 
@@ -91,6 +93,7 @@ def _reject_zone_in_schedule(new: JsonObject, old: JsonObject | None) -> list[Fi
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a CronJob's schedule, starting deadline, history limits, concurrency policy and Job template."""
     spec = obj.get("spec") or {}
     errors = _validate_schedule(str(spec.get("schedule") or ""))
     for field in ("startingDeadlineSeconds", "successfulJobsHistoryLimit", "failedJobsHistoryLimit"):
@@ -110,6 +113,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate a new CronJob's time zone and name length, and reject TZ or CRON_TZ in its schedule."""
     errors = _reject_zone_in_schedule(obj, None) + _validate_zone((obj.get("spec") or {}).get("timeZone"))
     if len(meta.name(obj)) > MAX_NAME_CHARS:
         errors.append(invalid_value("metadata.name", meta.name(obj), "must be no more than 52 characters"))
@@ -117,6 +121,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate a CronJob's timeZone if it changed, and reject a TZ or CRON_TZ newly added to the schedule."""
     errors = _reject_zone_in_schedule(new, old)
     zone = (new.get("spec") or {}).get("timeZone")
     if zone != (old.get("spec") or {}).get("timeZone"):
@@ -134,6 +139,7 @@ def _last_schedule(obj: JsonObject, now: float) -> str:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings about a CronJob's name, a very large Indexed Job and the pod template."""
     job = meta.spec(obj).get("jobTemplate") or {}
     messages = warnings.get_hostname_warnings(meta.name(obj), "Pod names and hostnames")
     messages += get_large_job_warnings(meta.spec(job), "spec.jobTemplate.spec")

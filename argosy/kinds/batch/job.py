@@ -40,6 +40,7 @@ SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "schedulingGates")
 
 
 def default(obj: JsonObject) -> None:
+    """Apply the defaults to a Job's spec in place. A Job without labels gets those of its pod template."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -93,6 +94,7 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a Job's spec and selector, and that an Indexed Job's name gives valid pod hostnames."""
     spec, name = obj.get("spec") or {}, meta.name(obj)
     errors = validate_generated_selector(obj) + validate_spec(spec, "spec") + validate_job_selector(spec)
     completions = spec.get("completions")
@@ -105,6 +107,11 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a Job's immutable fields.
+
+    An Indexed Job's completions can change together with its parallelism. A suspended Job without pods can change its
+    pod template's scheduling constraints and resources.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
     if after.get("completions") != before.get("completions"):
@@ -202,6 +209,7 @@ def get_large_job_warnings(spec: JsonObject, path: str) -> list[str]:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings about a very large Indexed Job, and about the Job's name and pod template."""
     return get_large_job_warnings(meta.spec(obj), "spec") + workload.get_warnings(obj)
 
 

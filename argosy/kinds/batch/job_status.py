@@ -16,6 +16,7 @@ TERMINAL_CONDITIONS = ("Failed", "Complete", "FailureTarget")
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate a Job's new status, and reject impossible transitions such as undoing a terminal condition."""
     status, before = new.get("status") or {}, old.get("status") or {}
     spec = new.get("spec") or {}
     # Tolerate errors that the old status has too. A spec change, such as resizing an elastic Job, can cause them.

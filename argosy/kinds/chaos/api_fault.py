@@ -12,6 +12,10 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
+    """Apply an ApiFault's defaults in place.
+
+    A fault with an `nth` trigger or the cutOff effect fires once. A 429 response asks for a retry after one second.
+    """
     spec = obj.get("spec") or {}
     trigger, (effect, options) = spec.get("trigger") or {}, effect_of(spec)
     if trigger.get("count") is None and (trigger.get("nth") is not None or effect == "cutOff"):
@@ -21,10 +25,12 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new ApiFault's status to Pending, with no requests matched and no faults injected."""
     obj["status"] = {"phase": "Pending", "matched": 0, "fired": 0}
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a fault's spec."""
     if new.get("spec") != old.get("spec"):
         return [forbidden_field("spec", "a fault cannot be changed; delete it and create another")]
     return []

@@ -52,6 +52,7 @@ def counts_events(spec: JsonObject) -> bool:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate an ApiFault's match and trigger, and that it has exactly one effect that is compatible with them."""
     spec = obj.get("spec") or {}
     match, trigger = spec.get("match") or {}, spec.get("trigger") or {}
     errors = _validate_match(match) + _validate_trigger(trigger)

@@ -21,22 +21,27 @@ DISABLED: Final = (
 
 
 def string(description: str) -> JsonObject:
+    """Return the OpenAPI schema of a string field."""
     return {"description": description, "type": "string"}
 
 
 def integer(description: str) -> JsonObject:
+    """Return the OpenAPI schema of a 64-bit integer field."""
     return {"description": description, "format": "int64", "type": "integer"}
 
 
 def number(description: str) -> JsonObject:
+    """Return the OpenAPI schema of a floating-point field."""
     return {"description": description, "format": "double", "type": "number"}
 
 
 def strings(description: str) -> JsonObject:
+    """Return the OpenAPI schema of a list of strings."""
     return array({"type": "string"}, description)
 
 
 def array(items: JsonObject, description: str) -> JsonObject:
+    """Return the OpenAPI schema of an atomic list whose items have the schema `items`."""
     return {"description": description, "items": items, "type": "array", "x-kubernetes-list-type": "atomic"}
 
 

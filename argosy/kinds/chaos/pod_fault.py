@@ -19,6 +19,7 @@ _DEFAULTS: dict[str, JsonObject] = {
 
 
 def default(obj: JsonObject) -> None:
+    """Default a PodFault's effect options, traffic direction and selector namespaces, in place."""
     spec, effects = meta.spec(obj), pod_faults.effects(obj)
     for name, options in effects.items():
         options.update({key: value for key, value in _DEFAULTS.get(name, {}).items() if options.get(key) is None})
@@ -31,6 +32,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Set a new PodFault's phase to Pending, and add a finalizer unless its effect happens only once."""
     obj["status"] = {"phase": pod_faults.PENDING}
     if pod_faults.effect_name(obj) not in pod_faults.ONE_SHOT and pod_faults.FINALIZER not in meta.finalizers(obj):
         obj.setdefault("metadata", {})["finalizers"] = [*meta.finalizers(obj), pod_faults.FINALIZER]

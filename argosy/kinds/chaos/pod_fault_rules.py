@@ -31,6 +31,7 @@ _PATTERN: Final = re.compile(r"[a-z0-9_.*?-]{1,253}", re.IGNORECASE | re.ASCII)
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a PodFault's target, duration, effects and network settings, and that they are compatible."""
     spec, effects = meta.spec(obj), pod_faults.effects(obj)
     target = spec.get("target") or {}
     errors = _validate_selector(target, "spec.target") + validate_duration(spec.get("duration"), "spec.duration")

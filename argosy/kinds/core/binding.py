@@ -8,6 +8,7 @@ from argosy.objects.types import JsonObject
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate that a Binding's target names a Node and has no namespace."""
     target = obj.get("target") or {}
     errors: list[FieldError] = []
     if target.get("kind", "") not in ("", "Node"):

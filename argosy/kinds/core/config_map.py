@@ -13,6 +13,7 @@ IMMUTABLE_MESSAGE = "field is immutable when `immutable` is set"
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a ConfigMap's keys and the total size of its data."""
     errors: list[FieldError] = []
     data, binary = obj.get("data") or {}, obj.get("binaryData") or {}
     total = 0
@@ -34,6 +35,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to the data or the `immutable` flag of a ConfigMap that is marked immutable."""
     if not old.get("immutable"):
         return []
     errors = [] if new.get("immutable") else [forbidden_field("immutable", IMMUTABLE_MESSAGE)]

@@ -15,6 +15,7 @@ PROTOCOLS = ("SCTP", "TCP", "UDP")
 
 
 def default(obj: JsonObject) -> None:
+    """Default the protocol of each port of an Endpoints object to TCP, in place."""
     for subset in obj.get("subsets") or ():
         for port in subset.get("ports") or ():
             if not port.get("protocol"):
@@ -66,6 +67,7 @@ def validate_host_names(endpoint: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_app_protocol(port: JsonObject, path: str) -> list[FieldError]:
+    """Validate that a port's appProtocol, if set, is a qualified name like a label key."""
     protocol = port.get("appProtocol")
     if protocol is None:
         return []
@@ -73,6 +75,7 @@ def validate_app_protocol(port: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate the addresses and ports in each subset of an Endpoints object."""
     errors: list[FieldError] = []
     for index, subset in enumerate(obj.get("subsets") or ()):
         path = f"subsets[{index}]"
@@ -95,6 +98,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings for the IPv6 addresses of an Endpoints object that are not in canonical form."""
     return [
         text
         for index, subset in enumerate(obj.get("subsets") or ())

@@ -14,6 +14,7 @@ ELECTION_STRATEGIES: Final = ("OldestEmulationVersion",)
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a Lease's duration, transition count, strategy and preferredHolder."""
     spec = obj.get("spec") or {}
     errors: list[FieldError] = []
     duration = spec.get("leaseDurationSeconds")
@@ -46,6 +47,7 @@ They are dropped from new Leases, as upstream does by default.
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Drop the coordinated leader election fields from a new Lease's spec."""
     for field in _COORDINATED:
         (obj.get("spec") or {}).pop(field, None)
 

@@ -25,6 +25,7 @@ Each entry is (lower field, higher field, field to report, field to quote, both 
 
 
 def default(obj: JsonObject) -> None:
+    """Canonicalize a LimitRange's quantities, and derive missing container default limits and requests, in place."""
     spec = obj.get("spec")
     for item in (spec.get("limits") or ()) if isinstance(spec, dict) else ():
         for name in RESOURCE_LIST_FIELDS:
@@ -103,6 +104,9 @@ def _amount(item: JsonObject, field: str, name: str) -> quantity.Quantity | None
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate each limit of a LimitRange: a unique type, valid resource names, and consistent bounds and
+    defaults.
+    """
     errors: list[FieldError] = []
     seen: set[object] = set()
     for index, item in enumerate((obj.get("spec") or {}).get("limits") or ()):

@@ -13,6 +13,7 @@ KUBERNETES_FINALIZER = "kubernetes"
 
 
 def default(obj: JsonObject) -> None:
+    """Label a Namespace with its own name and default its phase to Active, in place."""
     metadata = obj.get("metadata")
     if isinstance(metadata, dict) and metadata.get("name"):
         labels = metadata.get("labels")
@@ -24,6 +25,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Set a new Namespace's phase to Active, and add the `kubernetes` finalizer to its spec."""
     obj["status"] = {"phase": "Active"}
     spec = obj.get("spec") or {}
     finalizers = list(spec.get("finalizers") or ())
@@ -44,6 +46,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def mark_terminating(obj: JsonObject) -> None:
+    """Set a Namespace's phase to Terminating, in place."""
     obj["status"] = {**meta.status(obj), "phase": "Terminating"}
 
 
@@ -53,6 +56,7 @@ def has_spec_finalizers(obj: JsonObject) -> bool:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate the names in a Namespace's spec.finalizers."""
     errors: list[FieldError] = []
     path = "spec.finalizers"
     for name in (obj.get("spec") or {}).get("finalizers") or ():
@@ -64,6 +68,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate that a Namespace's phase is Terminating if it is being deleted, and Active otherwise."""
     deleting = bool((new.get("metadata") or {}).get("deletionTimestamp"))
     phase = (new.get("status") or {}).get("phase", "")
     if not deleting and phase != "Active":

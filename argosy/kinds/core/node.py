@@ -29,17 +29,20 @@ def prepare_create(node: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Keep a Node's old status, and drop the obsolete spec.configSource unless the stored Node already has it."""
     preserve_status(new, old)
     if "configSource" not in meta.spec(old):
         meta.spec(new).pop("configSource", None)
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
+    """Drop the obsolete status.config from a Node's status update, unless the stored Node already has it."""
     if "config" not in meta.status(old):
         meta.status(new).pop("config", None)
 
 
 def default(node: JsonObject) -> None:
+    """Normalize a Node's pod CIDRs and resource quantities, and default allocatable to capacity, in place."""
     if isinstance(node.get("spec"), dict):
         _normalize_pod_cidrs(node["spec"])
     status = node.get("status")
@@ -85,6 +88,7 @@ def _node_info_column(name: str, field: str) -> Column:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return an API warning if a Node sets the deprecated spec.externalID."""
     if not meta.spec(obj).get("externalID"):
         return []
     return ["spec.externalID: this field is deprecated, and is unused by Kubernetes"]

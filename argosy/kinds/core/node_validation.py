@@ -28,6 +28,7 @@ _FEATURE = re.compile(r"[A-Z][a-zA-Z0-9]*(/[a-zA-Z][a-zA-Z0-9]*)*")
 
 
 def validate_taints(taints: list[JsonObject], path: str) -> list[FieldError]:
+    """Validate each node taint's key, value and effect, and that no key and effect pair is repeated."""
     errors: list[FieldError] = []
     seen: set[tuple[str, str]] = set()
     for index, taint in enumerate(taints):
@@ -64,6 +65,7 @@ def _validate_cidrs(spec: JsonObject) -> list[FieldError]:
 
 
 def validate(node: JsonObject) -> list[FieldError]:
+    """Validate a Node's taints, pod CIDRs, resource amounts, swap capacity and declared features."""
     spec, status = node.get("spec") or {}, node.get("status") or {}
     errors = validate_taints(spec.get("taints") or [], "metadata.taints") + _validate_cidrs(spec)
     errors += _validate_amounts(status, {})
@@ -115,6 +117,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate the resource amounts, addresses and declared features in a Node's status update."""
     status = new.get("status") or {}
     errors = _validate_amounts(status, old.get("status") or {}) + _validate_addresses(status)
     return errors + _validate_features(status.get("declaredFeatures") or [], "status.declaredFeatures")

@@ -25,6 +25,7 @@ _INTERNAL = {"cephfs": "cephFS"}
 
 
 def default(obj: JsonObject) -> None:
+    """Default a PV's reclaim policy, volume mode, source and phase, and canonicalize its capacity, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -39,6 +40,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new PV's status to the Pending phase, as of its creation time."""
     status: JsonObject = {"phase": "Pending"}
     created = meta.metadata(obj).get("creationTimestamp")
     if created:
@@ -111,6 +113,7 @@ def validate_inline_volume_spec(spec: JsonObject, path: str) -> list[FieldError]
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a PV's access modes, capacity, reclaim policy, node affinity, source, class names and volume mode."""
     spec = obj.get("spec") or {}
     errors = storage_validation.validate_access_modes(spec.get("accessModes"), "spec.accessModes", empty_detail="")
     errors += _validate_capacity(spec.get("capacity") or {})
@@ -134,6 +137,9 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a PV's source, volume mode or existing node affinity, and the removal of its attributes
+    class.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
     if _immutable_source(after) != _immutable_source(before):
@@ -175,6 +181,7 @@ SOURCES_WITHOUT_WARNING = ("flocker", "quobyte")
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings about a PV's deprecated annotations, reclaim policy, node labels and volume type."""
     spec, found = meta.spec(obj), warnings.get_beta_class_warnings(meta.metadata(obj))
     if BETA_MOUNT_OPTIONS_ANNOTATION in meta.annotations(obj):
         text = 'deprecated since v1.31; use "mountOptions" attribute instead'

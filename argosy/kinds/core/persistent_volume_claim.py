@@ -26,6 +26,7 @@ _SIZE = "spec.resources.requests.storage"
 
 
 def default(obj: JsonObject) -> None:
+    """Default a PVC's spec and phase, and canonicalize the capacity in its status, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -65,18 +66,21 @@ def _drop_sources(spec: JsonObject, before: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new PVC's status to Pending, drop unsupported data sources, and sync dataSource with dataSourceRef."""
     obj["status"] = {"phase": "Pending"}
     _drop_sources(meta.spec(obj), {})
     _normalise_sources(meta.spec(obj))
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Keep a PVC's old status, drop unsupported data sources, and sync dataSource with dataSourceRef."""
     preserve_status(new, old)
     _drop_sources(meta.spec(new), meta.spec(old))
     _normalise_sources(meta.spec(new))
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate the spec of a PVC."""
     return validate_spec(obj.get("spec") or {}, "spec")
 
 
@@ -132,6 +136,7 @@ def _attributes_class(claim: JsonObject) -> str:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a PVC's immutable fields and beta class annotation, and invalid reductions of its size."""
     errors: list[FieldError] = []
     annotated, before = (meta.annotations(item).get(storage.BETA_CLASS_ANNOTATION) for item in (new, old))
     upgraded = _can_set_class(new, old) and before is not None and annotated is None
@@ -162,6 +167,7 @@ def _validate_reduced_size(new: JsonObject, old: JsonObject) -> list[FieldError]
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the capacity, allocated resources and resize states in a PVC's status."""
     status = new.get("status") or {}
     errors = storage_validation.validate_status_sizes(status.get("capacity"), "status.capacity")
     path = "status.allocatedResources"
@@ -188,6 +194,7 @@ def _when_bound(obj: JsonObject, value: str) -> str:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings about a PVC's deprecated storage class annotation and fractional storage sizes."""
     return [*warnings.get_beta_class_warnings(meta.metadata(obj)), *get_pvc_warnings(meta.spec(obj), "spec")]
 
 

@@ -12,10 +12,12 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
+    """Apply the pod template defaults to a PodTemplate object, in place."""
     default_template(obj)
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate the `template` of a PodTemplate object."""
     return validate_template(obj.get("template") or {}, "template")
 
 

@@ -18,6 +18,10 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
+    """Default a ReplicationController's replicas and pod template in place.
+
+    A missing selector and missing labels are copied from the template's labels.
+    """
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -34,10 +38,14 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new ReplicationController's status to zero replicas."""
     obj["status"] = {"replicas": 0}
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a ReplicationController's numeric fields and pod template, and that its selector matches the
+    template.
+    """
     spec = obj.get("spec") or {}
     errors = workload.validate_non_negative(spec, "minReadySeconds", "replicas")
     selector, template = spec.get("selector"), spec.get("template")

@@ -11,12 +11,14 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
+    """Rewrite the quantities in a ResourceQuota's spec and status in canonical form, in place."""
     for part, field in (("spec", "hard"), ("status", "hard"), ("status", "used")):
         if isinstance(obj.get(part), dict):
             resource_lists.canonicalize_quantities(obj[part].get(field))
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Clear the status of a new ResourceQuota."""
     obj["status"] = {}
 
 
@@ -35,6 +37,7 @@ def _validate_amounts(amounts: JsonObject | None, path: str) -> list[FieldError]
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a ResourceQuota's scopes, and the resource amounts in its spec and status."""
     spec, status = obj.get("spec") or {}, obj.get("status") or {}
     errors = _validate_amounts(spec.get("hard"), "spec.hard") + quota_scopes.validate(spec)
     errors += _validate_amounts(status.get("hard"), "status.hard")
@@ -42,6 +45,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a ResourceQuota's set of scopes."""
     scopes = (new.get("spec") or {}).get("scopes") or []
     if set(scopes) != set((old.get("spec") or {}).get("scopes") or []):
         return [invalid_value("spec.scopes", scopes, "field is immutable")]
@@ -49,6 +53,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the hard limits and used amounts in a ResourceQuota's status."""
     status = new.get("status") or {}
     return _validate_amounts(status.get("hard"), "status.hard") + _validate_amounts(status.get("used"), "status.used")
 

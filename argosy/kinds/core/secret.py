@@ -66,6 +66,7 @@ def _validate_type(obj: JsonObject) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a Secret's keys, base64 values and total size, and the requirements of its type."""
     errors: list[FieldError] = []
     total = 0
     for key, value in sorted((obj.get("data") or {}).items()):
@@ -83,6 +84,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a Secret's type and, if it is marked immutable, to its data or `immutable` flag."""
     errors: list[FieldError] = []
     if new.get("type") != old.get("type"):
         errors.append(invalid_value("type", new.get("type"), "field is immutable"))

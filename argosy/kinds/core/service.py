@@ -56,6 +56,7 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new Service's status to an empty loadBalancer."""
     drop_status(obj)
     obj["status"] = {"loadBalancer": {}}
 
@@ -129,6 +130,11 @@ def _keep_allocations(new: JsonObject, old: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Prepare a Service update in place: keep the old status, and the allocated IPs and ports that the update omits.
+
+    Fields that only the old Service type needed are dropped, as is the load balancer status of any type but
+    LoadBalancer.
+    """
     preserve_status(new, old)
     if isinstance(new.get("spec"), dict):
         _drop_fields_of_type(new["spec"], meta.spec(old))
@@ -174,6 +180,7 @@ def _name_error(name: str) -> str:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings about a Service's deprecated or ignored fields and non-canonical IP addresses."""
     spec, found = meta.spec(obj), []
     if TOPOLOGY_HINTS_ANNOTATION in meta.annotations(obj):
         found.append(

@@ -10,6 +10,7 @@ ENFORCE_MOUNTABLE_ANNOTATION = "kubernetes.io/enforce-mountable-secrets"
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return an API warning if a ServiceAccount has the deprecated annotation that enforces mountable Secrets."""
     if ENFORCE_MOUNTABLE_ANNOTATION not in meta.annotations(obj):
         return []
     text = "deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets"

@@ -212,6 +212,9 @@ def _validate_policies(spec: JsonObject) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a Service's type, IPs, ports, selector, session affinity, load balancer settings and traffic
+    policies.
+    """
     spec, annotations = obj.get("spec") or {}, meta.annotations(obj)
     kind = spec.get("type", "")
     if kind != "ExternalName" and (errors := _validate_cluster_ips(spec)):

@@ -17,6 +17,7 @@ from argosy.objects.types import JsonObject
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a DeviceClass's selectors, driver configuration and extendedResourceName."""
     spec = meta.spec(obj)
     errors = validate_selectors(spec.get("selectors"), "spec.selectors")
     errors += validate_list(spec.get("config"), "spec.config", MAX_LIST_ITEMS, validate_opaque_config)

@@ -118,6 +118,7 @@ def validate_fully_qualified_name(name: str, path: str) -> list[FieldError]:
 
 
 def validate_pool_name(name: str | None, path: str) -> list[FieldError]:
+    """Validate a device pool's name, which consists of DNS subdomains separated by slashes."""
     if not name:
         return [required(path)]
     errors = [too_long(path, MAX_POOL_NAME_CHARS)] if len(name) > MAX_POOL_NAME_CHARS else []
@@ -141,6 +142,7 @@ def validate_share_id(uid: str | None, path: str) -> list[FieldError]:
 
 
 def validate_toleration(item: JsonObject, path: str) -> list[FieldError]:
+    """Validate the key, operator, value and effect of a toleration for device taints."""
     key, operator, value, effect = (item.get(field) or "" for field in ("key", "operator", "value", "effect"))
     errors = validate_label_key(key, f"{path}.key") if key else []
     if operator == "Exists":
@@ -156,6 +158,7 @@ def validate_toleration(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_taint(item: JsonObject, path: str) -> list[FieldError]:
+    """Validate the key, value and effect of a device taint."""
     value, effect = item.get("value") or "", item.get("effect")
     errors = validate_label_key(item.get("key") or "", f"{path}.key")
     if value:
@@ -199,6 +202,7 @@ def validate_selectors(selectors: Sequence[JsonObject] | None, path: str) -> lis
 
 
 def validate_opaque_config(config: JsonObject, path: str) -> list[FieldError]:
+    """Validate that a device configuration has an `opaque` field with a valid driver name and parameters."""
     opaque, path = config.get("opaque"), f"{path}.opaque"
     if opaque is None:
         return [required(path)]

@@ -50,7 +50,7 @@ _VERSION: Final = re.compile(
 
 
 def drop_unreleased_fields(device: JsonObject) -> None:
-    """Remove the fields of unreleased features from a device in place."""
+    """Remove the fields of unreleased Kubernetes features from a ResourceSlice device, in place."""
     device.pop(RESOURCE_MAPPINGS_FIELD, None)
     for attribute in (device.get("attributes") or {}).values():
         for key in LIST_ATTRIBUTE_FIELDS:

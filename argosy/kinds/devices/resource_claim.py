@@ -40,16 +40,19 @@ _DEVICE: Final = ("driver", "pool", "device")
 
 
 def default(obj: JsonObject) -> None:
+    """Default a ResourceClaim's spec and the tolerations in its allocation results, in place."""
     resource_claim_spec.default_claim_spec(meta.spec(obj))
     for result in get_allocation_results(obj):
         resource_claim_spec.default_tolerations(result)
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate the spec of a new ResourceClaim."""
     return resource_claim_spec.validate_claim_spec(meta.spec(obj), "spec")
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a ResourceClaim's spec."""
     if meta.spec(new) != meta.spec(old):
         return [invalid_value("spec", meta.spec(new), "field is immutable")]
     return []
@@ -69,6 +72,7 @@ def drop_released_devices(new: JsonObject, old: JsonObject, _now: str) -> None:
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate a ResourceClaim's reservedFor, allocation and device statuses. An allocation cannot be modified."""
     status, before = meta.status(new), meta.status(old)
     consumers, allocation = status.get("reservedFor") or [], status.get("allocation")
     errors = validate_list(consumers, "status.reservedFor", MAX_CONSUMERS, _validate_consumer, field_key("uid"))

@@ -51,6 +51,7 @@ def default_claim_spec(spec: JsonObject) -> None:
 
 
 def default_tolerations(item: JsonObject) -> None:
+    """Default the operator of each toleration in a device request or allocation result to Equal, in place."""
     for toleration in item.get("tolerations") or ():
         toleration["operator"] = toleration.get("operator") or "Equal"
 
@@ -82,6 +83,7 @@ def _references(requests: Sequence[JsonObject]) -> Iterator[str]:
 
 
 def validate_claim_spec(spec: JsonObject, path: str) -> list[FieldError]:
+    """Validate the device requests, constraints and configuration of a ResourceClaimSpec."""
     devices, path = spec.get("devices") or {}, f"{path}.devices"
     references = RequestReferences(spec)
 

@@ -12,10 +12,12 @@ from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
+    """Apply the defaults to the claim spec inside a ResourceClaimTemplate, in place."""
     resource_claim_spec.default_claim_spec(meta.spec(obj).get("spec") or {})
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate the claim metadata and claim spec inside a new ResourceClaimTemplate."""
     spec = meta.spec(obj)
     errors = validate_template_metadata(spec.get("metadata") or {}, "spec.metadata")
     return errors + resource_claim_spec.validate_claim_spec(spec.get("spec") or {}, "spec.spec")

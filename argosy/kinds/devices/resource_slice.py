@@ -23,21 +23,26 @@ ONE_NODE_SELECTION_MESSAGE: Final = (
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Drop the fields of unreleased Kubernetes features from each device of a new ResourceSlice."""
     for device in meta.spec(obj).get("devices") or ():
         device_validation.drop_unreleased_fields(device)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Drop unreleased fields on update only if the devices changed, so that stored devices keep them."""
+    """Drop the fields of unreleased Kubernetes features from a ResourceSlice's devices if the update changes the
+    devices.
+    """
     if meta.spec(new).get("devices") != meta.spec(old).get("devices"):
         prepare_create(new)
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate the spec of a new ResourceSlice, including all its devices."""
     return _validate(meta.spec(obj), {})
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate an updated ResourceSlice's spec, and reject changes to its driver, pool name and nodeName."""
     after, before = meta.spec(new), meta.spec(old)
     fixed = {
         "spec.driver": (after.get("driver"), before.get("driver")),

@@ -29,6 +29,7 @@ CONDITION_STATUSES: Final = ("True", "False", "Unknown")
 
 
 def default(obj: JsonObject) -> None:
+    """Default the port of an APIService's Service reference, in place."""
     service = meta.spec(obj).get("service")
     if service is not None and service.get("port") is None:
         service["port"] = webhook_client_config.DEFAULT_PORT
@@ -49,6 +50,7 @@ def build_local_available_condition(time: str) -> JsonObject:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate an APIService's name, group, version, priorities and Service reference."""
     spec = meta.spec(obj)
     group, version = spec.get("group") or "", spec.get("version") or ""
     failures: list[FieldError] = []
@@ -92,6 +94,7 @@ def _validate_service(spec: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the `status` value of each of an APIService's conditions."""
     return [
         not_supported(f"status.conditions[{index}].status", condition.get("status"), CONDITION_STATUSES)
         for index, condition in enumerate(meta.status(new).get("conditions") or ())

@@ -48,6 +48,7 @@ def rewrite_shared_field_paths(errors: list[FieldError], spec: JsonObject) -> li
 
 
 def validate_spec(spec: JsonObject) -> list[FieldError]:
+    """Validate a CRD's group, scope, versions, names and conversion settings, and reject preserveUnknownFields."""
     errors = _validate_group(spec.get("group") or "")
     scope = spec.get("scope") or ""
     if not scope:
@@ -131,6 +132,7 @@ def _validate_warning(version: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_names(given: JsonObject, path: str) -> list[FieldError]:
+    """Validate a CRD's plural, singular, kind, listKind, short names and categories. Unset names are skipped."""
     errors: list[FieldError] = []
     for name in ("plural", "singular"):
         value = given.get(name) or ""

@@ -28,6 +28,7 @@ PENDING_DELETION_MESSAGE = "CustomResourceDefinition marked for deletion; Custom
 
 
 def default(obj: JsonObject) -> None:
+    """Default a CRD's singular name, listKind, version flags, conversion settings and storedVersions, in place."""
     spec = obj.setdefault("spec", {})
     names = spec.setdefault("names", {})
     kind = names.get("kind") or ""
@@ -68,11 +69,13 @@ def _store_version(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new CRD's status, and record its storage version in status.storedVersions."""
     obj["status"] = {"conditions": None, "acceptedNames": {"plural": "", "kind": ""}}
     _store_version(obj)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Keep a CRD's old status, and add its current storage version to status.storedVersions."""
     new["status"] = dict(old.get("status") or {})
     _store_version(new)
 
@@ -92,6 +95,7 @@ def prepare_delete(obj: JsonObject, now: str) -> None:
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate that a new CRD is named `PLURAL.GROUP`."""
     spec, name = meta.spec(obj), meta.name(obj)
     if name in ("", f"{columns.get_str(spec, 'names', 'plural')}.{spec.get('group', '')}"):
         return []
@@ -99,6 +103,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a CRD's spec, accepted names and stored versions, but not its schemas."""
     errors = validate_spec(meta.spec(obj))
     status = meta.status(obj)
     errors += validate_names(status.get("acceptedNames") or {}, "status.acceptedNames")
@@ -130,6 +135,10 @@ def _validate_stored_versions(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a CRD's group and plural, and to its scope and kind once it is established.
+
+    Also reject replacing the conversion webhook's caBundle with one that contains no certificate.
+    """
     errors: list[FieldError] = []
     immutable: list[tuple[str, ...]] = [("group",), ("names", "plural")]
     if conditions.is_true(old, ESTABLISHED_CONDITION):
@@ -154,6 +163,7 @@ def has_placeholder_ca_bundle(obj: JsonObject) -> bool:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the acceptedNames in a CRD's status."""
     return validate_names(meta.status(new).get("acceptedNames") or {}, "status.acceptedNames")
 
 

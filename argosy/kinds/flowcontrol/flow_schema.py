@@ -26,12 +26,14 @@ FIELD_BY_SUBJECT_KIND: Final = {"ServiceAccount": "serviceAccount", "User": "use
 
 
 def default(obj: JsonObject) -> None:
+    """Default a FlowSchema's matchingPrecedence, in place."""
     spec = obj.get("spec")
     if isinstance(spec, dict) and not spec.get("matchingPrecedence"):
         spec["matchingPrecedence"] = DEFAULT_PRECEDENCE
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a FlowSchema's spec and conditions. A mandatory FlowSchema must keep its built-in spec."""
     name, spec = meta.name(obj), obj.get("spec") or {}
     errors = _validate_precedence(name, spec.get("matchingPrecedence") or 0)
     method = spec.get("distinguisherMethod")

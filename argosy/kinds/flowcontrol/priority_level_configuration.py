@@ -33,6 +33,7 @@ def _fill(values: JsonObject, defaults: JsonObject) -> None:
 
 
 def default(obj: JsonObject) -> None:
+    """Default a priority level's concurrency shares, lendablePercent and queuing settings, in place."""
     spec = obj.get("spec") or {}
     if isinstance(spec.get("exempt"), dict):
         _fill(spec["exempt"], {"nominalConcurrencyShares": 0, "lendablePercent": 0})
@@ -46,6 +47,7 @@ def default(obj: JsonObject) -> None:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a priority level's spec and conditions. A mandatory level can change only its `exempt` settings."""
     name, spec = meta.name(obj), obj.get("spec") or {}
     kind, errors = spec.get("type", ""), []
     if (name == "exempt") != (kind == "Exempt"):

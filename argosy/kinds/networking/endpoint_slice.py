@@ -27,6 +27,7 @@ MAX_TOPOLOGY_HINTS = 8
 
 
 def default(obj: JsonObject) -> None:
+    """Default each EndpointSlice port's name to an empty string and its protocol to TCP, in place."""
     for port in obj.get("ports") or ():
         if port.get("name") is None:
             port["name"] = ""
@@ -107,6 +108,7 @@ def _validate_hints(hints: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate an EndpointSlice's addressType, endpoints and ports."""
     kind = obj.get("addressType", "")
     errors: list[FieldError] = []
     if not kind:
@@ -144,11 +146,13 @@ def prepare_create(obj: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Drop the read-only deprecatedTopology from an EndpointSlice's endpoints if the update changes them."""
     if new.get("endpoints") != old.get("endpoints"):
         prepare_create(new)
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject a change to an EndpointSlice's addressType, and new IP addresses that are not in canonical form."""
     if new.get("addressType") != old.get("addressType"):
         return [invalid_value("addressType", new.get("addressType"), "field is immutable")]
     known = {address for endpoint in old.get("endpoints") or () for address in endpoint.get("addresses") or ()}
@@ -156,6 +160,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return an API warning if an EndpointSlice has the deprecated address type FQDN."""
     return ["spec.addressType: FQDN endpoints are deprecated"] if obj.get("addressType") == "FQDN" else []
 
 

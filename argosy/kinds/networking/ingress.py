@@ -114,6 +114,7 @@ def _validate_rules(rules: list[JsonObject]) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate an Ingress's TLS settings, default backend, rules and class name."""
     spec = meta.spec(obj)
     errors: list[FieldError] = []
     for index, item in enumerate(spec.get("tls") or ()):
@@ -140,6 +141,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
+    """Validate that a new Ingress's class annotation and ingressClassName agree if both are set."""
     annotation = meta.annotations(obj).get(CLASS_ANNOTATION)
     name = meta.spec(obj).get("ingressClassName")
     if annotation is not None and name is not None and annotation != name:
@@ -149,6 +151,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the IPs and hostnames in an Ingress's status.loadBalancer.ingress."""
     errors: list[FieldError] = []
     ingress = (meta.status(new).get("loadBalancer") or {}).get("ingress") or ()
     for index, item in enumerate(ingress):
@@ -164,6 +167,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new Ingress's status to an empty loadBalancer."""
     drop_status(obj)
     obj["status"] = {"loadBalancer": {}}
 
@@ -190,6 +194,7 @@ DEPRECATED_CLASS_ANNOTATION = "kubernetes.io/ingress.class"
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return an API warning if an Ingress has the deprecated class annotation."""
     if DEPRECATED_CLASS_ANNOTATION not in meta.annotations(obj):
         return []
     return [f"annotation \"{DEPRECATED_CLASS_ANNOTATION}\" is deprecated, please use 'spec.ingressClassName' instead"]

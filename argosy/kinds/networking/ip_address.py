@@ -51,6 +51,7 @@ def check_name(name: str) -> str:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate an IPAddress's parentRef, which names the object that owns the address."""
     parent, path = meta.spec(obj).get("parentRef"), "spec.parentRef"
     if parent is None:
         return [required(path)]
@@ -68,6 +69,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to an IPAddress's parentRef."""
     parent = meta.spec(new).get("parentRef")
     if parent != meta.spec(old).get("parentRef"):
         return [invalid_value("spec.parentRef", parent, "field is immutable")]

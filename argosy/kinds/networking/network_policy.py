@@ -21,6 +21,7 @@ RULE_AND_PEER_FIELDS = (("ingress", "from"), ("egress", "to"))
 
 
 def default(obj: JsonObject) -> None:
+    """Default a NetworkPolicy's port protocols to TCP and derive missing policyTypes from its rules, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         return
@@ -92,6 +93,7 @@ def _validate_peer(peer: JsonObject, where: str) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a NetworkPolicy's pod selector, the ports and peers of its rules, and its policyTypes."""
     spec = meta.spec(obj)
     errors = validate_selector(spec.get("podSelector"), "spec.podSelector")
     for direction, peers in RULE_AND_PEER_FIELDS:
@@ -111,6 +113,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings for IPv6 CIDRs in a NetworkPolicy's ipBlocks that are not in canonical form."""
     found: list[str] = []
     for direction, peers in RULE_AND_PEER_FIELDS:
         for index, rule in enumerate(meta.spec(obj).get(direction) or ()):

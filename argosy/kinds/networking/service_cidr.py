@@ -25,6 +25,7 @@ IMMUTABLE_MESSAGE: Final = "field is immutable"
 
 
 def get_cidrs(obj: JsonObject) -> list[str]:
+    """Return the `spec.cidrs` of a ServiceCIDR."""
     return list(meta.spec(obj).get("cidrs") or ())
 
 
@@ -35,6 +36,7 @@ def can_allocate_ips(obj: JsonObject) -> bool:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate that a ServiceCIDR has one or two valid CIDRs, at most one for each IP family."""
     ranges, path = get_cidrs(obj), "spec.cidrs"
     if not ranges:
         return [required(path, "at least one CIDR required")]

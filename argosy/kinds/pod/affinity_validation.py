@@ -79,6 +79,7 @@ def _validate_node_term(term: JsonObject, path: str, check_values: bool) -> list
 
 
 def validate_node_selector(selector: JsonObject, path: str) -> list[FieldError]:
+    """Validate a NodeSelector, which needs at least one term."""
     terms = selector.get("nodeSelectorTerms") or []
     if not terms:
         return [required(f"{path}.nodeSelectorTerms", "must have at least one node selector term")]
@@ -130,6 +131,7 @@ def _validate_pod_affinity(affinity: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_affinity(affinity: JsonObject | None, path: str) -> list[FieldError]:
+    """Validate a pod's node affinity, pod affinity and pod anti-affinity."""
     errors: list[FieldError] = []
     if affinity is None:
         return errors
@@ -142,6 +144,7 @@ def validate_affinity(affinity: JsonObject | None, path: str) -> list[FieldError
 
 
 def validate_topology_spread(constraints: list[JsonObject], path: str) -> list[FieldError]:
+    """Validate a pod's topologySpreadConstraints."""
     errors: list[FieldError] = []
     last = {
         (item.get("topologyKey", ""), item.get("whenUnsatisfiable", "")): at for at, item in enumerate(constraints)
@@ -208,6 +211,7 @@ def _validate_matched_once(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_tolerations(tolerations: list[JsonObject], path: str) -> list[FieldError]:
+    """Validate the key, operator, value, effect and tolerationSeconds of each toleration."""
     errors: list[FieldError] = []
     for index, item in until_enough(errors, tolerations):
         where = f"{path}[{index}]"

@@ -264,6 +264,7 @@ def validate_uids_and_gids(context: JsonObject, fields: tuple[str, ...], path: s
 
 
 def validate_seccomp(profile: JsonObject | None, path: str) -> list[FieldError]:
+    """Validate the type and localhostProfile of a seccompProfile, if there is one."""
     if profile is None:
         return []
     kind, local = profile.get("type", ""), profile.get("localhostProfile")
@@ -284,6 +285,7 @@ def validate_seccomp(profile: JsonObject | None, path: str) -> list[FieldError]:
 
 
 def validate_apparmor(profile: JsonObject | None, path: str) -> list[FieldError]:
+    """Validate the type and localhostProfile of an appArmorProfile, if there is one."""
     if profile is None:
         return []
     kind, local, where = profile.get("type", ""), profile.get("localhostProfile"), f"{path}.localhostProfile"

@@ -65,6 +65,7 @@ def _default_probe(probe: JsonObject) -> None:
 
 
 def default_container(container: JsonObject) -> None:
+    """Default a container's pull policy, termination message, ports, probes, hooks, env and resources, in place."""
     _fill(
         container,
         {
@@ -115,6 +116,7 @@ def default_volume_source(holder: JsonObject) -> None:
 
 
 def default_volume(volume: JsonObject) -> None:
+    """Apply the defaults to a pod volume in place. A volume without a source becomes an emptyDir."""
     if not any(isinstance(value, dict) for key, value in volume.items() if key != "name"):
         volume["emptyDir"] = {}
     for source in ("secret", "configMap", "downwardAPI", "projected"):
@@ -217,11 +219,15 @@ def _normalize_pod_ips(status: JsonObject) -> None:
 
 
 def default_status(pod: JsonObject) -> None:
+    """Make a pod's status.podIP and status.podIPs consistent, in place."""
     if isinstance(pod.get("status"), dict):
         _normalize_pod_ips(pod["status"])
 
 
 def default(pod: JsonObject) -> None:
+    """Apply all defaults to a Pod in place, including those that templates do not get, such as requests from
+    limits.
+    """
     default_status(pod)
     spec = pod.get("spec")
     if not isinstance(spec, dict):

@@ -18,6 +18,7 @@ NON_NEGATIVE_FIELDS = (
 
 
 def validate_port_or_name(port: object, path: str) -> list[FieldError]:
+    """Validate a port that is given as a number or as the name of a container port."""
     if isinstance(port, str):
         return [invalid_value(path, port, text) for text in names.check_port_name(port)]
     number = 0 if port is None else port

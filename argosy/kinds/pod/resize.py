@@ -126,6 +126,7 @@ def _node_supports_resize(pod: JsonObject) -> bool:
 
 
 def validate_resize(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate an in-place pod resize, which may change only CPU and memory and must keep the pod's QoS class."""
     after, before = meta.spec(new), meta.spec(old)
     if _has_pod_level_resources(before) or _has_pod_level_resources(after):
         return [forbidden_field("", "pods with pod-level resources cannot be resized")]

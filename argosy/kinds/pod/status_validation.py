@@ -94,6 +94,7 @@ def _validate_extended(claim: JsonObject, spec: JsonObject) -> list[FieldError]:
 
 
 def validate_container_statuses(status: JsonObject, spec: JsonObject) -> list[FieldError]:
+    """Validate the Linux user and allocatedResourcesStatus in each of a pod's container statuses."""
     errors: list[FieldError] = []
     for field in CONTAINER_STATUS_FIELDS:
         for index, container in enumerate(status.get(field) or ()):

@@ -92,6 +92,7 @@ def _fix_negative_grace_period(spec: JsonObject) -> None:
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Keep a pod's old status, and replace a negative termination grace period with 1."""
     preserve_status(new, old)
     _fix_negative_grace_period(new.get("spec") or {})
 

@@ -131,6 +131,7 @@ def _format_forbidden_diff(old: JsonObject, new: JsonObject) -> str:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject changes to a pod's immutable spec fields and annotations, and invalid changes to its mutable fields."""
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors = annotation_rules.validate_update(new, old)
     if after == before:
@@ -172,6 +173,7 @@ def _check_transitions(new: JsonObject, old: JsonObject, spec: JsonObject, group
 
 
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate a pod status update, including its nominated node, QoS class, container states, conditions and IPs."""
     after, before, spec = new.get("status") or {}, old.get("status") or {}, old.get("spec") or {}
     errors = annotation_rules.validate_update(new, old)
     nominated = after.get("nominatedNodeName")

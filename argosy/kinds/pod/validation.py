@@ -393,6 +393,7 @@ def _validate_claim_names(pod: JsonObject) -> list[FieldError]:
 
 
 def validate(pod: JsonObject) -> list[FieldError]:
+    """Validate a Pod's annotations and spec, including the rules from which pod templates are exempt."""
     spec = pod.get("spec") or {}
     errors = annotation_rules.validate(meta.annotations(pod), spec, "metadata.annotations")
     errors += validate_spec(spec, "spec", is_pod=True)

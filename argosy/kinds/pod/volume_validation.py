@@ -48,6 +48,7 @@ def validate_pull_policy(policy: str, path: str) -> list[FieldError]:
 
 
 def validate_file_mode(mode: object, path: str) -> list[FieldError]:
+    """Validate that a volume's file mode, if set, is between 0 and 0777."""
     if mode is None or (isinstance(mode, int) and 0 <= mode <= 0o777):
         return []
     return [invalid_value(path, mode, FILE_MODE_MESSAGE)]
@@ -208,6 +209,7 @@ def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_host_path(source: JsonObject, path: str) -> list[FieldError]:
+    """Validate the path and type of a hostPath volume source."""
     text = source.get("path", "")
     errors = [] if text else [required(f"{path}.path")]
     errors += validate_no_backsteps(text, f"{path}.path")

@@ -41,6 +41,7 @@ def get_removed_source_warnings(holder: JsonObject, path: str) -> list[str]:
 
 
 def get_volume_warnings(volumes: Sequence[JsonObject], path: str) -> list[str]:
+    """Return API warnings about a pod's volumes: removed types, fractional PVC sizes and overlapping file paths."""
     found: list[str] = []
     for index, volume in enumerate(volumes):
         where = f"{path}[{index}]"

@@ -26,6 +26,7 @@ ContainersWithPaths = list[tuple[str, JsonObject]]
 
 
 def get_pod_warnings(pod: JsonObject) -> list[str]:
+    """Return the API warnings about a Pod's name and about its contents."""
     return [*warnings.get_hostname_warnings(meta.name(pod), "the Pod's hostname"), *get_template_warnings(pod, "")]
 
 

@@ -28,6 +28,7 @@ def _validate_amount(value: object, path: str) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a PDB's minAvailable or maxUnavailable, its unhealthyPodEvictionPolicy and its selector."""
     spec = obj.get("spec") or {}
     least, most = spec.get("minAvailable"), spec.get("maxUnavailable")
     errors: list[FieldError] = []
@@ -45,10 +46,12 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new PDB's status to zero counts."""
     obj["status"] = dict.fromkeys(STATUS_COUNT_FIELDS, 0)
 
 
 def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError]:
+    """Validate the conditions in a PDB's status, and that its counts are not negative."""
     conditions = (new.get("status") or {}).get("conditions")
     return validate_conditions(conditions, "status.conditions") + [
         invalid_value(f"status.{name}", number, "must be greater than or equal to 0")

@@ -14,11 +14,13 @@ PREEMPTION_POLICIES = ("PreemptLowerPriority", "Never")
 
 
 def default(obj: JsonObject) -> None:
+    """Default a PriorityClass's value to 0 and its preemptionPolicy to PreemptLowerPriority, in place."""
     obj.setdefault("value", 0)
     obj.setdefault("preemptionPolicy", "PreemptLowerPriority")
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Set a new PriorityClass's generation to 1."""
     obj.setdefault("metadata", {})["generation"] = 1  # Updates never increment it.
 
 
@@ -45,6 +47,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a PriorityClass's value or preemptionPolicy."""
     errors: list[FieldError] = []
     if new.get("value") != old.get("value"):
         errors.append(forbidden_field("value", "may not be changed in an update."))

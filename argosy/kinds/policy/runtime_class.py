@@ -16,12 +16,14 @@ TOLERATION_FIELDS: Final = ("key", "operator", "value", "effect", "tolerationSec
 
 
 def default(obj: JsonObject) -> None:
+    """Rewrite the quantities in a RuntimeClass's pod overhead in canonical form, in place."""
     overhead = obj.get("overhead")
     if isinstance(overhead, dict):
         resource_lists.canonicalize_quantities(overhead.get("podFixed"))
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a RuntimeClass's handler, overhead, node selector and tolerations."""
     handler = obj.get("handler", "")
     errors = [invalid_value("handler", handler, text) for text in names.check_dns_label(handler) if handler]
     errors += [] if handler else [required("handler")]
@@ -35,12 +37,14 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a RuntimeClass's handler."""
     if new.get("handler") != old.get("handler"):
         return [invalid_value("handler", new.get("handler"), "field is immutable")]
     return []
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings for deprecated node labels in a RuntimeClass's node selector."""
     selector = (obj.get("scheduling") or {}).get("nodeSelector") or {}
     messages = [
         warnings.DEPRECATED_NODE_LABELS[key] for key in sorted(selector) if key in warnings.DEPRECATED_NODE_LABELS

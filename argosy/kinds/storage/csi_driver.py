@@ -27,6 +27,7 @@ MIN_UPDATE_PERIOD_S: Final = 10
 
 
 def default(obj: JsonObject) -> None:
+    """Fill in the unset fields of a CSIDriver's spec with their defaults, in place."""
     spec = obj.get("spec")
     if not isinstance(spec, dict):
         spec = obj["spec"] = {}
@@ -38,6 +39,7 @@ def default(obj: JsonObject) -> None:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a CSIDriver's fsGroupPolicy, token settings, lifecycle modes and node allocatable update period."""
     spec = meta.spec(obj)
     errors: list[FieldError] = []
     if spec.get("fsGroupPolicy") not in (None, *FS_GROUP_POLICIES):
@@ -75,6 +77,7 @@ def _validate_token(item: JsonObject, path: str, audiences: set[str]) -> list[Fi
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a CSIDriver's attachRequired or volumeLifecycleModes."""
     after, before = meta.spec(new), meta.spec(old)
     return [
         invalid_value(f"spec.{shown}", after.get(field), "field is immutable")
@@ -88,10 +91,15 @@ PREVENT_SCHEDULING_FIELD: Final = "preventPodSchedulingIfMissing"
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Drop the field that prevents pod scheduling while the driver is missing from a new CSIDriver's spec."""
     meta.spec(obj).pop(PREVENT_SCHEDULING_FIELD, None)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
+    """Prepare a CSIDriver update in place, incrementing its generation if the spec changed.
+
+    The field that prevents pod scheduling while the driver is missing is dropped, unless it was already stored.
+    """
     if meta.spec(old).get(PREVENT_SCHEDULING_FIELD) is None:
         meta.spec(new).pop(PREVENT_SCHEDULING_FIELD, None)
     if meta.spec(new) != meta.spec(old):
@@ -99,6 +107,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return an API warning if a CSIDriver requests tokens but leaves serviceAccountTokenInSecrets unset."""
     spec = meta.spec(obj)
     if not spec.get("tokenRequests") or spec.get("serviceAccountTokenInSecrets") is not None:
         return []

@@ -21,6 +21,7 @@ def default(obj: JsonObject) -> None:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate each driver entry of a CSINode, and that their names are unique."""
     errors: list[FieldError] = []
     seen: set[str] = set()
     for index, driver in enumerate(meta.spec(obj).get("drivers") or ()):

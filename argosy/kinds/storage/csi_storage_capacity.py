@@ -13,6 +13,7 @@ SIZE_FIELDS = ("capacity", "maximumVolumeSize")
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a CSIStorageCapacity's nodeTopology, storageClassName and sizes."""
     name = obj.get("storageClassName") or ""
     errors = label_rules.validate_selector(obj.get("nodeTopology"), "nodeTopology")
     errors += [invalid_value("storageClassName", name, text) for text in names.check_dns_subdomain(name)]
@@ -31,6 +32,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a CSIStorageCapacity's nodeTopology or storageClassName."""
     return [
         invalid_value(field, new.get(field), "field is immutable")
         for field in ("nodeTopology", "storageClassName")
@@ -39,6 +41,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings for deprecated node labels in a CSIStorageCapacity's nodeTopology."""
     topology = obj.get("nodeTopology") or {}
     old = [key for key in sorted(topology.get("matchLabels") or ()) if key in warnings.DEPRECATED_NODE_LABELS]
     return [

@@ -15,6 +15,7 @@ RECLAIM_POLICIES = ("Delete", "Retain")
 
 
 def default(obj: JsonObject) -> None:
+    """Default a StorageClass's reclaimPolicy to Delete and its volumeBindingMode to Immediate, in place."""
     if obj.get("reclaimPolicy") is None:
         obj["reclaimPolicy"] = "Delete"
     if obj.get("volumeBindingMode") is None:
@@ -48,6 +49,7 @@ def _validate_topologies(terms: list[JsonObject]) -> list[FieldError]:
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a StorageClass's provisioner, parameters, reclaim policy, binding mode and allowed topologies."""
     errors = validate_provisioner(obj.get("provisioner") or "", "provisioner")
     errors += validate_parameters(obj.get("parameters") or {})
     if obj.get("reclaimPolicy") not in (*RECLAIM_POLICIES, ""):
@@ -58,6 +60,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a StorageClass's parameters, provisioner, reclaim policy or binding mode."""
     errors: list[FieldError] = []
     if (new.get("parameters") or {}) != (old.get("parameters") or {}):
         errors.append(invalid_value("parameters", new.get("parameters") or {}, "field is immutable"))
@@ -73,6 +76,7 @@ def _name(obj: JsonObject) -> str:
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
+    """Return API warnings for deprecated node labels in a StorageClass's allowedTopologies."""
     return [
         f"allowedTopologies[{index}].matchLabelExpressions[{place}].key: "
         f"{warnings.DEPRECATED_NODE_LABELS[expression['key']]}"

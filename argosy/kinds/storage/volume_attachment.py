@@ -19,6 +19,7 @@ ONE_SOURCE_MESSAGE: Final = "must specify exactly one of inlineVolumeSpec and pe
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a VolumeAttachment's attacher, source, node name and status."""
     spec = meta.spec(obj)
     errors = validate_driver_name(spec.get("attacher") or "", "spec.attacher")
     errors += _validate_source(spec.get("source") or {})
@@ -43,6 +44,7 @@ def _validate_source(source: JsonObject) -> list[FieldError]:
 
 
 def validate_status(obj: JsonObject) -> list[FieldError]:
+    """Validate the metadata size, error message sizes and error codes in a VolumeAttachment's status."""
     status = meta.status(obj)
     errors: list[FieldError] = []
     metadata = status.get("attachmentMetadata") or {}
@@ -59,12 +61,14 @@ def validate_status(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a VolumeAttachment's spec."""
     if meta.spec(new) != meta.spec(old):
         return [invalid_value("spec", meta.spec(new), "field is immutable")]
     return []
 
 
 def prepare_create(obj: JsonObject) -> None:
+    """Reset a new VolumeAttachment's status to not attached."""
     obj["status"] = {"attached": False}
 
 

@@ -10,6 +10,7 @@ from argosy.objects.types import JsonObject
 
 
 def validate(obj: JsonObject) -> list[FieldError]:
+    """Validate a VolumeAttributesClass's driverName and its parameters, of which it needs at least one."""
     parameters = obj.get("parameters") or {}
     errors = validate_provisioner(obj.get("driverName") or "", "driverName")
     if not parameters:
@@ -18,6 +19,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Reject any change to a VolumeAttributesClass's driverName or parameters."""
     return [
         forbidden_field(field, f"updates to {field} are forbidden.")
         for field in ("driverName", "parameters")

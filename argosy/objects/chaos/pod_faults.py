@@ -61,7 +61,7 @@ def remaining_s(fault: JsonObject, now_s: float) -> float | None:
 
 
 def took_effect(fault: JsonObject) -> bool:
-    """Return whether a fault has ever been fully applied."""
+    """Return whether a PodFault has ever been fully applied."""
     return any(item.get("status") == "True" for item in meta.status(fault).get("conditions") or ())
 
 
