@@ -76,11 +76,12 @@ def listen(host: str, port: int) -> socket.socket:
 
 
 def join_address(host: str, port: int) -> str:
+    """Format a host and port as `HOST:PORT`, with brackets around an IPv6 address."""
     return f"[{host}]:{port}" if ":" in host else f"{host}:{port}"
 
 
 def parse(name: str, arguments: Sequence[str] | None) -> tuple[OperatorOptions, str]:
-    """Return the options and the log level that the flags give. Exits with code 2 if they are invalid."""
+    """Parse an operator's command-line flags into (options, log level). Exits with code 2 if they are invalid."""
     parser = argparse.ArgumentParser(prog=name, description=f"Run the operator {name}.", allow_abbrev=False)
     add = parser.add_argument
     add(

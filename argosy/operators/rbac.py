@@ -18,7 +18,7 @@ VERBS: Final = (*READ, "create", "update", "patch", "delete", "deletecollection"
 
 
 def permissions(declared: Declaration, namespace: str) -> Iterator[Permission]:
-    """Yield everything that the operator needs when it runs in `namespace`."""
+    """Yield every RBAC permission that an operator needs when it runs in `namespace`."""
     name = declared.name
     yield from declared.permissions
     for watch in declared.watches():

@@ -49,6 +49,7 @@ class Cached:
     """For each foreign object that `apply` refused to overwrite, the keys to reconcile when it is deleted."""
 
     def key(self, namespace: str, name: str) -> str:
+        """Return an object's cache key: `namespace/name`, or only the name if the resource is cluster-scoped."""
         return f"{namespace}/{name}" if self.type.namespaced else name
 
     async def read(self, key: str) -> JsonObject | None:
@@ -63,7 +64,7 @@ class Cached:
 
 
 def declared(entries: Iterable[ResourceLike | Watch]) -> list[Watch]:
-    """Return the entries of `owns` or `watches`, each as a Watch."""
+    """Convert the entries of a Reconciler's `owns` or `watches` attribute to a list of Watch objects."""
     return [each if isinstance(each, Watch) else Watch(each) for each in entries]
 
 
@@ -130,6 +131,7 @@ class ReconcileLoop(Controller[Any]):
 
     @property
     def workers(self) -> int:
+        """The number of objects that are reconciled concurrently, as set on the Reconciler class."""
         return self.reconciler_class.workers
 
     def _cache(self, informers: OperatorInformers, watch: Watch) -> Cached:
@@ -165,6 +167,7 @@ class ReconcileLoop(Controller[Any]):
         )
 
     async def run(self) -> None:
+        """Wait for all of the Reconciler's informers to sync, then process the work queue until cancelled."""
         for each in self._all:
             await each.informer.wait_synced()
         log.info("controller started", controller=self.name, resource=self.primary.type)
@@ -225,6 +228,11 @@ class ReconcileLoop(Controller[Any]):
         return obj
 
     async def reconcile(self, key: str) -> float | None:
+        """Call the Reconciler's `reconcile` for the object with this key, or its `finalize` if it is being deleted.
+
+        The Reconciler's finalizer, if it has one, is added before the first `reconcile`, and `finalize` runs only
+        while the object has it. Return the seconds after which to run again, or None.
+        """
         obj, finalizer = self._current(key), self.reconciler_class.finalizer
         if obj is None:
             return None

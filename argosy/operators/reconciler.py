@@ -108,7 +108,7 @@ class Reconciler(Generic[T]):
         return self
 
     async def reconcile(self, obj: T, /) -> float | None:
-        """Bring the world in line with an object. This is not called once the object is being deleted.
+        """Bring the actual state in line with an object's spec. This is not called once the object is being deleted.
 
         Changes to the object's `status` are saved afterwards, even if this raises; other changes are discarded.
         Return a number of seconds after which to run again, or None. Raise to be retried with backoff.

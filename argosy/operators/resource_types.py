@@ -26,7 +26,7 @@ _QUALIFIED: Final = re.compile(r"(?P<plural>[a-z0-9-]+)\.(?P<version>v\d+(?:(?:a
 
 @dataclass(frozen=True)
 class ResourceType:
-    """A resource, and the class that represents its objects if it has one."""
+    """An API resource that an operator uses, with the Python class that represents its objects if it has one."""
 
     name: ResourceName
     kind: str = ""
@@ -40,19 +40,26 @@ class ResourceType:
 
     @property
     def api_version(self) -> str:
+        """The apiVersion of the resource's objects, such as `apps/v1` or `v1`."""
         return f"{self.name.group}/{self.name.version}".lstrip("/")
 
     def decode(self, obj: JsonObject) -> Any:
-        """Return an object as an instance of the class, or unchanged without one. Raises ValueError if invalid."""
+        """Convert an API object to the resource's Python class, or return it unchanged if there is no such class.
+
+        Raises ValueError if the object is invalid.
+        """
         return obj if self.model is None else self.model.from_dict(obj)
 
     def copy(self, obj: JsonObject) -> Any:
-        """Decode an object into one that shares nothing with it, so that user code may modify it."""
+        """Decode an API object as `decode` does, but into an independent copy that user code may modify."""
         return meta.copy_object(obj) if self.model is None else self.model.from_dict(obj)
 
 
 def resolve(resource: ResourceLike) -> ResourceType:
-    """Describe a resource without asking a cluster. Raises ValueError for a name that is not recognized."""
+    """Convert any way of naming a resource to a ResourceType, without asking a cluster.
+
+    Raises ValueError for a name that is not recognized.
+    """
     if isinstance(resource, type) and issubclass(resource, CustomResource):
         found = resource.definition
         name = ResourceName(found.group, found.version, found.plural)

@@ -48,7 +48,7 @@ class LeadershipLost(UserError):
 
 
 class Runtime:
-    """The state of a running operator."""
+    """Runs one replica of an operator: its health endpoints, its webhooks and, while it leads, its controllers."""
 
     def __init__(self, declared: Declaration, options: OperatorOptions, client: Client, host: Host) -> None:
         declared.webhooks.check()
@@ -65,7 +65,9 @@ class Runtime:
         self._registrar: Registrar | None = None
 
     async def run(self) -> None:
-        """Run until cancelled. Raises LeadershipLost, or UserError if a port is taken."""
+        """Run the operator until cancelled. Raises LeadershipLost if it loses its Lease, or UserError if a port is
+        taken.
+        """
         log.info(
             "starting",
             operator=self._declared.name,

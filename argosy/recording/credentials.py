@@ -54,7 +54,9 @@ _SHAPES: Final = bytes(ord("a") if bytes([code]).isalnum() or code in b"+/" else
 
 
 def may_contain_credential(data: bytes) -> bool:
-    """Return False if `redact` is certain to change nothing. This is much faster than `redact`."""
+    """Return whether text may hold a credential. This is a fast check: False means that `redact` would change
+    nothing.
+    """
     lower, shape = data.lower(), data.translate(_SHAPES)
     return b"a" * 40 in shape or b"." + b"a" * 16 in shape or any(word in lower for word in _WORDS + _PREFIXES)
 

@@ -39,7 +39,10 @@ def resolve_patches(
 
 
 class History:
-    """An indexed recording. Times are Unix seconds and inclusive. Callers must not modify the results."""
+    """A cluster recording held in memory and indexed, to look up objects and logs at any moment.
+
+    Times are Unix seconds and inclusive. Callers must not modify the results.
+    """
 
     def __init__(self, lines: Iterable[RecordingLine] = ()) -> None:
         self.lines: list[RecordingLine] = []
@@ -59,10 +62,12 @@ class History:
 
     @property
     def start_s(self) -> float:
+        """The Unix time of the recording's first line."""
         return float(self.lines[0]["t"])
 
     @property
     def end_s(self) -> float:
+        """The Unix time of the recording's last line."""
         return float(self.lines[-1]["t"])
 
     def all_keys(self) -> Iterable[str]:
@@ -82,6 +87,7 @@ class History:
         ]
 
     def object_at(self, key: str, t: float) -> JsonObject | None:
+        """Return the object with this key as it was at Unix time `t`, or None if it did not exist then."""
         lines = self.lines_for_key(key)
         end = first = bisect.bisect(lines, t, key=_TIME)
         while first and "patch" in lines[first - 1]:

@@ -58,6 +58,7 @@ class PartWriter:
 
     @property
     def is_recording(self) -> bool:
+        """Whether a recording is in progress, so that this process should write its lines."""
         return self._settings is not None
 
     @property
@@ -92,6 +93,10 @@ class PartWriter:
             self._timer = asyncio.get_running_loop().call_later(self._flush_s, self.flush)
 
     def flush(self) -> None:
+        """Write the buffered lines to the current segment file.
+
+        Start a new segment file if the current one is full, or if it is time to retry after a failed write.
+        """
         self._write_buffer()
         if self._file is not None and self._size_bytes >= self._full_bytes:
             self._begin_segment(continues=True)
@@ -104,6 +109,7 @@ class PartWriter:
         self._begin_segment(continues=False)
 
     def close(self) -> None:
+        """Write the buffered lines, close the segment file and stop recording in this process."""
         self._write_buffer()
         self._close_file()
         self._settings, self._has_failed = None, False

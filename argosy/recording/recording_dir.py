@@ -55,7 +55,10 @@ class RecordingSettings:
 
 
 def read_settings(directory: str) -> RecordingSettings | None:
-    """Return the settings, or None if nothing was recorded. Raises RecordingError or OSError if unreadable."""
+    """Return the settings of the recording in `directory`, or None if nothing was recorded.
+
+    Raises RecordingError or OSError if they are unreadable.
+    """
     try:
         with open(f"{directory}/{SETTINGS_FILE}", "rb") as file:
             return msgspec.json.decode(file.read(), type=RecordingSettings)
@@ -66,7 +69,10 @@ def read_settings(directory: str) -> RecordingSettings | None:
 
 
 def read_active_settings(directory: str) -> RecordingSettings | None:
-    """Return the settings if recording is on, or else None. Raises RecordingError or OSError if unreadable."""
+    """Return the settings of the recording in `directory` if it is in progress, or else None.
+
+    Raises RecordingError or OSError if they are unreadable.
+    """
     found = read_settings(directory)
     return found if found is not None and found.ended_s is None else None
 
@@ -84,7 +90,7 @@ def start_recording(directory: str, new: RecordingSettings) -> None:
 
 
 def write_settings(directory: str, new: RecordingSettings) -> None:
-    """Write the settings atomically. Raises OSError on failure."""
+    """Atomically write the settings file of the recording in `directory`. Raises OSError on failure."""
     atomic_file.write(f"{directory}/{SETTINGS_FILE}", msgspec.json.encode(new), 0o600)
 
 

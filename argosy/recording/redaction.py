@@ -73,8 +73,8 @@ def _contains_secret_data(name: str, text: str, values: list[str]) -> bool:
 
 
 def may_need_redaction(encoded: bytes) -> bool:
-    """Return False if `redact_json` is certain to change nothing in this JSON. This is much faster than
-    `redact_json`.
+    """Return whether JSON may hold a credential. This is a fast check: False means `redact_json` would change
+    nothing.
     """
     return any(
         word in encoded for word in (b"env", b"data:", b"Data", b'data\\"')
@@ -152,7 +152,10 @@ def redact_log_line(text: str, redactor: LineRedactor) -> str:
 
 
 class RecordingRedactor:
-    """Redacts the lines of one recording, in order. It follows each log separately."""
+    """Removes credentials from the lines of one recording, in order.
+
+    It keeps separate state for each log, because a secret may span several lines.
+    """
 
     def __init__(self) -> None:
         self._streams: dict[tuple[object, ...], LineRedactor] = {}

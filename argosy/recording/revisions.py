@@ -84,7 +84,7 @@ class RevisionMerger:
                 self._authors.append(line)
 
     def take_until(self, until_s: float) -> list[RecordingLine]:
-        """Return the lines up to `until_s` in order, and remove them from the queue."""
+        """Remove and return the merged recording lines up to time `until_s`, in order."""
         self._waiting.sort(key=self._order)
         ready_count = next((at for at, item in enumerate(self._waiting) if _time(item) > until_s), len(self._waiting))
         authors = {self._position_at(line["t"], line["rev"]): line for line in self._authors}

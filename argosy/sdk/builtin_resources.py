@@ -30,6 +30,9 @@ class BuiltinResources(Generic[Handle]):
     """The attributes that `Client` has for built-in resources."""
 
     def resource(self, group: str, version: str, plural: str) -> Handle:
+        """Return the handle for the API resource with this group, version and plural name. Subclasses implement
+        this.
+        """
         raise NotImplementedError
 
     bindings = BuiltinResourceAttribute()

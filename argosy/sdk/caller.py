@@ -23,7 +23,7 @@ Response: TypeAlias = bytes | JsonObject
 
 
 class RequestSender(Protocol):
-    """The request-sending part of `argosy.client.Client`, which documents these members."""
+    """The methods through which a resource handle sends its API requests. `argosy.client.Client` implements them."""
 
     patience_s: float
     traffic: WriteTracker
@@ -31,26 +31,53 @@ class RequestSender(Protocol):
     namespace: str
     implied_namespace: str
 
-    async def call(self, method: str, request: bytes, *, read: bool) -> Response: ...
+    async def call(self, method: str, request: bytes, *, read: bool) -> Response:
+        """Make a unary API call. `read` says that it changes nothing, so it may be retried while no server
+        responds.
+        """
+        ...
 
-    def try_blocking_call(self, method: str, request: bytes) -> bytes | None: ...
+    def try_blocking_call(self, method: str, request: bytes) -> bytes | None:
+        """Make a unary API call by blocking this thread, and return the encoded response.
 
-    async def resume_call(self, method: str, request: bytes, error: RpcError, *, read: bool) -> Response: ...
+        Return None if the call cannot be made without the event loop.
+        """
+        ...
+
+    async def resume_call(self, method: str, request: bytes, error: RpcError, *, read: bool) -> Response:
+        """Handle the `error` that `try_blocking_call` raised: retry the request, or raise ApiError."""
+        ...
 
     def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
-    ) -> AsyncGenerator[Response, None]: ...
+    ) -> AsyncGenerator[Response, None]:
+        """Make a streaming API call and yield its responses. With `retry`, try each server until one responds."""
+        ...
 
     def write_options(
         self, dry_run: bool = False, field_manager: str = "", field_validation: str = ""
-    ) -> pb.WriteOptions: ...
+    ) -> pb.WriteOptions:
+        """Build the options of a write request, using the client's field manager by default."""
+        ...
 
-    async def pause(self, seconds: float) -> None: ...
+    async def pause(self, seconds: float) -> None:
+        """Sleep before retrying a request, waking early if an unreachable API server responds to another one."""
+        ...
 
-    def is_closed(self) -> bool: ...
+    def is_closed(self) -> bool:
+        """Return whether the client has been closed."""
+        ...
 
-    async def default_namespace(self, group: str, version: str, plural: str) -> str: ...
+    async def default_namespace(self, group: str, version: str, plural: str) -> str:
+        """Return the client's namespace if a resource is namespaced, and otherwise an empty string."""
+        ...
 
-    def warn(self, messages: Sequence[str]) -> None: ...
+    def warn(self, messages: Sequence[str]) -> None:
+        """Issue the API server's warnings as Python warnings, if the client reports them."""
+        ...
 
-    def websocket(self, path: str, protocols: Sequence[str]) -> AbstractAsyncContextManager[Pipe]: ...
+    def websocket(self, path: str, protocols: Sequence[str]) -> AbstractAsyncContextManager[Pipe]:
+        """Return a context manager that opens a WebSocket to `path` on the API server, offering these
+        subprotocols.
+        """
+        ...

@@ -36,6 +36,7 @@ def split_simple_path(path: str) -> tuple[str, ...]:
 
 
 def value_at(obj: Any, names: tuple[str, ...]) -> Any:
+    """Return the value at a path of field names, such as `("spec", "replicas")`, or None if it is absent."""
     for name in names:
         if not isinstance(obj, dict):
             return None

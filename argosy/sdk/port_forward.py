@@ -120,7 +120,10 @@ class PortForward:
 
 
 async def _forward(session: SpdySession, port: int, local: Pipe) -> str:
-    """Copy both ways until the pod's side ends, and return the error that the node reported, if any."""
+    """Copy data both ways between a local connection and a pod's port, until the pod's side ends.
+
+    Return the error message that the node reported, if any.
+    """
     headers = {"port": str(port), "requestid": "0"}
     error_stream = await session.open({**headers, "streamtype": "error"})
     await error_stream.close_write()

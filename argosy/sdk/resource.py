@@ -113,6 +113,7 @@ class Resource:
 
     @property
     def client(self) -> RequestSender:
+        """The client through which this resource handle sends its requests."""
         return self._client
 
     async def pause(self, seconds: float) -> None:

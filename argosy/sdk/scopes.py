@@ -13,6 +13,7 @@ from argosy.sdk.builtin_resources import IS_NAMESPACED
 
 
 def group_version_path(group: str, version: str) -> str:
+    """Return the REST path of an API group version, such as `/apis/apps/v1` or `/api/v1`."""
     return f"/apis/{group}/{version}" if group else f"/api/{version}"
 
 

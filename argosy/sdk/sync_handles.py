@@ -69,6 +69,7 @@ def streaming(
 
 
 def sync_handle(loop: LoopThread, resource: Resource) -> SyncResource:
+    """Wrap an asyncio resource handle in a blocking one that uses `loop`. A pods handle becomes a `SyncPods`."""
     return (SyncPods if isinstance(resource, Pods) else SyncResource)(loop, resource)
 
 

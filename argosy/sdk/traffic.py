@@ -38,6 +38,7 @@ class WriteTracker:
         self._low_priority_slots = asyncio.Semaphore(MAX_LOW_PRIORITY_WRITES)
 
     def record_write_start(self) -> None:
+        """Count one more API write as in flight, which starts a burst if enough writes are in flight at once."""
         self._writes += 1
         if self._writes >= BURST_THRESHOLD_WRITES:
             self._reached_threshold = True
@@ -45,6 +46,7 @@ class WriteTracker:
                 self._update_burst_state()
 
     def record_write_end(self) -> None:
+        """Count an API write as no longer in flight."""
         self._writes -= 1
 
     def _update_burst_state(self) -> None:

@@ -167,7 +167,9 @@ class Cluster:
         return cluster
 
     def _start_recording(self) -> None:
-        """Start a recording if one is wanted. A failure is only noted, because tests can run without one."""
+        """Start recording the cluster if recordings are enabled. A failure is only noted, as tests can run without
+        one.
+        """
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
 

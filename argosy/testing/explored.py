@@ -63,6 +63,7 @@ class ExploredProgram(Spawned):
         self.command = shlex.join(command)
 
     def stop(self) -> None:
+        """Stop tailing the program's log, and ask the `argosy explore` process to stop the real program."""
         if not self.is_stopped:
             super().stop()
             _ask_run(self._link, "stop", log=self._log, is_failing=sys.exception() is not None)
@@ -80,35 +81,49 @@ class ExploredCluster(Cluster):
         self.api_only, self._link = True, link
 
     def client(self) -> Client:
+        """Return a new asyncio client for the private cluster that `--argosy-explore` started for this test."""
         from argosy.client import Client
 
         return Client.from_kubeconfig(str(self.kubeconfig))
 
     def ask(self, work: Callable[[Client], Coroutine[Any, Any, T]]) -> T:
+        """Call `work` with an API client, wait until `--argosy-explore` lets the test go on, and return the
+        result.
+        """
         result = super().ask(work)
         _ask_run(self._link, "wait")
         return result
 
     def kubectl_result(self, *arguments: Word, **options: Any) -> subprocess.CompletedProcess[str]:
+        """Run kubectl, wait until `--argosy-explore` lets the test go on, and return kubectl's exit code and
+        output.
+        """
         result = super().kubectl_result(*arguments, **options)
         _ask_run(self._link, "wait")
         return result
 
     def spawn(self, *command: Word, environment: dict[str, str] | None = None, service_account: str = "") -> Spawned:
+        """Have `--argosy-explore` run a program, so that it can crash and restart it. Return a stand-in for the
+        program.
+        """
         words = [os.fspath(word) for word in command]
         self.spawned.append(ExploredProgram(self._link, words, environment or {}, service_account))
         return self.spawned[-1]
 
     def argosy(self, command: str, *arguments: Word, timeout_s: float = 0.0, check: bool = True) -> str:
+        """Always raise CommandFailed, because `argosy` commands cannot reach the private cluster of
+        `--argosy-explore`.
+        """
         raise CommandFailed(f"`argosy {command}` cannot reach the private cluster of --argosy-explore")
 
     def leave(self) -> None:
+        """Stop the programs that the test spawned and close the API client, leaving the cluster running."""
         self._end_spawned()
         self._blocking_client.close()
 
 
 class ExploredTest:
-    """The pytest plugin that tells the run when the test is over, and how it went."""
+    """The pytest plugin that tells the `argosy explore` process when the test is over and whether it passed."""
 
     def __init__(self, config: pytest.Config, link: str) -> None:
         self._link = link
@@ -118,13 +133,16 @@ class ExploredTest:
 
     @pytest.hookimpl(tryfirst=True, optionalhook=True)
     def pytest_timeout_set_timer(self) -> bool:
-        """Turn pytest-timeout off, because the run holds the test back while the operator recovers."""
+        """Turn pytest-timeout off, because `--argosy-explore` pauses the test while the operator recovers from a
+        fault.
+        """
         return True
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_makereport(
         self, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
+        """Tell the `argosy explore` process that the test has ended, with the error message if it failed."""
         report = yield
         if report.when == "call" or not report.passed:
             failure = call.excinfo.exconly()[:MAX_FAILURE_CHARS] if call.excinfo and not report.passed else ""

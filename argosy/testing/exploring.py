@@ -27,7 +27,10 @@ SUMMARY_PROPERTY: Final = "argosy_explore"
 
 
 class Exploring:
-    """The plugin that explores tests. Raises pytest.UsageError for an invalid option."""
+    """The pytest plugin for `--argosy-explore`, which repeats each passing operator test with one fault at a time.
+
+    Creating it raises pytest.UsageError if an option is invalid.
+    """
 
     def __init__(self, config: pytest.Config, options: PluginOptions) -> None:
         self._config, self._options = config, options
@@ -54,6 +57,10 @@ class Exploring:
 
     @pytest.hookimpl(wrapper=True, tryfirst=True)
     def pytest_runtest_call(self, item: pytest.Item) -> Generator[None, None, None]:
+        """After a test that spawned an operator has passed, repeat it with one injected fault at a time.
+
+        Tests that need containers or inject their own faults are not repeated.
+        """
         yield
         cluster = getattr(item, "funcargs", {}).get("cluster")
         if not isinstance(cluster, clusters.Cluster) or not cluster.spawned:
@@ -122,10 +129,12 @@ class Exploring:
         return shlex.join(["pytest", self._locate(item), *flags, f"--argosy-explore-replay={point}"])
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Collect a test's `--argosy-explore` summary from its report, to print it at the end of the session."""
         found = (str(value) for name, value in report.user_properties if name == SUMMARY_PROPERTY)
         self._summaries.update((report.nodeid, summary) for summary in found)
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        """Print each test's `--argosy-explore` summary, or a hint if no test was repeated with faults."""
         for test, summary in self._summaries.items():
             terminalreporter.write_line(f"argosy: {test}: {summary}")
         if not self._summaries:

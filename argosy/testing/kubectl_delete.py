@@ -20,6 +20,8 @@ _PROPAGATION: Final = {"background": "Background", "foreground": "Foreground", "
 
 @dataclass(frozen=True)
 class DeleteCommand:
+    """The parsed arguments of `kubectl delete`: which objects to delete, how, and whether to wait for them."""
+
     query: GetQuery
     grace_period_s: int | None = None
     propagation: str = "Background"
@@ -31,12 +33,15 @@ class DeleteCommand:
 
 @dataclass(frozen=True)
 class DeletedObject:
+    """Identifies an object whose deletion was requested, so that a test can wait until it is gone."""
+
     query: GetQuery
     """The query for whichever object now has the deleted object's name."""
     uid: str
 
     @property
     def name(self) -> str:
+        """The deleted object's name."""
         return self.query.targets[0].name
 
 

@@ -19,6 +19,8 @@ _PODS: Final = ("", "po", "pod", "pods")
 
 @dataclass(frozen=True)
 class ExecCommand:
+    """The parsed arguments of `kubectl exec`: the pod, the container and the command to run."""
+
     pod: str
     """The pod's name, or empty if kubectl must choose the pod or handle other flags."""
     command: tuple[str, ...]

@@ -48,6 +48,8 @@ class ResourceTarget:
 
 @dataclass(frozen=True)
 class GetQuery:
+    """The parsed arguments of `kubectl get`: resource types and names, a namespace and selectors."""
+
     targets: tuple[ResourceTarget, ...]
     namespace: str = DEFAULT_NAMESPACE
     """The namespace, or empty for all namespaces."""

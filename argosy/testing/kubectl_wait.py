@@ -28,6 +28,8 @@ _CONDITIONS: Final = (
 
 @dataclass(frozen=True)
 class WaitCommand:
+    """The parsed arguments of `kubectl wait`: the objects, the conditions to wait for and the timeout."""
+
     query: kubectl_get.GetQuery | None
     """The objects to wait for, or None if kubectl must handle the arguments."""
     conditions: tuple[str, ...]
@@ -37,6 +39,7 @@ class WaitCommand:
 
     @property
     def description(self) -> str:
+        """The objects and conditions being waited for, written as `kubectl wait` arguments."""
         return " ".join((*self.targets, *(f"--for={condition}" for condition in self.conditions)))
 
     @property

@@ -23,6 +23,7 @@ _NAME: Final = re.compile(r"test-[0-9a-f]{6}")
 
 
 def generate_cluster_name() -> str:
+    """Return a random name for a test cluster, such as `test-3fa9c1`."""
     return f"test-{RealRng().token(3).hex()}"
 
 

@@ -40,6 +40,8 @@ OPTION_ALIASES: Final = ("--keep-cluster", "--cluster-name")
 
 @dataclass(frozen=True)
 class PluginOptions:
+    """The `--argosy-*` options of the pytest plugin, read from the command line or pytest's configuration file."""
+
     cluster: str
     containers: str
     ip_family: str
@@ -57,6 +59,7 @@ OPTIONS_STASH_KEY: Final = pytest.StashKey[PluginOptions]()
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
+    """Declare the plugin's `--argosy-*` command-line options and their configuration file settings."""
     group = parser.getgroup("argosy", "Argosy test clusters")
     for name, (choices, text) in _CHOICES.items():
         flag = f"--argosy-{name.replace('_', '-')}"

@@ -22,6 +22,9 @@ _NOTES: Final = "argosy_notes"
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    """Read the `--argosy-*` options, declare the `containers` marker, and register the plugins that the options
+    need.
+    """
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     Cluster.skips = chosen.containers == "skip"
@@ -49,6 +52,8 @@ def add_summary_note(config: pytest.Config, note: str) -> None:
 
 
 class FailureReporter:
+    """The pytest plugin that adds a diagnosis of the cluster to failure reports, and saves logs and recordings."""
+
     def __init__(self, chosen: PluginOptions) -> None:
         self._options = chosen
         self._results_dirs: dict[str, str] = {}
@@ -62,10 +67,15 @@ class FailureReporter:
         self.notes: list[str] = []
 
     def pytest_sessionstart(self) -> None:
+        """Delete the saved logs and recordings of earlier test runs that are past their retention period."""
         results.remove_expired_results(self._options.results, RealClock().now())
 
     @pytest.hookimpl(wrapper=True)
     def pytest_runtest_protocol(self, item: pytest.Item) -> Generator[None, object, object]:
+        """Before a test, delete its previously saved results and begin its recording.
+
+        After the test, discard the output of the spawned programs that have stopped.
+        """
         if self._has_results:
             results.remove_test_directory(results.directory_for_test(self._options.results, item.nodeid))
         self._recording, self._begun_s = TestRecording(item), RealClock.now()
@@ -142,6 +152,7 @@ class FailureReporter:
         return f"Logs were saved to {directory}"
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        """Remember the directory in which a test's logs were saved, for the summary at the end of the session."""
         self._results_dirs.update(
             (report.nodeid, str(value)) for name, value in report.user_properties if name == RESULTS_PROPERTY
         )
@@ -152,6 +163,7 @@ class FailureReporter:
         self.notes += getattr(node, "workeroutput", {}).get(_NOTES, ())
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        """Print the plugin's notes and the location of the saved logs at the end of the session."""
         notes = list(dict.fromkeys(self.notes))
         if len(self._results_dirs) == 1:
             notes.append(f"logs were saved to {next(iter(self._results_dirs.values()))}")

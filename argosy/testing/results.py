@@ -31,13 +31,14 @@ def directory_for_test(results: Path, test: str) -> Path:
 
 
 def remove_test_directory(directory: Path) -> None:
-    """Remove a test's directory if it contains the marker file."""
+    """Delete a test's results directory, but only if it has the marker file showing that the plugin created it."""
     with contextlib.suppress(OSError):
         if (directory / MARKER_FILE).exists():
             shutil.rmtree(directory)
 
 
 def remove_expired_results(results: Path, now_s: float) -> None:
+    """Delete the per-test directories in `results` that are older than `RESULTS_RETENTION_S`, ignoring errors."""
     with contextlib.suppress(OSError):
         for mark in list(results.glob(f"*/{MARKER_FILE}")):
             if now_s - mark.stat().st_mtime > RESULTS_RETENTION_S:

@@ -91,7 +91,7 @@ ACTIONS: Final = {
 
 
 class ActionError(UserError):
-    """The action does not exist, or one of its values is invalid."""
+    """Raised when the web UI requests an action that does not exist, or gives it an invalid value."""
 
 
 @dataclass(frozen=True)
@@ -105,6 +105,9 @@ class ClusterActions:
     has_faults: bool
 
     def list_available(self) -> list[JsonObject]:
+        """Return the actions that the web UI can offer for this cluster, each with its name, labels and input
+        fields.
+        """
         return [
             {
                 "name": name,

@@ -40,18 +40,27 @@ _HEADERS: Final = {
 
 
 class ActionRequest(msgspec.Struct):
+    """The JSON body with which the browser requests an action on the cluster: the action's name and parameter
+    values.
+    """
+
     action: str
     values: dict[str, Any]
 
 
 class RequestRejected(Exception):
+    """Raised while handling a request to the UI server, to answer it with an HTTP error status and message."""
+
     def __init__(self, status: HTTPStatus, message: str) -> None:
         super().__init__(message)
         self.status = status
 
 
 class UiServer(ThreadingHTTPServer):
-    """The UI server, read-only without `actions`. It binds when created (or raises OSError); call `serve_forever`."""
+    """The HTTP server of `argosy ui`. Without `actions`, the UI cannot change the cluster.
+
+    Creating it binds the port or raises OSError. Call `serve_forever` to serve.
+    """
 
     def __init__(self, port: int, feed: TimelineFeed, actions: ClusterActions | None = None) -> None:
         super().__init__((LISTEN_ADDRESS, port), _Handler)
@@ -67,12 +76,16 @@ class UiServer(ThreadingHTTPServer):
         return f"http://{LISTEN_ADDRESS}:{self.server_port}/#token={self.token}"
 
     def process_request(self, request: Any, client_address: Any) -> None:
+        """Handle a new connection in its own thread, or close it if the limit on concurrent connections is
+        reached.
+        """
         if self._connection_slots.acquire(blocking=False):
             super().process_request(request, client_address)
         else:
             self.shutdown_request(request)
 
     def process_request_thread(self, request: Any, client_address: Any) -> None:
+        """Serve one connection, then release its place in the limit on concurrent connections."""
         try:
             super().process_request_thread(request, client_address)
         finally:

@@ -19,7 +19,10 @@ MAX_LOG_BYTES: Final = 256 << 10
 
 
 class ApiReader:
-    """Reads from the API. Every method raises ApiError on failure, with code 503 if no server is reachable."""
+    """Fetches the objects and container logs that `argosy why` needs from the API server.
+
+    A failed request raises ApiError, with code 503 if no server is reachable.
+    """
 
     def __init__(self, client: Client) -> None:
         self._client = client

@@ -175,6 +175,10 @@ class Snapshot:
         return self.cached(("index", kind, namespace, keys_of), build)
 
     def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
+        """Return an object from the snapshot, or None if it is absent or was not fetched.
+
+        An object that was not fetched is added to `missing_lookups`, so that it can be fetched later.
+        """
         found = self._objects.get((kind, namespace), {}).get(f"{namespace}/{name}" if namespace else name)
         if found is None and name:
             self.has_fetched(kind, namespace, name)
@@ -193,6 +197,9 @@ class Snapshot:
         return sorted({*(obj.get("data") or ()), *(obj.get("binaryData") or ())})
 
     def list_objects(self, kind: str, namespace: str = "") -> list[JsonObject]:
+        """Return the snapshot's objects of a kind in a namespace. If they were not fetched, note that in
+        `missing_lookups`.
+        """
         self.has_fetched(kind, namespace)
         if kind == ALL_KINDS:
             return [obj for some in self._by_namespace.get(namespace, ()) for obj in some.values()]
@@ -212,6 +219,7 @@ class Snapshot:
         )
 
     def select_pods(self, namespace: str, selector: Selector) -> list[JsonObject]:
+        """Return the snapshot's pods in a namespace that match a label selector."""
         self.has_fetched("Pod", namespace, labels=str(selector))
         return self.cached(("pods", namespace, selector), lambda: self._matching_pods(namespace, selector))
 
@@ -261,6 +269,7 @@ class Snapshot:
         return most
 
     def pods_on_node(self, node: str) -> list[JsonObject]:
+        """Return the snapshot's pods that are bound to the named node."""
         self.has_fetched("Pod", fields=f"spec.nodeName={node}")
         return self._on_node.get(node, [])
 

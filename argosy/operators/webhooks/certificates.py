@@ -32,7 +32,7 @@ _SLOTS: Final = ("ca", "previous-ca")
 
 
 def authorities(secret: JsonObject | None, host: Host) -> list[pki.KeyPair]:
-    """Return the usable CAs in the Secret, newest first."""
+    """Return the usable CA key pairs in the Secret that holds an operator's webhook CAs, newest first."""
     data, found = (secret or {}).get("data") or {}, []
     for slot in _SLOTS:
         try:
@@ -51,7 +51,7 @@ def _is_due(certificate: bytes, now_s: float) -> bool:
 
 
 class ServingCertificate(ObjectKeeper):
-    """Creates and renews the CA, and gives the server a current certificate."""
+    """Creates and renews the CA of an operator's webhooks, and gives the webhook server a current certificate."""
 
     def __init__(self, client: Client, host: Host, name: str, namespace: str, server: WebhookServer) -> None:
         super().__init__(client, host, "webhook-certificate")

@@ -30,6 +30,9 @@ class Endpoint:
         return f"{self.service}.{self.namespace}.svc" if self.service else self.host
 
     def client_config(self, path: str) -> JsonObject:
+        """Return the `clientConfig` that tells the API server how to call the webhook at `path`: by Service or
+        URL.
+        """
         if self.service:
             return {
                 "service": {"name": self.service, "namespace": self.namespace, "path": path, "port": SERVICE_PORT}
@@ -38,7 +41,7 @@ class Endpoint:
 
 
 def secret_name(operator_name: str) -> str:
-    """Return the name of the Secret that holds the CA."""
+    """Return the name of the Secret that holds the CA of an operator's webhooks."""
     return f"{operator_name}-webhook-ca"
 
 

@@ -153,7 +153,7 @@ async def _awaited(result: Any) -> Any:
 
 
 class Webhooks:
-    """The webhooks of one operator. It is false if there are none."""
+    """The admission and conversion webhooks of one operator. An instance is falsy if it has none."""
 
     def __init__(self) -> None:
         self.hooks: list[AdmissionHook] = []
@@ -202,7 +202,7 @@ class Webhooks:
         return add
 
     def converted(self) -> dict[str, list[Version]]:
-        """Return the versions that have conversions, by the name of their CRD."""
+        """Return the custom resource versions that have conversion functions, keyed by the name of their CRD."""
         found: dict[str, list[Version]] = {}
         for model in dict.fromkeys(model for pair in self.conversions for model in pair):
             found.setdefault(model.definition.name, []).append(model)

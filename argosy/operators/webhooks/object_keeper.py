@@ -18,7 +18,10 @@ PAUSE_S: Final = 1.0
 
 
 class ObjectKeeper:
-    """Calls `keep` at the start, and again whenever a followed object changes."""
+    """The base class of a control loop over a few named API objects, such as the webhooks' CA Secret.
+
+    It calls its `keep` method at the start, and again whenever an object registered with `follow` changes.
+    """
 
     def __init__(self, client: Client, host: Host, name: str) -> None:
         self._client, self._host, self._name = client, host, name
@@ -44,7 +47,9 @@ class ObjectKeeper:
         raise NotImplementedError
 
     async def run(self) -> None:
-        """Run until cancelled."""
+        """Watch the objects registered with `follow`, and call `keep` at the start and on each change, until
+        cancelled.
+        """
         warnings = warnings_of(self._client)
 
         def report(error: ApiError) -> object:

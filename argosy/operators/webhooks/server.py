@@ -80,7 +80,7 @@ class WebhookServer:
         self._has_certificate.set()
 
     async def run(self) -> None:
-        """Serve until cancelled."""
+        """Serve the operator's webhooks over HTTPS until cancelled."""
         from aiohttp import web
 
         app = web.Application(client_max_size=MAX_REVIEW_BYTES)
@@ -116,6 +116,9 @@ class WebhookServer:
         return web.Response(body=orjson.dumps(reply), content_type="application/json")
 
     def metrics(self) -> list[MetricLines]:
+        """Return Prometheus metrics for the number and latency of webhook requests, under controller-runtime's
+        names.
+        """
         prefix = "controller_runtime_webhook_"
         return [
             render_family(

@@ -37,7 +37,10 @@ class PluginResult:
 
 
 async def run(config: ExecConfig) -> PluginResult:
-    """Run the plugin and return what it printed. Raises ApiError 401 if it fails or its output is invalid."""
+    """Run a kubeconfig's exec credential plugin and return the credential that it printed.
+
+    Raises ApiError 401 if the plugin fails or its output is invalid.
+    """
     try:
         return _parse(await _output(config), config.api_version)
     except ValueError as error:

@@ -34,7 +34,7 @@ class Entry:
     values: JsonObject
 
     def error(self, problem: str) -> ValueError:
-        """Return an error that names the file and this entry."""
+        """Return a ValueError that describes `problem` and names this kubeconfig entry and its file."""
         return ValueError(f"{self.path}: {self.section} {self.name}: {problem}")
 
     def text(self, key: str) -> str:
@@ -53,7 +53,9 @@ class Entry:
         return value or expected()
 
     def file(self, key: str) -> str:
-        """Return the absolute path in a field, or an empty string if it has none."""
+        """Return the file path in a field of this kubeconfig entry as an absolute path, or an empty string if it is
+        unset.
+        """
         name = self.text(key)
         return os.path.join(os.path.dirname(os.path.abspath(self.path)), name) if name else ""
 
@@ -66,7 +68,11 @@ class Entry:
             raise self.error(f"{key}: {error}") from None
 
     def pem(self, key: str) -> tuple[bytes, str]:
-        """Return the decoded `KEY-data`, or else the content and the path of the file that `KEY` names."""
+        """Return (PEM data, file path) for a kubeconfig field such as `certificate-authority`.
+
+        The data is decoded from the inline field `KEY-data` if that is set, and otherwise read from the file that the
+        field `KEY` names.
+        """
         if data := self.text(f"{key}-data"):
             try:
                 return base64.b64decode("".join(data.split()), validate=True), ""
@@ -107,10 +113,13 @@ class Kubeconfig:
                 self.entries.setdefault((section, name), entry)
 
     def names(self, section: str) -> list[str]:
+        """Return the names of the kubeconfig's clusters, users or contexts, depending on `section`."""
         return [name for each, name in self.entries if each == section]
 
     def entry(self, section: str, name: str) -> Entry:
-        """Return an entry. Raises ValueError, listing the names that exist, if there is none."""
+        """Return the named cluster, user or context. Raises ValueError, listing the names that exist, if there is
+        none.
+        """
         if (section, name) not in self.entries:
             known = ", ".join(self.names(section)) or "none"
             raise ValueError(f"{self._source}: {section} {name!r} not found (defined: {known})")

@@ -73,12 +73,15 @@ class ServerConfig:
 
     @property
     def is_tls(self) -> bool:
+        """Whether the API server's URL uses HTTPS."""
         return self.url.startswith("https:")
 
     @property
     def host(self) -> str:
+        """The hostname or IP address in the API server's URL."""
         return urlsplit(self.url).hostname or ""
 
     @property
     def port(self) -> int:
+        """The port in the API server's URL, by default 443 for HTTPS and 80 for HTTP."""
         return urlsplit(self.url).port or (443 if self.is_tls else 80)

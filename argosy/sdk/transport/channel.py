@@ -160,6 +160,7 @@ class ClusterChannel:
             yield pipe
 
     async def close(self) -> None:
+        """Close all REST and gRPC connections to the API server."""
         self._is_closed = True
         if self._rest is not None:
             await self._rest.http.close()

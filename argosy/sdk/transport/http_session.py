@@ -55,6 +55,7 @@ class WebSocketPipe:
         return b""
 
     async def write(self, data: bytes) -> None:
+        """Send `data` as one binary WebSocket message."""
         await self._websocket.send_bytes(data)
 
     async def close_write(self) -> None:
@@ -65,7 +66,7 @@ class WebSocketPipe:
 
 
 class HttpSession:
-    """The connections to one API server. `tls` returns the TLS context that presents a credential."""
+    """The HTTP and WebSocket connections to one API server. `tls` returns the TLS context for a given credential."""
 
     def __init__(
         self,
@@ -98,6 +99,7 @@ class HttpSession:
         )
 
     async def close(self) -> None:
+        """Close the aiohttp sessions and their connections to the API server."""
         await self._session.close()
         await self._upgrading_session.close()
         await self._connector.close()

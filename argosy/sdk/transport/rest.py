@@ -42,7 +42,7 @@ class RestTransport:
         self._scopes = scopes
 
     async def unary(self, credential: Credential, method: str, request: bytes, timeout_s: float | None) -> Response:
-        """Make a call that has one response."""
+        """Perform a unary API call, such as a get or a create, as a REST request and return its response."""
         if method == "GetRaw":
             rest = rest_requests.raw_get(pb.RawRequest.FromString(request).path)
             body = await self.http.fetch(credential, "GET", rest.path, rest.headers, b"", timeout_s)
@@ -64,7 +64,7 @@ class RestTransport:
     def stream(
         self, credential: Credential, method: str, request: bytes | AsyncIterator[bytes]
     ) -> AsyncGenerator[Response, None]:
-        """Make a call that has a stream of responses."""
+        """Perform a streaming API call, such as a watch, over REST and yield its responses."""
         if not isinstance(request, bytes):
             return self._command(credential, method.lower(), request)
         return {"Watch": self._watch, "Log": self._log, "Raw": self._raw}[method](credential, request)

@@ -51,6 +51,7 @@ class RestRequest:
 
     @property
     def headers(self) -> list[tuple[str, str]]:
+        """The request's Accept header, and its Content-Type header if it has a body."""
         return [("Accept", self.accept), *([("Content-Type", self.content_type)] if self.body else ())]
 
 

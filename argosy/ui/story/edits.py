@@ -67,6 +67,7 @@ def summarize_edits(edits: Sequence[FieldEdit]) -> str:
 
 
 def format_value(value: Any) -> str:
+    """Format a field's value for a description of a change: as a bare word or JSON, truncated, or as `(unset)`."""
     if value is ABSENT:
         return "(unset)"
     is_word = isinstance(value, str) and value.isprintable() and value and " " not in value

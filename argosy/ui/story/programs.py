@@ -30,7 +30,10 @@ _QUIET_LEVELS: Final = ("i", "trace", "debug", "info")
 
 
 def find_exits(window: HistoryWindow, *, failed: bool) -> Iterator[LikelyCause]:
-    """Yield the test's programs that exited and were not started again, either with an error or without one."""
+    """Yield a likely cause of a test's failure for each of its programs that exited and was not started again.
+
+    `failed` selects whether to report the exits with an error or those without one.
+    """
     for each in window.exits:
         if not each.get("restarted") and bool(each["code"]) == failed:
             output = [line for line in window.logs if line["source"] == each["source"] and line["text"].strip()]
@@ -41,7 +44,9 @@ def find_exits(window: HistoryWindow, *, failed: bool) -> Iterator[LikelyCause]:
 
 
 def find_container_restarts(window: HistoryWindow) -> Iterator[LikelyCause]:
-    """Yield the containers that restarted, which a pod that is healthy again no longer shows."""
+    """Yield a likely cause of a test's failure for each container that restarted, even if its pod is healthy
+    again.
+    """
     restarts = (
         (change, edit.path[2])
         for change in window.changes
@@ -59,7 +64,10 @@ def find_container_restarts(window: HistoryWindow) -> Iterator[LikelyCause]:
 
 
 def find_logged_errors(window: HistoryWindow) -> Iterator[LikelyCause]:
-    """Yield each source's most frequent error. The last wins a tie, because a traceback ends with its cause."""
+    """Yield the most frequent error in each log as a likely cause of a test's failure.
+
+    The last error wins a tie, because a traceback ends with its cause.
+    """
     errors = (line for line in window.logs if _is_error(line["text"]))
     for lines in group_by_size(errors, lambda line: (line["object"], line["source"])):
         counts = Counter(re.sub(r"\d+", "", line["text"]) for line in lines)

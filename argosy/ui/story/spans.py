@@ -38,6 +38,7 @@ class SpanTracker:
         return {group: list(spans.values()) for group, spans in updated.items()}
 
     def record_step(self, t: float, line: RecordingLine) -> None:
+        """Begin or end a test step's span on the timeline from a recording's `step` line, and remember a failure."""
         if line["state"] == "begun" or ("steps", line["id"]) not in self._latest:
             parent = self._latest.get(("steps", line.get("parent")))
             place = {"parent": parent["id"], "depth": parent["depth"] + 1} if parent else {"depth": 0}
@@ -48,6 +49,7 @@ class SpanTracker:
             self._failures[self._latest["steps", line["id"]]["id"]] = line
 
     def record_fault(self, t: float, line: RecordingLine) -> None:
+        """Begin or end an injected fault's span on the timeline from a recording's `fault` line."""
         if line["state"] != "healed":
             self._begin("faults", line.get("id"), t, text=line.get("text", ""), tone="fault", targets=line["targets"])
         if line["state"] != "begun":
@@ -69,11 +71,15 @@ class SpanTracker:
         return None
 
     def record_gap(self, since: float, t: float, line: RecordingLine) -> None:
+        """Add a span to the timeline for the time from `since` to `t`, in which recorded data is missing."""
         self._begin("gaps", None, since, text=line.get("text", ""), tone="idle")
         self._end("gaps", None, t)
 
     def first_failure(self) -> JsonObject | None:
-        """Return the failure of the first failed test. A failed step in a passing test was expected to fail."""
+        """Return the error details of the first test that failed in the recording, or None.
+
+        Failed steps within a passing test are ignored, because they were expected to fail.
+        """
         steps = self.by_group["steps"]
         test = next((step for step in steps if step["depth"] == 0 and step["tone"] == "bad"), None)
         if test is None:

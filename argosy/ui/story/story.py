@@ -51,6 +51,8 @@ TimelinePart = JsonObject
 
 
 class TimelineBuilder:
+    """Converts the lines of a recording, batch by batch, into the timeline data that the web UI draws."""
+
     def __init__(self, *, is_live: bool = False) -> None:
         self._metadata: JsonObject = {"live": is_live, "most_pods": 0}
         self._t = 0.0

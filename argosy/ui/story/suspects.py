@@ -55,6 +55,7 @@ class LikelyCause:
     """Whether it belongs to an earlier test, and so is never presented as the likely cause."""
 
     def as_json(self) -> JsonObject:
+        """Return this likely cause in the web UI's JSON format, with at most the last `MAX_EVIDENCE` observations."""
         return {**vars(self), "evidence": [clue._asdict() for clue in self.evidence[-MAX_EVIDENCE:]]}
 
 

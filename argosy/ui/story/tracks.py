@@ -37,6 +37,10 @@ class TrackedObject:
         return self.kind == "Lease" and not self.is_custom
 
     def as_json(self) -> JsonObject:
+        """Return the object's key, kind, namespace and name for the web UI.
+
+        The flags `custom`, `routine` and `system` are included only if they are true.
+        """
         flags = {
             "custom": self.is_custom,
             "routine": self.is_noisy,
@@ -64,7 +68,10 @@ class ObjectChange:
 
 
 def writer_name(line: RecordingLine) -> str:
-    """Return the field manager, which distinguishes the programs of one user, or else the user."""
+    """Return who wrote a recorded change: its field manager if it has one, or else its user.
+
+    The field manager is preferred because it distinguishes programs that run as the same user.
+    """
     manager: str = line.get("manager", "")
     return manager if manager not in ("", "unknown") else re.sub("^system:(?=kube-)", "", line.get("user", ""))
 
@@ -111,6 +118,7 @@ class ObjectTracker:
         return ObjectChange(t, track, op, line.get("rev", 0), *author, body, found, line.get("subresource", ""))
 
     def find_by_name(self, kind: str, namespace: str, name: str) -> TrackedObject | None:
+        """Return the tracked object with this kind and name, in `namespace` or else cluster-scoped, or None."""
         return self._by_name.get((kind, namespace, name)) or self._by_name.get((kind, "", name))
 
     def find_by_reference(self, reference: JsonObject) -> TrackedObject | None:

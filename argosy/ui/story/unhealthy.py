@@ -42,6 +42,7 @@ class UnhealthyObject:
         return named[:1].upper() + named[1:]
 
     def as_json(self) -> JsonObject:
+        """Return the diagnosis in the web UI's JSON format, with the IDs of the object and of the one to blame."""
         details = {"subject": self.finding.subject, "cause": self.cause, "evidence": "\n".join(self.finding.evidence)}
         return {"object": self.track.id, "culprit": self.culprit.id, **details}
 

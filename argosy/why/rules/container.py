@@ -51,8 +51,9 @@ def get_container_state(status: JsonObject, name: str, field: str = "state") -> 
 
 
 def problem_termination(status: JsonObject, now: float) -> JsonObject | None:
-    """Return the container's last `terminated` state if that termination is its current problem, or else None. A
-    container in a crash loop may be terminated, waiting or briefly running.
+    """Return a container's last `terminated` state if that exit is why it is unhealthy now, or else None.
+
+    A container in a crash loop may be terminated, waiting or briefly running.
     """
     termination, running = get_container_state(status, "terminated"), get_container_state(status, "running")
     before = get_container_state(status, "terminated", "lastState")
@@ -97,6 +98,7 @@ class ContainerDiagnoser:
         )
 
     def has_succeeded(self) -> bool:
+        """Whether the container has exited with code 0 and is not meant to keep running."""
         termination = get_container_state(self.status, "terminated")
         may_end = self.runs_once or meta.spec(self.pod).get("restartPolicy", "Always") != "Always"
         return may_end and termination is not None and termination.get("exitCode", 0) == 0

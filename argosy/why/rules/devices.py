@@ -89,6 +89,7 @@ def _claim_not_created(snapshot: Snapshot, pod: JsonObject, entry: claims.PodRes
 
 
 def diagnose_resource_claim(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
+    """Diagnose a ResourceClaim: report why it has no devices allocated, or why they are not attached yet."""
     if claims.allocation(claim) is None:
         found = _unallocated(snapshot, claim, claim)
         return RuleResult("pending", found) if found else RuleResult("pending until a pod that uses it is scheduled")

@@ -69,6 +69,9 @@ def explain_node_down(snapshot: Snapshot, name: str) -> Finding | None:
 
 
 def diagnose_node(snapshot: Snapshot, node: JsonObject) -> RuleResult:
+    """Diagnose a node: report whether it is NotReady, lacks a pod network, is under resource pressure or is
+    cordoned.
+    """
     name = meta.name(node)
     if gone := explain_node_down(snapshot, name):
         pods = [

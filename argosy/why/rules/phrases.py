@@ -20,7 +20,10 @@ _SHORT: Final = {"PersistentVolumeClaim": "pvc", "PersistentVolume": "pv"}
 
 
 class RuleResult(NamedTuple):
-    """A rule's result for one object. The object is healthy if it was checked and there are no findings."""
+    """The result of diagnosing one object: a summary and the problems found.
+
+    The object is healthy if it was checked and there are no findings.
+    """
 
     summary: str
     findings: Sequence[Finding] = ()
@@ -40,6 +43,7 @@ def format_kind_name(kind: str, name: str) -> str:
 
 
 def format_object_name(obj: JsonObject) -> str:
+    """Format an object as a kubectl argument, such as `pvc/data`."""
     return format_kind_name(object_kind(obj), meta.name(obj))
 
 
@@ -56,11 +60,12 @@ def format_list(words: Iterable[object]) -> str:
 
 
 def format_labels(labels: dict[str, str]) -> str:
+    """Format labels as a selector sorted by key, such as `app=web,tier=db`."""
     return ",".join(f"{key}={value}" for key, value in sorted(labels.items()))
 
 
 def closest_name(name: str, names: Sequence[str]) -> str:
-    """Return the name that was probably meant, or an empty string."""
+    """Return the entry of `names` that `name` is probably a misspelling of, or an empty string."""
     lower_name = name.lower()
     by_lower = (
         names.similar_candidates(lower_name)
@@ -96,7 +101,7 @@ def last_event_message(snapshot: Snapshot, obj: JsonObject, *reasons: str) -> st
 
 
 def kubectl_command(snapshot: Snapshot, verb: str, obj: JsonObject, *words: str) -> str:
-    """Return a kubectl command for the object."""
+    """Return a kubectl command line that applies `verb` to an object, with `words` as further arguments."""
     return snapshot.kubectl_command(meta.namespace(obj), *verb.split(), format_object_name(obj), *words)
 
 

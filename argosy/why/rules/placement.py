@@ -33,6 +33,7 @@ FilterDetail = tuple[str, tuple[str, str]]
 
 
 def explain_unscheduled(snapshot: Snapshot, pod: JsonObject) -> Finding:
+    """Explain why a pod has no node, such as a scheduling gate or the scheduler filters that rejected each node."""
     if gates := meta.spec(pod).get("schedulingGates"):
         cause = f"it is blocked by scheduling gate {format_list(gate.get('name') for gate in gates)}"
         command = kubectl_command(snapshot, "patch", pod, "--type=merge", "-p", '{"spec":{"schedulingGates":null}}')

@@ -59,10 +59,12 @@ _ADMISSION_FAILURES: Final = {
 
 
 def is_ready(pod: JsonObject) -> bool:
+    """Return whether a pod's Ready condition is true and the pod is not being deleted."""
     return conditions.is_true(pod, "Ready") and not meta.is_deleting(pod)
 
 
 def is_finished(pod: JsonObject) -> bool:
+    """Return whether a pod's phase is Succeeded or Failed."""
     return meta.status(pod).get("phase") in ("Succeeded", "Failed")
 
 
@@ -80,6 +82,7 @@ def is_healthy(pod: JsonObject, now: float) -> bool:
 
 
 def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
+    """Summarize a pod's state, and report why it is not running, is not ready or has no network."""
     status, node_name = meta.status(pod), meta.spec(pod).get("nodeName")
     phase = "Terminating" if meta.is_deleting(pod) else status.get("phase") or "Pending"
     summary = f"{phase} on {node_name}" if node_name else f"{phase}, not scheduled"

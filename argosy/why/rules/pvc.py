@@ -30,6 +30,9 @@ def problem_key(snapshot: Snapshot, pod: JsonObject, name: str) -> Hashable:
 
 
 def diagnose_pod_pvcs(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Return a finding for each PVC that keeps a pod from starting because it is missing, unbound or being
+    deleted.
+    """
     namespace, found = meta.namespace(pod), list[Finding]()
     for name in storage.pod_pvc_names(pod):
         claim = snapshot.get(PVC_KIND, namespace, name)
@@ -62,6 +65,7 @@ def diagnose_pod_pvcs(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
 
 
 def diagnose_pvc(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
+    """Diagnose a PVC: report why it has no volume or, if it is bound, any unfinished expansion or modification."""
     phase, volume = meta.status(claim).get("phase") or "Pending", meta.spec(claim).get("volumeName", "")
     if phase == "Bound":
         return RuleResult(

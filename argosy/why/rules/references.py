@@ -59,6 +59,7 @@ def _volume_references(volume: JsonObject) -> Iterator[ConfigReference]:
 
 
 def find_missing_references(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    """Return a finding for each ConfigMap, Secret or key that a pod requires but that does not exist."""
     namespace = meta.namespace(pod)
     needed: dict[tuple[str, str], list[ConfigReference]] = {}
     for each in required_references(pod):

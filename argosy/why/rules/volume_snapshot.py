@@ -16,6 +16,7 @@ PVC_KIND: Final = "PersistentVolumeClaim"
 
 
 def diagnose_volume_snapshot(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
+    """Diagnose a VolumeSnapshot: report why it is not ready to use, if it is not."""
     if snapshots.is_ready(obj):
         return RuleResult("ready to use")
     return RuleResult("not ready", [_unready(snapshot, obj)])

@@ -148,6 +148,7 @@ def _suspended(snapshot: Snapshot, obj: JsonObject) -> Finding:
 
 
 def diagnose_job(snapshot: Snapshot, job: JsonObject) -> RuleResult:
+    """Summarize a Job's progress, and report why it has failed, is suspended or has no healthy pods."""
     status = meta.status(job)
     if conditions.is_true(job, "Complete") or conditions.is_true(job, "SuccessCriteriaMet"):
         return RuleResult("it is complete")
@@ -180,6 +181,7 @@ def diagnose_job(snapshot: Snapshot, job: JsonObject) -> RuleResult:
 
 
 def diagnose_cron_job(snapshot: Snapshot, cron_job: JsonObject) -> RuleResult:
+    """Diagnose a CronJob: report why it starts no Jobs, or else the problems of its most recent Job."""
     if meta.spec(cron_job).get("suspend"):
         return RuleResult("it is not starting Jobs", [_suspended(snapshot, cron_job)], may_be_intentional=True)
     if found := _create_failures(snapshot, cron_job, [cron_job]):

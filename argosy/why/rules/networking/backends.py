@@ -15,7 +15,10 @@ from argosy.why.snapshot import Snapshot
 def diagnose_backend(
     snapshot: Snapshot, referrer: JsonObject, namespace: str, name: str, port: int | None
 ) -> list[Finding]:
-    """Return the problems of the Service that `referrer` uses: it is missing, lacks the port or is unhealthy."""
+    """Return the problems of a backend Service: it is missing, lacks `port` or is unhealthy.
+
+    `referrer` is the object that sends requests to the Service, such as an Ingress.
+    """
     subject, shown = (
         format_object_name(referrer),
         name if namespace == meta.namespace(referrer) else f"{namespace}/{name}",

@@ -101,7 +101,7 @@ def _find_missing_parent(snapshot: Snapshot, route: JsonObject, at: int, parent:
 
 
 def _diagnose_parent(snapshot: Snapshot, route: JsonObject, parent: JsonObject) -> list[Finding]:
-    """Return the problems of the parent that affect the route, which those of other listeners do not."""
+    """Return the problems of a route's parent Gateway, ignoring listeners that the route does not use."""
     kind, namespace, name = _parent_name(route, parent)
     gateway = snapshot.get(kind, namespace, name) if kind == "Gateway" else None
     if gateway is None:

@@ -29,6 +29,7 @@ _DIRECTLY_CHECKED_PREFIXES: Final = ("service ", "there is no service ", "TLS se
 
 
 def diagnose_ingress(snapshot: Snapshot, ingress: JsonObject) -> RuleResult:
+    """Diagnose an Ingress by its address, backend Services, TLS certificates and whatever its controller rejected."""
     entries = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
     addresses = [each.get("ip") or each.get("hostname") for each in entries]
     found = [] if addresses else [_no_address_finding(snapshot, ingress)]

@@ -34,6 +34,7 @@ T = TypeVar("T")
 
 
 def selected_pods(snapshot: Snapshot, service: JsonObject) -> list[JsonObject]:
+    """Return the pods that match a Service's selector, other than those that have succeeded or failed."""
     selector = meta.spec(service).get("selector")
     pods = snapshot.select_pods(meta.namespace(service), selectors.from_labels(selector)) if selector else []
     return _cached_per_selector(
@@ -89,6 +90,7 @@ def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, manual_only: bool
 
 
 def diagnose_service(snapshot: Snapshot, service: JsonObject) -> RuleResult:
+    """Diagnose a Service by its selected pods and their readiness, its ports, its address and NetworkPolicies."""
     spec = meta.spec(service)
     if spec.get("type") == "ExternalName":
         return RuleResult(f"it is an alias for {spec.get('externalName')}, which is not probed", is_checked=False)
