@@ -92,7 +92,11 @@ class FailureReporter:
     def pytest_runtest_makereport(
         self, item: pytest.Item, call: pytest.CallInfo[None]
     ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-        """Add diagnostics before fixtures remove the evidence, but after other plugins mark expected failures."""
+        """Add a diagnosis of the cluster to a failed test's report, and save logs and recordings as the options
+        request.
+
+        This runs before fixtures remove the evidence, but after other plugins mark expected failures.
+        """
         report = yield
         is_kept, is_recorded = (
             _is_wanted(choice, report) for choice in (self._options.keep, self._options.recording)

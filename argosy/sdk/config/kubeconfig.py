@@ -70,8 +70,8 @@ class Entry:
     def pem(self, key: str) -> tuple[bytes, str]:
         """Return (PEM data, file path) for a kubeconfig field such as `certificate-authority`.
 
-        The data is decoded from the inline field `KEY-data` if that is set, and otherwise read from the file that the
-        field `KEY` names.
+        If the inline field `KEY-data` is set, the data is decoded from it and the path is empty. Otherwise the data
+        is read from the file that the field `KEY` names. Both values are empty if neither field is set.
         """
         if data := self.text(f"{key}-data"):
             try:
