@@ -18,7 +18,10 @@ ALWAYS: Final = ("/healthz", "/livez", "/readyz")
 
 
 class Access:
-    """Authorises requests. Its methods raise ApiError: 403 for a denial, other codes if the review fails."""
+    """Authorises requests to an aggregated API server by sending SubjectAccessReviews to the main API server.
+
+    A denied request raises ApiError 403. A review that fails raises ApiError with another code.
+    """
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._reviews = AccessReviewer(client, clock)

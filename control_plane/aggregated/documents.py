@@ -9,6 +9,7 @@ from argosy.objects.types import JsonObject
 
 
 def versions_by_group(groups: Sequence[GroupVersion]) -> dict[str, list[GroupVersion]]:
+    """Return the group versions, keyed by the name of their API group."""
     found: dict[str, list[GroupVersion]] = {}
     for item in groups:
         found.setdefault(item.group, []).append(item)

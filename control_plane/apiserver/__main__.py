@@ -54,6 +54,7 @@ async def _run_when_ready(server: ApiServer, companion: CompanionTask) -> None:
 
 
 def main() -> None:
+    """Parse the command-line flags, set up logging and run the API server."""
     config = configuration.parse(Config, "apiserver", "Serve the Kubernetes API, backed by etcd.")
     logs.setup(config.log_level, config.log_file)
     serve(config)

@@ -12,6 +12,7 @@ from argosy.control_plane.apiserver.access.audit import policy_file
 
 
 def main() -> None:
+    """Validate the audit policy file named on the command line, and exit with its errors if it is invalid."""
     if len(sys.argv) != 2:
         sys.exit("usage: python -m control_plane.apiserver.audit FILE")
     try:

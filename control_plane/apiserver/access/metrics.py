@@ -95,6 +95,7 @@ class RequestMetrics:
         return "apiserver", served.group, served.plural, scope, request.subresource, shown, served.version
 
     def observe_request(self, request: ApiRequest, code: int, seconds: float) -> None:
+        """Record a finished request's status code, body size and, unless it is a watch, latency in the metrics."""
         row = self._row(request)
         key = (*row, str(code))
         self.counts_by_code[key] = self.counts_by_code.get(key, 0) + 1

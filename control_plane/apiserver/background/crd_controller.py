@@ -51,9 +51,7 @@ log = logs.get("apiserver.background.definitions")
 
 
 class CrdController:
-    """The CRD controller. `run` watches CRDs until cancelled, and `catch_up` waits until earlier writes are
-    served.
-    """
+    """Keeps the custom resources that this API server serves in sync with the CustomResourceDefinitions in etcd."""
 
     def __init__(self, pipeline: RequestPipeline, conversions: WebhookConverterFactory) -> None:
         self._pipeline = pipeline
@@ -87,9 +85,11 @@ class CrdController:
         await self._idle.wait()
 
     def served_versions(self) -> list[CrdVersion]:
+        """Return every CRD version that this API server currently serves."""
         return [version for _, versions, _, _ in self._served.values() for version in versions if version.served]
 
     async def run(self) -> None:
+        """Watch CRDs and start, update or stop serving their custom resources, until cancelled."""
         if self._crds is None:
             self._idle.set()
             await asyncio.Event().wait()

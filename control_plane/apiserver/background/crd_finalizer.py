@@ -30,7 +30,7 @@ log = logs.get("apiserver.background.definition_cleanup")
 
 
 class CrdFinalizer:
-    """The CRD finalizer, which runs one cleanup task per terminating CRD."""
+    """Deletes the custom resources of each terminating CRD in a background task, then removes the CRD's finalizer."""
 
     def __init__(self, pipeline: RequestPipeline, status: CrdStatusWriter) -> None:
         self._pipeline = pipeline
@@ -47,11 +47,13 @@ class CrdFinalizer:
             )
 
     def cancel_cleanup(self, name: str) -> None:
+        """Cancel the task that deletes the custom resources of the named CRD, if there is one."""
         task = self._tasks.pop(name, None)
         if task is not None:
             task.cancel()
 
     async def stop(self) -> None:
+        """Cancel all tasks that delete the custom resources of terminating CRDs, and wait for them to end."""
         tasks = list(self._tasks.values())
         self._tasks.clear()
         for task in tasks:

@@ -14,6 +14,8 @@ FIELD_MANAGER: Final = "kube-apiserver"
 
 
 class CrdStatusWriter:
+    """Writes the status of CRDs and removes their cleanup finalizer, acting as the API server's own user."""
+
     def __init__(self, pipeline: RequestPipeline) -> None:
         self._pipeline = pipeline
 
@@ -24,6 +26,9 @@ class CrdStatusWriter:
     async def set_terminating_condition(
         self, crd: JsonObject, status: bool, now: str, reason: str, message: str
     ) -> None:
+        """Write a CRD's Terminating condition, unless it already has these values. `now` is the condition's
+        timestamp.
+        """
         condition = conditions.new_condition(TERMINATING_CONDITION, status, now, reason, message)
         present = conditions.get(crd, TERMINATING_CONDITION)
         if conditions.is_same_condition(present, condition):

@@ -26,6 +26,8 @@ log = logs.get("apiserver.background.flow_status")
 
 
 class FlowSchemaStatusController:
+    """Maintains each FlowSchema's Dangling condition, which is true if its priority level does not exist."""
+
     def __init__(self, pipeline: RequestPipeline, clock: Clock) -> None:
         self._pipeline = pipeline
         self._clock = clock

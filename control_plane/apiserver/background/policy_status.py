@@ -25,12 +25,15 @@ log = logs.get("apiserver.background.policy_status")
 
 
 class PolicyStatusController:
+    """Type-checks the expressions of ValidatingAdmissionPolicies and writes the warnings to their status."""
+
     def __init__(self, pipeline: RequestPipeline) -> None:
         self._pipeline = pipeline
         self._served = pipeline.context.resources.require(GROUP, VALIDATING_POLICIES_PLURAL)
         self._pending: dict[str, None] = {}
 
     async def run(self) -> None:
+        """Watch ValidatingAdmissionPolicies and update the type-checking status of changed ones, until cancelled."""
         while True:
             await self._follow()
 

@@ -94,6 +94,7 @@ class ChangeRecorder:
         return not self.part.is_failing
 
     def close(self) -> None:
+        """Stop recording cluster changes, and close this server's part of the recording."""
         self.part.close()
         self._hook()
 

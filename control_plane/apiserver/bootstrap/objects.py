@@ -13,6 +13,7 @@ INITIAL_NAMESPACES: Final = ("default", "kube-system", "kube-public", "kube-node
 
 
 def initial_namespaces() -> list[JsonObject]:
+    """Return the Namespace objects that every new cluster starts with."""
     return [{"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}} for name in INITIAL_NAMESPACES]
 
 

@@ -26,6 +26,7 @@ def rule(verbs: str, groups: str | tuple[str, ...], resources: str, names: str =
 
 
 def non_resource_rule(verbs: str, urls: str) -> JsonObject:
+    """Build an RBAC PolicyRule for non-resource URLs from space-separated verbs and URLs."""
     return {"nonResourceURLs": urls.split(), "verbs": verbs.split()}
 
 

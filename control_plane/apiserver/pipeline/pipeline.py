@@ -42,6 +42,10 @@ _VERBS: Final[dict[str, VerbHandler]] = {
 
 
 class RequestPipeline:
+    """Takes each authenticated API request through API Priority and Fairness, authorization and its verb's
+    handler.
+    """
+
     def __init__(
         self,
         context: HandlerContext,

@@ -86,6 +86,8 @@ class TlsContextCache:
 
 
 class WebhookClient:
+    """Posts JSON over HTTPS to webhooks, which are addressed by URL or by Service."""
+
     def __init__(self, http: HttpClient, endpoints: ServiceResolver, clock: Clock) -> None:
         self._http = http
         self._endpoints = endpoints

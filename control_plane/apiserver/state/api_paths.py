@@ -15,6 +15,8 @@ NAMESPACE_SUBRESOURCES = ("status", "finalize")
 
 @dataclass(frozen=True)
 class ApiPath:
+    """The parts of a Kubernetes API URL path. `watch` is true for the legacy `/watch/` path prefix."""
+
     group: str
     version: str
     resource: str

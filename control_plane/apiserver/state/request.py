@@ -27,6 +27,8 @@ MAX_WARNINGS: Final = 256
 
 @dataclass(frozen=True)
 class User:
+    """The identity that a request runs as, with the same fields as a Kubernetes UserInfo."""
+
     name: str
     groups: tuple[str, ...] = ()
     uid: str = ""
@@ -37,6 +39,8 @@ ANONYMOUS = User("system:anonymous", ("system:unauthenticated",))
 
 
 class PatchType(Enum):
+    """The format of a PATCH request's body. Each value is that format's Content-Type."""
+
     JSON = "application/json-patch+json"
     MERGE = "application/merge-patch+json"
     STRATEGIC = "application/strategic-merge-patch+json"
@@ -67,6 +71,8 @@ class ListOptions:
 
 
 class WriteOptions(NamedTuple):
+    """The query options of a create, update or patch request: dryRun, fieldManager, fieldValidation and force."""
+
     dry_run: bool = False
     field_manager: str = ""
     field_validation: str = ""
@@ -82,6 +88,10 @@ NO_WRITE_OPTIONS: Final = WriteOptions()
 
 @dataclass(slots=True)
 class ApiRequest:
+    """One request for an API resource, in the form that the REST and gRPC front ends both pass to the request
+    pipeline.
+    """
+
     user: User
     verb: str
     """One of get, list, watch, create, update, patch, delete and deletecollection."""
@@ -114,6 +124,7 @@ class ApiRequest:
         self.size_bytes = max(self.size_bytes, len(self.body))
 
     def warn(self, text: str) -> None:
+        """Add a warning to send to the client, unless it is a duplicate or the request already has MAX_WARNINGS."""
         if len(self.warnings) < MAX_WARNINGS and text not in self.warnings:
             self.warnings.append(text)
 
@@ -128,6 +139,8 @@ class ObjectResult(NamedTuple):
 
 @dataclass(frozen=True)
 class ListResult:
+    """The result of a list request: one page of cached objects, with its resourceVersion and continue token."""
+
     resource: ServedResource
     entries: Sequence[CacheEntry]
     resource_version: str

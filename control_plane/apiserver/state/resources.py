@@ -41,11 +41,17 @@ class CustomResourceConverter(Protocol):
         """
         ...
 
-    async def convert_entry(self, entry: CacheEntry, api_version: str) -> CacheEntry: ...
+    async def convert_entry(self, entry: CacheEntry, api_version: str) -> CacheEntry:
+        """Return a cache entry that can provide its custom resource in `api_version`."""
+        ...
 
-    async def convert(self, obj: JsonObject, api_version: str) -> JsonObject: ...
+    async def convert(self, obj: JsonObject, api_version: str) -> JsonObject:
+        """Return the custom resource converted to `api_version`."""
+        ...
 
-    async def to_storage(self, obj: JsonObject) -> JsonObject: ...
+    async def to_storage(self, obj: JsonObject) -> JsonObject:
+        """Return the custom resource converted to the version in which it is stored in etcd."""
+        ...
 
     def build_entry(self, key: str, revision: int, stored: JsonObject, raw: bytes) -> CacheEntry:
         """Return the cache entry for an object that has just been written to etcd."""
@@ -92,12 +98,17 @@ class ServedResource:
         return self.kind.fields
 
     def etcd_key(self, namespace: str, name: str) -> str:
+        """Return the full etcd key of the object with this namespace and name."""
         return f"{self.cache.prefix}{self.cache_key(namespace, name)}"
 
     def cache_key(self, namespace: str, name: str) -> str:
+        """Return an object's key in the watch cache: `namespace/name`, or just the name if it is cluster-scoped."""
         return f"{namespace}/{name}" if self.kind.namespaced else name
 
     def subresource(self, name: str) -> Subresource | None:
+        """Return the subresource with this name, such as `status`, or None if this resource has no such
+        subresource.
+        """
         return self._subresources.get(name)
 
     @cached_property
@@ -160,6 +171,7 @@ class ResourceRegistry:
             self._register(item)
 
     def remove(self, group: str, plural: str) -> None:
+        """Stop serving a resource in all of its API versions."""
         self.generation += 1
         self._groups = None
         self._stored.pop((group, plural), None)
@@ -173,9 +185,11 @@ class ResourceRegistry:
         self._by_kind.setdefault((served.group, served.version, served.kind.kind), served)
 
     def get(self, group: str, version: str, plural: str) -> ServedResource | None:
+        """Return the served resource with this group, version and plural name, or None."""
         return self._table.get((group, version, plural))
 
     def by_kind(self, group: str, version: str, kind: str) -> ServedResource | None:
+        """Return the served resource with this group, version and kind, or None."""
         return self._by_kind.get((group, version, kind))
 
     def storage_resource(self, group: str, plural: str) -> ServedResource | None:
@@ -196,6 +210,7 @@ class ResourceRegistry:
                 yield served.cache
 
     def all(self) -> Iterator[ServedResource]:
+        """Iterate over all served resources, once for each API version."""
         return iter(self._table.values())
 
     def discoverable(self) -> Iterator[ServedResource]:

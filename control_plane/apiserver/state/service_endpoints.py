@@ -20,6 +20,10 @@ HostPort = tuple[str, int]
 
 
 class ServiceResolver:
+    """Resolves a Service port to the addresses of its ready endpoints, using the cached Services and
+    EndpointSlices.
+    """
+
     def __init__(self, resources: ResourceRegistry, rng: Rng) -> None:
         self._services = resources.require("", "services").cache
         self._slices = resources.require("discovery.k8s.io", "endpointslices").cache

@@ -26,6 +26,8 @@ log = logs.get("apiserver.access.audit.auditor")
 
 
 class Auditor:
+    """Applies the audit policy to each request, and creates an audit record for those that must be logged."""
+
     def __init__(self, policy: AuditPolicy, writer: AuditLogWriter, counters: AuditCounters, clock: Clock) -> None:
         self._policy, self._writer, self._counters, self._clock = policy, writer, counters, clock
 

@@ -6,6 +6,8 @@ from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, Audi
 
 
 class AuditCounters:
+    """Counts audit events, lost audit events and requests per audit level, for the /metrics endpoint."""
+
     def __init__(self) -> None:
         self.events = 0
         """The number of events generated, including those that never reached the log."""
@@ -15,8 +17,13 @@ class AuditCounters:
         """The number of requests at each audit level."""
 
     def count_lost_events(self, plugin: str, events: int) -> None:
+        """Count audit events that never reached the log.
+
+        `plugin` is the metric's label: `buffered` if the buffer was full, and `log` if the write failed.
+        """
         self.lost_by_plugin[plugin] = self.lost_by_plugin.get(plugin, 0) + events
 
     def count_request(self, level: AuditLevel) -> None:
+        """Count one request under the audit level that the policy gave it."""
         name = LEVEL_NAMES[level]
         self.requests_by_level[name] = self.requests_by_level.get(name, 0) + 1

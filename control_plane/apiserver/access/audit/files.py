@@ -20,6 +20,8 @@ _STAMP: Final = r"\d{4}-\d\d-\d\dT\d\d-\d\d-\d\d\.\d{3}"
 
 
 class LogDestination(Protocol):
+    """The interface of a place to which audit log lines are written, such as a file or standard output."""
+
     def write(self, lines: bytes) -> None:
         """Write all of the lines or none of them. Raises OSError if the write fails."""
 
@@ -27,7 +29,10 @@ class LogDestination(Protocol):
 
 
 class StandardOutput:
+    """An audit log destination that writes to the process's standard output."""
+
     def write(self, lines: bytes) -> None:
+        """Write audit log lines to standard output, blocking until all of them are written."""
         view = memoryview(lines)
         while view:
             view = view[os.write(STDOUT_FD, view) :]
@@ -54,6 +59,10 @@ class RotatingFile:
         self._file = disk.open(self._path, create=True)
 
     def write(self, lines: bytes) -> None:
+        """Append lines to the log file, rotating it first if they would exceed its size limit.
+
+        Raises OSError if the write fails, after trying to remove any partly written line.
+        """
         size_bytes = self._file.size()
         if self._max_bytes and size_bytes and size_bytes + len(lines) > self._max_bytes:
             self._rotate()

@@ -53,6 +53,7 @@ class GroupResources:
     names: frozenset[str] = frozenset()
 
     def matches(self, action: AuthzAttributes) -> bool:
+        """Return whether the request is for this API group and for one of the listed resources and object names."""
         if action.group != self.group:
             return False
         listed = self.resources
@@ -83,6 +84,7 @@ class AuditRule:
     omits_managed_fields: bool = False
 
     def matches(self, action: AuthzAttributes) -> bool:
+        """Return whether this audit rule applies to the request's user, verb, and resource or non-resource path."""
         user = action.user
         if self.users and user.name not in self.users:
             return False

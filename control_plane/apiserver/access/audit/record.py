@@ -54,6 +54,8 @@ class RequestOrigin:
 
 
 class AuditRecord:
+    """Collects the audit data of one request while it is served, and emits an audit event at each stage."""
+
     def __init__(
         self, rule: AuditRule, action: AuthzAttributes, origin: RequestOrigin, clock: Clock, sink: EventSink
     ) -> None:
@@ -151,6 +153,9 @@ class AuditRecord:
         self._status = {key: status[key] for key in _STATUS if status.get(key)}
 
     def set_error(self, failure: ApiError) -> None:
+        """Record an error's Status as the request's response status, and also as its response body if bodies are
+        logged.
+        """
         self.set_response_status(failure.status)
         if self.logs_response_body:
             self._response_body = _dump(failure.status)

@@ -24,6 +24,10 @@ log = logs.get("apiserver.access.audit.writer")
 
 
 class AuditLogWriter:
+    """Buffers audit events and writes them to the log on a background thread. It drops events if the buffer is
+    full.
+    """
+
     def __init__(
         self,
         target: LogDestination,

@@ -47,6 +47,8 @@ NO_OPINION = AuthzDecision(False)
 
 
 class Authorizer(Protocol):
+    """The interface of one authorization mode, such as Node or RBAC, which decides whether a request is allowed."""
+
     def authorize(self, action: AuthzAttributes) -> AuthzDecision:
         """Decide whether the action is allowed. If it is not, the next authorizer is consulted."""
 

@@ -18,6 +18,8 @@ if TYPE_CHECKING:
 
 
 class AuthorizerChain:
+    """Consults a list of authorizers in order, and allows a request as soon as one of them does."""
+
     def __init__(self, authorizers: Sequence[Authorizer]) -> None:
         self._authorizers = tuple(authorizers)
 
@@ -42,6 +44,7 @@ class AuthorizerChain:
 
 
 def forbidden_error(action: AuthzAttributes, reason: str = "") -> errors.ApiError:
+    """Return the 403 Forbidden error that says which user cannot do what. `reason` is appended to the message."""
     tail = f": {reason}" if reason else ""
     user = f'User "{action.user.name}"'
     if action.path:

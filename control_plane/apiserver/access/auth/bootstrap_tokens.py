@@ -27,6 +27,8 @@ _GROUP: Final = re.compile(r"system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]", re
 
 
 class BootstrapTokenAuthenticator:
+    """Authenticates the bootstrap tokens with which nodes join, by comparing them with Secrets in kube-system."""
+
     def __init__(self, clock: Clock, resources: ResourceRegistry) -> None:
         self._clock = clock
         self._secrets = resources.require("", "secrets").cache

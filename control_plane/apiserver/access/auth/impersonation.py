@@ -51,6 +51,8 @@ def parse_impersonation_headers(headers: Mapping[str, Sequence[str]]) -> User | 
 
 @dataclass(frozen=True)
 class Impersonator:
+    """Checks whether a request's user may impersonate another user, as the `Impersonate-*` headers ask."""
+
     authorization: AuthorizerChain
 
     def impersonate(self, action: AuthzAttributes, target: User) -> tuple[User, str]:

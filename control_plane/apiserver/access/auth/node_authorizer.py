@@ -63,6 +63,7 @@ NODE_RULES: Final[tuple[JsonObject, ...]] = (
 
 
 def is_node_user(user: User) -> bool:
+    """Return whether the user is a kubelet: a member of `system:nodes` whose name starts with `system:node:`."""
     return NODES_GROUP in user.groups and user.name.startswith(NODE_USER_PREFIX)
 
 
@@ -72,6 +73,10 @@ def node_name(user: User) -> str:
 
 
 class NodeAuthorizer:
+    """The Node authorization mode, which lets a kubelet read the objects that its pods use and write its own
+    objects.
+    """
+
     def __init__(self, resources: ResourceRegistry) -> None:
         self._pods = resources.require("", "pods").cache
         self._volumes = resources.require("", "persistentvolumes").cache
@@ -80,6 +85,7 @@ class NodeAuthorizer:
         self._resources = resources
 
     def authorize(self, action: AuthzAttributes) -> AuthzDecision:
+        """Allow a kubelet's request if its node needs that access. Give no opinion on requests from other users."""
         node = node_name(action.user)
         if not node or action.path:
             return NO_OPINION

@@ -18,6 +18,10 @@ NODE_SECRET_FIELDS: Final = ("nodeStageSecretRef", "nodePublishSecretRef", "node
 
 
 class CsiVolumeReferences:
+    """Looks up the Secrets and token audiences that a pod's CSI volumes need, so that its node can be given
+    access.
+    """
+
     def __init__(self, resources: ResourceRegistry) -> None:
         self._claims = resources.require("", "persistentvolumeclaims").cache
         self._volumes = resources.require("", "persistentvolumes").cache

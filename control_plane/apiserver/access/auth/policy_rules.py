@@ -12,10 +12,12 @@ from argosy.objects.types import JsonObject
 
 
 def any_rule_allows(rules: Iterable[JsonObject] | None, action: AuthzAttributes) -> bool:
+    """Return whether at least one of the RBAC policy rules allows the request."""
     return any(rule_allows(rule, action) for rule in rules or ())
 
 
 def rule_allows(rule: JsonObject, action: AuthzAttributes) -> bool:
+    """Return whether an RBAC policy rule covers the request's verb and its resource or non-resource path."""
     verbs = rule.get("verbs") or ()
     if action.verb not in verbs and "*" not in verbs:
         return False

@@ -84,6 +84,8 @@ class _InvalidatingWatcher(CacheWatcher):
 
 
 class RbacAuthorizer:
+    """The RBAC authorization mode, which decides requests from the cached roles and role bindings."""
+
     def __init__(self, resources: ResourceRegistry) -> None:
         self._roles = resources.require(RBAC_API_GROUP, "roles").cache
         self._cluster_roles = resources.require(RBAC_API_GROUP, "clusterroles").cache
@@ -106,6 +108,7 @@ class RbacAuthorizer:
             self._by_subject.setdefault(subject, {})[cache.prefix, entry.key] = _binding(entry.obj, described)
 
     def unindex_binding(self, entry: CacheEntry, cache: ResourceCache) -> None:
+        """Remove a RoleBinding or ClusterRoleBinding of `cache` from the index of bindings by subject."""
         for subject, _ in _subjects(entry.obj):
             held = self._by_subject.get(subject)
             if held is not None:
@@ -135,6 +138,10 @@ class RbacAuthorizer:
     # Decisions
 
     def authorize(self, action: AuthzAttributes) -> AuthzDecision:
+        """Allow the request if its user is in `system:masters` or is bound to a role that permits it.
+
+        Otherwise give no opinion, so that the next authorizer is consulted.
+        """
         if MASTERS_GROUP in action.user.groups:
             return AuthzDecision(True)
         user, verb, group, resource, subresource, namespace, _, path, _, _ = action

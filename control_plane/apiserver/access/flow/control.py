@@ -55,6 +55,11 @@ class _ConfigWatcher(CacheWatcher):
 
 
 class FlowControl:
+    """Implements API Priority and Fairness: matches each request to a FlowSchema and limits how many run at once.
+
+    A running request holds one seat, a unit of its priority level's concurrency limit.
+    """
+
     def __init__(self, resources: ResourceRegistry, seats: int) -> None:
         """Create the controller. `seats` is the total concurrency limit across all priority levels."""
         self._seats = seats
@@ -155,6 +160,9 @@ class FlowControl:
             await self._wait(flow)
 
     def release_seat(self, flow: Flow) -> None:
+        """Free the API Priority and Fairness seat of a finished request, and let queued requests take any free
+        seats.
+        """
         flow.level.executing -= 1
         flow.schema.executing -= 1
         if self._waiting:

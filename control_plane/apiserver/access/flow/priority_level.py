@@ -55,6 +55,8 @@ class Flow:
 
 @dataclass(eq=False)
 class QueuedRequest:
+    """A request that waits in an API Priority and Fairness queue. Its `seated` future completes when it may run."""
+
     flow: Flow
     seated: asyncio.Future[None]
     queue_index: int = 0
@@ -114,6 +116,8 @@ def shuffle_shard(flow: str, queues: int, hand_size: int) -> list[int]:
 
 
 class PriorityLevel:
+    """The runtime state of one PriorityLevelConfiguration: its concurrency limit, running requests and queues."""
+
     def __init__(self, name: str) -> None:
         self.name = name
         self.uid = ""

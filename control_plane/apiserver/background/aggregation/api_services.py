@@ -77,6 +77,8 @@ def parse_api_service(obj: JsonObject) -> AggregatedApi | None:
 
 
 class ApiServiceIndex:
+    """Finds the aggregated API server that serves a group version, based on the cached APIService objects."""
+
     def __init__(self, resources: ResourceRegistry) -> None:
         served = resources.storage_resource(APISERVICE_GROUP, APISERVICE_RESOURCE)
         self._cache = served.cache if served is not None else None
@@ -107,7 +109,9 @@ class ApiServiceIndex:
         return self._remotes
 
     def find_api(self, group: str, version: str) -> AggregatedApi | None:
+        """Return the aggregated API for a group version, or None if no aggregated server serves it."""
         return self.aggregated_apis.get((group, version))
 
     def apis_in_group(self, group: str) -> list[AggregatedApi]:
+        """Return the versions of an API group that aggregated servers serve."""
         return [item for item in self.aggregated_apis.values() if item.group == group]

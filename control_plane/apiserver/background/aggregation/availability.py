@@ -40,6 +40,8 @@ ALL_CHECKS_PASSED: Final = AvailabilityResult(True, "Passed", "all checks passed
 
 
 class AvailabilityChecker:
+    """Checks whether aggregated API servers are reachable, for the Available condition of their APIServices."""
+
     def __init__(
         self, resources: ResourceRegistry, endpoints: ServiceResolver, connector: AggregatedApiClient
     ) -> None:

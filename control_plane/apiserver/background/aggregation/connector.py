@@ -35,7 +35,9 @@ class StreamingHttpClient(Protocol):
 
     async def open(
         self, target: Target, method: str, path: str, headers: HeaderList = (), body: bytes = b""
-    ) -> Response: ...
+    ) -> Response:
+        """Send an HTTP request to `target` and return the response, whose body is read as a stream."""
+        ...
 
 
 def identity_headers(user: User) -> list[tuple[str, str]]:

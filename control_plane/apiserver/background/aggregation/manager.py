@@ -83,6 +83,7 @@ class AggregationLayer:
         endpoints: ServiceResolver,
         clock: Clock,
     ) -> AggregationLayer:
+        """Build the aggregation layer's components from the API server's flags."""
         services = ApiServiceIndex(resources)
         connector = AggregatedApiClient(http, endpoints, config.proxy_client_certificate, config.proxy_client_key)
         documents = RemoteDocumentCache(services, connector)
@@ -118,6 +119,7 @@ class AggregationManager:
         self._resources = pipeline.context.resources
 
     async def run(self) -> None:
+        """Register the local APIServices and keep checking the aggregated ones, until cancelled."""
         tasks = [
             background.spawn(self._register(), "APIService registration"),
             background.spawn(self._watch(self._served.cache), "APIService watch"),

@@ -23,6 +23,8 @@ _FIRST: Final = 1 << 30
 
 
 class MergedDiscovery:
+    """Provides API discovery documents that list both this server's own APIs and the aggregated ones."""
+
     def __init__(self, local: DiscoveryDocuments, services: ApiServiceIndex, documents: RemoteDocumentCache) -> None:
         self._local = local
         self._services = services
@@ -34,15 +36,20 @@ class MergedDiscovery:
         return [(group, [version for version, _ in versions]) for group, versions in found]
 
     def core_versions_json(self) -> bytes:
+        """Return the JSON of /api, which lists the versions of the core API group."""
         return self._local.core_versions_json()
 
     def group_list_json(self) -> bytes:
+        """Return the JSON of /apis, an APIGroupList with both local and aggregated groups."""
         if not self._services.aggregated_apis:
             return self._local.group_list_json()
         groups = [_group(group, versions) for group, versions in self.groups()]
         return orjson.dumps({"kind": "APIGroupList", "apiVersion": "v1", "groups": groups})
 
     def group_json(self, name: str) -> bytes | None:
+        """Return the JSON of /apis/NAME, an APIGroup with local and aggregated versions, or None for an unknown
+        group.
+        """
         if not self._services.apis_in_group(name):
             return self._local.group_json(name)
         versions = dict(self.groups()).get(name)

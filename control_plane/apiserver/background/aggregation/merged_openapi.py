@@ -28,12 +28,18 @@ class OpenApiDocuments(Protocol):
         """Return the OpenAPI v3 document of the group version at `path`, and its ETag."""
         ...
 
-    def v2_json(self) -> bytes: ...
+    def v2_json(self) -> bytes:
+        """Return the OpenAPI v2 document of all APIs, encoded as JSON."""
+        ...
 
-    def v2_protobuf(self) -> bytes: ...
+    def v2_protobuf(self) -> bytes:
+        """Return the OpenAPI v2 document of all APIs, encoded as protobuf."""
+        ...
 
 
 class MergedOpenApi:
+    """Provides OpenAPI documents that cover both this server's own APIs and the aggregated ones."""
+
     def __init__(
         self, local: Callable[[], OpenApiDocuments], services: ApiServiceIndex, documents: RemoteDocumentCache
     ) -> None:
@@ -63,10 +69,12 @@ class MergedOpenApi:
         return self._local().v3_document(path)
 
     def v2_json(self) -> bytes:
+        """Return the merged OpenAPI v2 document of local and aggregated APIs, encoded as JSON."""
         body = self._local().v2_json()
         return self._merge(body)[1] if self._documents.openapi_v2() else body
 
     def v2_protobuf(self) -> bytes:
+        """Return the merged OpenAPI v2 document of local and aggregated APIs, encoded as protobuf."""
         local = self._local()
         if not self._documents.openapi_v2():
             return local.v2_protobuf()

@@ -37,20 +37,26 @@ STARTUP_STEPS: Final = (
 
 
 class StartupProgress:
-    """The state of the startup steps. A completed step stays complete, even if APIServices are added later."""
+    """Tracks which startup steps of the aggregation layer have finished, for the /livez and /readyz checks.
+
+    A completed step stays complete, even if APIServices are added later.
+    """
 
     def __init__(self) -> None:
         self._pending = {step: {step} for step in STARTUP_STEPS}
         self._names: set[str] = set()
 
     def is_done(self, step: str) -> bool:
+        """Return whether the named startup step of the aggregation layer has finished."""
         return not self._pending[step]
 
     @property
     def is_complete(self) -> bool:
+        """Whether every startup step of the aggregation layer has finished."""
         return not any(self._pending.values())
 
     def complete(self, *steps: str) -> None:
+        """Mark the named startup steps as finished, so that their health checks pass."""
         for step in steps:
             self._pending[step].clear()
 

@@ -63,6 +63,7 @@ class RemoteDocumentCache:
         return [(self._openapi_v2[key], paths[key]) for key in sorted(paths) if key in self._openapi_v2]
 
     def remove(self, name: str) -> None:
+        """Drop the cached discovery and OpenAPI documents of the APIService called `name`."""
         if self._known.pop(name, None) is not None:
             self.version += 1
         self._forget_servers()

@@ -36,6 +36,8 @@ def assign_audit_id(http: web.BaseRequest, rng: Rng) -> str:
 
 
 class RequestAuditor:
+    """Creates the audit records of REST requests, including those that fail authentication."""
+
     def __init__(self, auditor: Auditor) -> None:
         self._auditor = auditor
 

@@ -67,6 +67,7 @@ class PacedResponse(web.StreamResponse):
         self._user = ""
 
     async def prepare(self, request: web.BaseRequest) -> AbstractStreamWriter | None:
+        """Start the response as aiohttp does, and keep its writer so that `write_eof` can send the body."""
         writer = await super().prepare(request)
         if request.method != "HEAD":
             self._writer = writer
@@ -74,6 +75,7 @@ class PacedResponse(web.StreamResponse):
         return writer
 
     async def write_eof(self, data: bytes = b"") -> None:
+        """Send the body chunk by chunk, as fast as the client reads it, and then end the response."""
         writer, self._writer = self._writer, None
         if writer is None:
             await super().write_eof(data)

@@ -71,27 +71,33 @@ BLOCKED_CONNECTIONS: Final[set[Http1Connection]] = set()
 
 
 class Http1Connection(web.RequestHandler):
+    """An aiohttp HTTP/1.1 connection that is closed if its client sends no request or stops reading a response."""
+
     is_long_running = False
     """True during a long-running response, such as a watch or a log, which the client may read arbitrarily slowly."""
     _header_timer: asyncio.TimerHandle | None = None
     _stall_timer: asyncio.TimerHandle | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Set up the connection, and start a timer that closes it if no request arrives in time."""
         super().connection_made(transport)
         self._header_timer = asyncio.get_running_loop().call_later(READ_HEADER_TIMEOUT_S, self.force_close)
 
     def connection_lost(self, exc: BaseException | None) -> None:
+        """Cancel the connection's timeout timers, and then let aiohttp clean up."""
         self.on_request_received()
         self._mark_unblocked()
         super().connection_lost(exc)
 
     def pause_writing(self) -> None:
+        """Note that the write buffer is full, and start checking whether the client has stopped reading."""
         super().pause_writing()
         self._mark_unblocked()
         BLOCKED_CONNECTIONS.add(self)
         self._check_stalled(0, asyncio.get_running_loop().time())
 
     def resume_writing(self) -> None:
+        """Note that the write buffer has drained, and stop checking whether the client has stopped reading."""
         self._mark_unblocked()
         super().resume_writing()
 
@@ -154,6 +160,7 @@ class InProcessConnection(Http1Connection):
 
     @property
     def peername(self) -> tuple[str, int] | None:
+        """The address of the original gRPC client as (host, 0), or None if it is unknown."""
         return (self.client_host, 0) if self.client_host else None
 
 

@@ -44,6 +44,8 @@ def _always_healthy() -> bool:
 
 
 class HealthEndpoints:
+    """Serves /healthz, /livez and /readyz by running the API server's named health checks."""
+
     def __init__(
         self, is_synced: HealthCheck, can_decrypt: HealthCheck, is_serving: HealthCheck, aggregation: StartupProgress
     ) -> None:

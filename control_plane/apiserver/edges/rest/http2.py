@@ -145,6 +145,8 @@ def _parse_shared_headers(fields: tuple[HeaderField, ...]) -> SharedHeaders | by
 
 
 class RestConnection(Connection):
+    """One client's HTTP/2 connection to the API server's HTTPS port, which can carry both REST and gRPC requests."""
+
     def __init__(self, edge: Http2RestServer) -> None:
         super().__init__(edge)
         self.is_authenticated = False
@@ -194,6 +196,10 @@ class Http2RestServer(ConnectionOwner):
     def accept_stream(
         self, connection: Connection, stream_id: int, headers: ParsedHeaders | RequestHeaders | bytes
     ) -> Http2Stream | bytes:
+        """Return the object that serves a new HTTP/2 stream, as either a REST request or a gRPC call.
+
+        If the request is rejected at once, return the encoded error response instead.
+        """
         assert isinstance(connection, RestConnection)
         if isinstance(headers, RequestHeaders):
             return self._accept_grpc_call(connection, stream_id, headers)
@@ -387,6 +393,9 @@ class ResponseWriter(AbstractStreamWriter):
         self.length = None
 
     async def write_headers(self, status_line: str, headers: CIMultiDict[str]) -> None:
+        """Send the response's status code and headers. Raises ConnectionResetError if the stream has already
+        ended.
+        """
         block = encode_response_headers(int(status_line.split(" ", 2)[1]), headers)
         stream = self._stream
         if stream.is_finished:
@@ -424,6 +433,7 @@ class ResponseWriter(AbstractStreamWriter):
         await stream.drain()
 
     async def write_eof(self, chunk: bytes = b"") -> None:
+        """Send the last chunk of the body, if any, and end the HTTP/2 stream."""
         stream = self._stream
         if stream.is_finished:
             return
@@ -434,12 +444,14 @@ class ResponseWriter(AbstractStreamWriter):
         await stream.drain()
 
     async def drain(self) -> None:
+        """Wait until the response data queued on the HTTP/2 stream has been sent."""
         await self._stream.drain()
 
     def enable_chunking(self) -> None:
         """Do nothing: HTTP/2 frames carry their own length."""
 
     def enable_compression(self, encoding: str = "deflate", strategy: int | None = None) -> None:
+        """Raise NotImplementedError, because callers must compress the body before they write it."""
         raise NotImplementedError("compress the body before writing it")
 
 
@@ -460,10 +472,12 @@ class StreamProtocolAdapter:
 
     @property
     def is_reading_paused(self) -> bool:
+        """Whether aiohttp has asked to stop receiving the request body for now."""
         return self._reading_paused
 
     @property
     def connected(self) -> bool:
+        """Whether the HTTP/2 stream is still open."""
         return not self._stream.is_finished
 
     @property
@@ -476,12 +490,15 @@ class StreamProtocolAdapter:
 
     @property
     def peername(self) -> tuple[str, int] | None:
+        """The client's (host, port), or None if it is unknown."""
         return cast("tuple[str, int] | None", self._connection.peername)
 
     def pause_reading(self) -> None:
+        """Record that aiohttp wants no more of the request body until `resume_reading` is called."""
         self._reading_paused = True
 
     def resume_reading(self, resume_parser: bool = True) -> None:
+        """Let the client send more of the request body, by reopening the stream's flow-control window."""
         self._reading_paused = False
         self._stream.replenish_window()
 
@@ -496,16 +513,22 @@ class StreamTransport(asyncio.Transport):
         self._connection = connection
 
     def get_extra_info(self, name: str, default: Any = None) -> Any:
+        """Return a detail of the underlying connection's transport, such as `peername`, or `default` if it has
+        none.
+        """
         found = self._connection.transport_info(name)
         return default if found is None else found
 
     def is_closing(self) -> bool:
+        """Return whether the HTTP/2 stream has ended."""
         return self._stream.is_finished
 
     def abort(self) -> None:
+        """Abort this stream's response, leaving the HTTP/2 connection open."""
         self._stream.abort_response()
 
     def close(self) -> None:
+        """Abort this stream's response, as `abort` does. The HTTP/2 connection stays open."""
         self._stream.abort_response()
 
 
@@ -517,6 +540,7 @@ class AlpnProtocol(asyncio.Protocol):
         self._edge = edge
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Hand the new connection to the HTTP/2 server if ALPN chose `h2`, and otherwise to the HTTP/1.1 server."""
         session = transport.get_extra_info("ssl_object")
         agreed = session.selected_alpn_protocol() if session is not None else None
         protocol: asyncio.BaseProtocol = RestConnection(self._edge) if agreed == "h2" else self._server()

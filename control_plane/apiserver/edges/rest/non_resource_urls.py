@@ -53,6 +53,8 @@ OPENAPI_V2_PROTOBUF_ACCEPTED: Final = (
 
 
 class NonResourceHandler:
+    """Serves the URLs that are not API resources, such as /version, /healthz, /metrics, discovery and OpenAPI."""
+
     def __init__(
         self,
         discovery: MergedDiscovery,

@@ -20,6 +20,10 @@ from argosy.kinds.kind import Kind
 
 
 class LazyOpenApi:
+    """Builds the API server's OpenAPI documents on first use, and rebuilds those of custom resources when CRDs
+    change.
+    """
+
     def __init__(
         self,
         kinds: Sequence[Kind],
@@ -84,10 +88,13 @@ class CombinedOpenApi:
         return self._builtin.v3_document(path)
 
     def v2_json(self) -> bytes:
+        """Return the OpenAPI v2 document of the built-in and custom resources, encoded as JSON."""
         return (self._everything or self._builtin).v2_json()
 
     def v2_protobuf(self) -> bytes:
+        """Return the OpenAPI v2 document of the built-in and custom resources, encoded as protobuf."""
         return (self._everything or self._builtin).v2_protobuf()
 
     def v2_hash(self) -> str:
+        """Return a hash that identifies the content of the OpenAPI v2 document."""
         return (self._everything or self._builtin).v2_hash()

@@ -86,6 +86,7 @@ def parse_timeout_s(request: web.BaseRequest) -> float | None:
 
 
 def parse_list_options(request: web.BaseRequest) -> ListOptions:
+    """Parse the list and watch options, such as selectors, limit and resourceVersion, from the query string."""
     if not request.query_string:
         return NO_LIST_OPTIONS
     query = request.query

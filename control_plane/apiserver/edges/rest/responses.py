@@ -47,6 +47,7 @@ def add_warnings(headers: CIMultiDict[str], warnings: Sequence[str]) -> None:
 
 
 def build_headers(content_type: str, headers: Mapping[str, str], warnings: Sequence[str]) -> CIMultiDict[str]:
+    """Return the response headers: `headers` plus Content-Type, a default Cache-Control and Warning headers."""
     given: CIMultiDict[str] = CIMultiDict(headers)
     given.setdefault("Cache-Control", "no-cache, private")
     given["Content-Type"] = content_type
@@ -72,6 +73,10 @@ def bytes_response(
     headers: Mapping[str, str] | None = None,
     warnings: Sequence[str] = (),
 ) -> web.StreamResponse:
+    """Return an HTTP response with `content` as its body.
+
+    A large body is compressed if the client accepts gzip, and is sent in chunks if the client cannot take it at once.
+    """
     given = build_headers(content_type, headers or {}, warnings)
     compress = len(content) >= GZIP_THRESHOLD_BYTES and negotiate_gzip(request, given)
     if len(content) < GZIP_THRESHOLD_BYTES or can_send_whole(request, len(content)):
@@ -127,10 +132,12 @@ def _indented(content: bytes) -> bytes:
 
 
 def text_response(request: web.BaseRequest, content: str, code: int = 200) -> web.StreamResponse:
+    """Return an HTTP response with a plain-text UTF-8 body."""
     return bytes_response(request, content.encode(), code, "text/plain; charset=utf-8")
 
 
 def error_response(request: web.BaseRequest, failure: ApiError, warnings: Sequence[str] = ()) -> web.StreamResponse:
+    """Return the HTTP response for an error: its Status object, encoded in a media type that the client accepts."""
     headers: dict[str, str] = {}
     seconds = (failure.status.get("details") or {}).get("retryAfterSeconds")
     if seconds:

@@ -55,12 +55,20 @@ class CachedRoute(NamedTuple):
 
 
 class RouteCache:
+    """Caches the result of parsing a REST request's method, URL and headers, because clients repeat their
+    requests.
+    """
+
     def __init__(self, resources: ResourceRegistry) -> None:
         self._resources = resources
         self._generation = resources.generation
         self._known = BoundedCache[_Key, CachedRoute](MAX_CACHED_ROUTES)
 
     def lookup(self, http: web.BaseRequest) -> CachedRoute | None:
+        """Return the cached parsing result for a request with the same method, URL and headers, or None.
+
+        The cache is cleared first if the set of served resources has changed.
+        """
         if self._generation != self._resources.generation:
             self._generation = self._resources.generation
             self._known.clear()

@@ -21,6 +21,8 @@ POD_CONNECT_SUBRESOURCES: Final = ("attach", "exec", "portforward")
 
 
 class StreamingSubresources:
+    """Authorizes and serves REST requests for the log, exec, attach, portforward and proxy subresources."""
+
     def __init__(self, parts: ServerComponents, config: Config) -> None:
         self._parts = parts
         self._dialer = KubeletDialer(config.ca, config.kubelet_certificate, config.kubelet_key)

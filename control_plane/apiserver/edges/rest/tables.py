@@ -26,6 +26,7 @@ def validate_include_object(include: str) -> None:
 
 
 def column_definitions(kind: Kind) -> list[JsonObject]:
+    """Return the `columnDefinitions` of the Table that `kubectl get` prints for this kind."""
     return [
         {
             "name": column.name,
@@ -59,6 +60,7 @@ def build_rows(
 
 
 def to_partial_metadata(obj: JsonObject, version: str = "v1") -> JsonObject:
+    """Convert an object to a PartialObjectMetadata. `version` is the meta.k8s.io version of the result."""
     return {
         "kind": "PartialObjectMetadata",
         "apiVersion": f"meta.k8s.io/{version}",
@@ -87,6 +89,9 @@ def build_table(
 def build_partial_metadata_list(
     objects: Iterable[JsonObject], metadata: JsonObject, version: str = "v1"
 ) -> JsonObject:
+    """Convert objects to a PartialObjectMetadataList with the list metadata `metadata`, in this meta.k8s.io
+    version.
+    """
     return {
         "kind": "PartialObjectMetadataList",
         "apiVersion": f"meta.k8s.io/{version}",
@@ -96,4 +101,5 @@ def build_partial_metadata_list(
 
 
 def iter_partial_metadata(objects: Iterable[JsonObject], version: str) -> Iterator[JsonObject]:
+    """Yield each object as a PartialObjectMetadata in this meta.k8s.io version."""
     return (to_partial_metadata(obj, version) for obj in objects)

@@ -24,6 +24,10 @@ _EVENTS: Final = {
 
 
 class AggregatedGrpcHandler:
+    """Serves gRPC calls for aggregated APIs by forwarding them as REST requests and wrapping the replies in gRPC
+    messages.
+    """
+
     def __init__(self, calls: GrpcToRestProxy) -> None:
         self._calls = calls
 

@@ -46,15 +46,19 @@ _METHODS: Final = {
 
 
 class GrpcToRestProxy:
+    """Authorizes gRPC calls for aggregated APIs and sends them to the aggregated API server as REST requests."""
+
     def __init__(self, aggregation: AggregationLayer, authorization: AuthorizerChain, flows: FlowControl) -> None:
         self._flows = flows
         self._parts = aggregation
         self._authorization = authorization
 
     def find_api(self, group: str, version: str) -> AggregatedApi | None:
+        """Return the aggregated API for a group version, or None if no aggregated server serves it."""
         return self._parts.services.find_api(group, version)
 
     def find_api_of_path(self, path: str) -> AggregatedApi | None:
+        """Return the aggregated API that serves a path under `/apis/GROUP/VERSION`, or None if there is none."""
         words = path.partition("?")[0].split("/", 4)
         return self.find_api(words[2], words[3]) if len(words) > 3 and words[:2] == ["", "apis"] else None
 

@@ -31,6 +31,8 @@ DRAIN_TIMEOUT_S: Final = 0.5
 
 
 class GrpcPodStreams:
+    """Serves the gRPC methods Log and Exec by authorizing each call and relaying it to the pod's kubelet."""
+
     def __init__(self, pipeline: RequestPipeline, dialer: KubeletDialer) -> None:
         self._pipeline = pipeline
         self._dialer = dialer

@@ -48,6 +48,7 @@ class ErrorWithWarnings(ApiError):
 
 
 def to_rpc_error(error: ApiError) -> RpcError:
+    """Convert an ApiError to a gRPC error whose trailing metadata carries the Kubernetes Status and any warnings."""
     metadata = {STATUS_METADATA_KEY: orjson.dumps(error.status)}
     if isinstance(error, ErrorWithWarnings) and error.warnings:
         kept = error.warnings[: count_within(map(len, error.warnings), MAX_WARNING_CHARS)]

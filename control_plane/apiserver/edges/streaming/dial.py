@@ -94,6 +94,7 @@ class NodeCertificateVerifier:
 
 
 def build_certificate_verifier(node: JsonObject, host: str) -> NodeCertificateVerifier:
+    """Return a check that a kubelet's TLS certificate belongs to `node`. `host` is the address being dialled."""
     name = node["metadata"]["name"]
     user = node_user_name(name)
     addresses = (str(item.get("address")) for item in (node.get("status") or {}).get("addresses") or ())

@@ -186,6 +186,7 @@ class ExecSession:
         return lost if not data and self.protocol == remotecommand.PROTOCOL_V4 else remotecommand.parse_status(data)
 
     async def close(self) -> None:
+        """Close the SPDY session with the kubelet and stop its background task."""
         await self.session.close()
         self.task.cancel()
         await asyncio.gather(self.task, return_exceptions=True)

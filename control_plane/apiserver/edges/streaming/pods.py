@@ -130,6 +130,9 @@ def validate_exec_options(pod: JsonObject, options: ExecOptions, *, command: boo
 
 
 def kubelet_exec_path(pod: JsonObject, options: ExecOptions, *, command: bool) -> str:
+    """Return the kubelet API path and query for an exec request if `command` is true, or else for an attach
+    request.
+    """
     kind = "exec" if command else "attach"
     return f"{kubelet_path(kind, pod, options.container)}?{options.to_query(for_kubelet=True)}"
 

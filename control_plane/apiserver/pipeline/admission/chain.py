@@ -23,6 +23,8 @@ GroupResource = tuple[str, str]
 
 
 class AdmissionOperation(Enum):
+    """The operation that admission plugins see for a request: CREATE, UPDATE, DELETE or CONNECT."""
+
     CREATE = "CREATE"
     UPDATE = "UPDATE"
     DELETE = "DELETE"
@@ -102,6 +104,7 @@ class AdmissionAttributes:
 
     @property
     def is_dry_run(self) -> bool:
+        """Whether the request is a dry run, whose changes are not stored."""
         return self.dry_run or self.request.write_options.dry_run
 
     @property
@@ -171,6 +174,8 @@ class FieldValidationPlugin(AdmissionPlugin):
 
 
 class AdmissionChain:
+    """Runs the admission plugins that apply to a request's resource, in their configured order."""
+
     def __init__(self, plugins: Sequence[AdmissionPlugin], metrics: AdmissionMetrics) -> None:
         self._clock, self._steps = metrics.clock, metrics.step_latency
         self.plugins = tuple(plugins)

@@ -136,6 +136,7 @@ class CelTypeChecker:
 
     @property
     def is_mutation(self) -> bool:
+        """Whether this checker is for a mutating policy's patch expression."""
         return bool(self._patch)
 
     def declare_variable(self, name: str, text: str) -> None:

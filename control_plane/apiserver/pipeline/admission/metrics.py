@@ -36,6 +36,8 @@ class WebhookCallOutcome:
 
 
 class AdmissionMetrics:
+    """Collects the Prometheus metrics of admission: its latency, webhook calls and failed policy checks."""
+
     def __init__(self, clock: Clock) -> None:
         self.clock = clock
         self.step_latency = Histogram(STEP_LATENCY_BUCKETS_S, ("type", "operation", "rejected"))
@@ -80,6 +82,7 @@ class AdmissionMetrics:
         return names if names in self._names else (OVERFLOW_LABEL,) * len(names)
 
     def metric_families(self) -> Iterator[MetricLines]:
+        """Yield each admission metric family in the Prometheus text format."""
         from argosy.daemon.exposition import render_family, render_histogram
 
         name, call = "apiserver_admission_", ("name", "type", "operation")

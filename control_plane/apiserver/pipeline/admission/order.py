@@ -65,6 +65,7 @@ def build_admission_plugins(
     webhooks: WebhookClient,
     metrics: AdmissionMetrics,
 ) -> list[AdmissionPlugin]:
+    """Create the enabled admission plugins, in the order in which they run."""
     expressions = ExpressionCompiler(authorization.authorize)
     webhook_args = (resources, store, webhooks, expressions, schemas, host.rng, metrics)
     policy_args = (resources, store, expressions, schemas)

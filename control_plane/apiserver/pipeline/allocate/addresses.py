@@ -43,6 +43,7 @@ class ServiceIpPool:
 
     @property
     def configured_ranges(self) -> list[AddressRange]:
+        """The Service IP ranges that this API server was configured with."""
         return list(self._configured.values())
 
     def usable_ranges(self, family: str) -> list[AddressRange]:
@@ -72,6 +73,7 @@ class ServiceIpPool:
         raise RangeExhausted
 
     def is_allocated(self, address: str) -> bool:
+        """Return whether the IP address is already allocated."""
         return self._taken.get(address) is not None
 
     def encode_ip_address(self, address: str, service: JsonObject) -> bytes:

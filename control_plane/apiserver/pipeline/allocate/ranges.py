@@ -82,12 +82,14 @@ class AddressRange(_Namer):
         return self(0)
 
     def contains(self, address: str) -> bool:
+        """Return whether `address` is a valid IP address within this range."""
         try:
             return ipaddress.ip_address(address) in self.network
         except ValueError:
             return False
 
     def find_free(self, is_taken: IsAllocated, avoid: set[str]) -> str:
+        """Return an IP address in this range that is neither allocated according to `is_taken` nor in `avoid`."""
         return self._numbers.find_free(is_taken, avoid, self)
 
 
@@ -109,4 +111,7 @@ class PortRange(_Namer):
         return self.low <= port <= self.high
 
     def find_free(self, is_taken: IsAllocated, avoid: set[str]) -> str:
+        """Return, as a string, a port in this range that is neither allocated according to `is_taken` nor in
+        `avoid`.
+        """
         return self._numbers.find_free(is_taken, avoid, self)

@@ -50,6 +50,7 @@ class ServiceAllocator:
 
     @property
     def ip_families(self) -> list[str]:
+        """The IP family, IPv4 or IPv6, of each configured Service IP range."""
         return [item.family for item in self.addresses.configured_ranges]
 
     def plan_create(self, request: ApiRequest, obj: JsonObject) -> Allocations:
@@ -217,6 +218,7 @@ def _shared_by_two_ports(spec: JsonObject) -> list[FieldError]:
 
 
 def is_service_request(request: ApiRequest) -> bool:
+    """Return whether the request is for the core API group's Service resource."""
     kind = request.resource.kind
     return kind.kind == "Service" and not kind.group
 

@@ -54,6 +54,7 @@ class CelRule:
 
 
 def uses_old_self(text: str) -> bool:
+    """Return whether a CEL expression mentions `oldSelf` outside its string literals."""
     return _OLD_SELF.search(_STRINGS.sub('""', text)) is not None
 
 

@@ -35,6 +35,9 @@ class CustomResourceEntry(CacheEntry):
         self._owner = owner
 
     def with_revision(self, revision: int) -> CacheEntry:
+        """Return a copy of this cache entry with `revision` as its resourceVersion, keeping its cached version
+        conversions.
+        """
         plain = super().with_revision(revision)
         moved = CustomResourceEntry(self.key, revision, plain.obj, plain.raw, self._owner)
         for form, _ in (self._forms or {}).values():
@@ -52,6 +55,10 @@ class CustomResourceEntry(CacheEntry):
         self._forms[form["apiVersion"]] = (form, orjson.dumps(form))
 
     def in_version(self, version: ServedVersion | None, api_version: str) -> tuple[JsonObject, bytes]:
+        """Return the custom resource in `api_version` as (object, JSON).
+
+        A version that is not cached yet is converted without calling a webhook, and then cached.
+        """
         if self.obj.get("apiVersion") == api_version:
             return self.obj, self.raw
         if self._forms is None or api_version not in self._forms:

@@ -60,6 +60,7 @@ class CelRuleEvaluator:
         return run.failures
 
     def compiled_rules(self, node: SchemaNode) -> tuple[CelRule, ...]:
+        """Return the compiled CEL validation rules of a schema node, compiling them on first use."""
         compiled = self._compiled.get(id(node))
         if compiled is None:
             compiled = self._compiled[id(node)] = compile_rules(node)

@@ -146,16 +146,21 @@ class CustomResourceValidator:
         self._evaluator = CelRuleEvaluator(node) if node.has_rules else None
 
     def validate_create(self, obj: JsonObject) -> list[FieldError]:
+        """Return a new custom resource's errors against its CRD's schema, scale subresource and CEL rules."""
         found = values.validate(obj, self._node) + embedded.validate(obj, self._node)
         found += self._scale(obj, spec=True)
         return found + self._check_rules(obj, None, found)
 
     def validate_update(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
+        """Return an updated custom resource's errors against its CRD's schema, scale subresource and CEL rules."""
         found = values.validate(new, self._node, old=old) + embedded.validate(new, self._node, old)
         found += self._scale(new, spec=True)
         return found + self._check_rules(new, old, found)
 
     def validate_status_update(self, new: JsonObject, old: JsonObject) -> list[FieldError]:
+        """Return the errors in a custom resource's status update, checking the status schema, scale fields and CEL
+        rules.
+        """
         found: list[FieldError] = []
         if "status" in new and self._status is not None:
             before = old.get("status", values.MISSING)

@@ -81,6 +81,7 @@ class ActiveFault:
 
     @property
     def status(self) -> JsonObject:
+        """The `status` of the ApiFault object."""
         return meta.status(self.entry.obj)
 
     @property

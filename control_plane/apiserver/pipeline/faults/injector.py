@@ -228,6 +228,7 @@ class FaultInjector:
             return await run(request)
 
     async def watch_opened(self, watcher: CacheWatcher) -> None:
+        """Apply the active ApiFaults to a watch that has just been opened, if they select it."""
         for fault in list(self._faults.values()):
             await self._apply_to_watch(fault, watcher, is_new_watch=True)
 

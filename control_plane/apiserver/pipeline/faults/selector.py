@@ -71,9 +71,13 @@ class FaultSelector:
         return [wanted[0] for wanted in self._resources if not any(_is_resource(wanted, *each) for each in served)]
 
     def selects_name(self, name: str) -> bool:
+        """Return whether an object name matches one of the ApiFault's glob patterns. With no patterns, every name
+        does.
+        """
         return not self._names or (bool(name) and any(fnmatchcase(name, pattern) for pattern in self._names))
 
     def selects_event(self, event: CachedEvent) -> bool:
+        """Return whether a watch event has a type, namespace and object name that the ApiFault selects."""
         obj = event.entry.obj
         return (
             (not self._events or event.type.value in self._events)

@@ -27,6 +27,8 @@ MAX_EXPIRATION_S: Final = 1 << 32
 
 
 class TokenRequestHandler:
+    """Serves the `serviceaccounts/token` subresource, which issues ServiceAccount tokens."""
+
     def __init__(self, tokens: ServiceAccountTokens | None) -> None:
         self._tokens = tokens
 

@@ -84,6 +84,10 @@ def merge_apply_configuration(
     applied: JsonObject,
     compiled: CompiledSchema,
 ) -> JsonObject:
+    """Merge a server-side apply configuration into the `live` object, and return the result.
+
+    `live` is None if the object does not exist yet. Raises ApiError if the result does not fit the schema.
+    """
     new = managed_fields.server_side_apply(
         live,
         applied,

@@ -45,6 +45,7 @@ class ExpectedKind:
 
 
 def expected_kind(served: ServedResource) -> ExpectedKind:
+    """Return the API group, version and kind that a request body for this resource must have."""
     return _expected(served.group, served.version, served.kind.kind)
 
 

@@ -26,6 +26,8 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class HandlerContext:
+    """The server components that verb handlers share, such as storage, watch caches, schemas and admission."""
+
     host: Host
     store: EtcdStorage
     feeder: CacheFeeder
@@ -117,6 +119,7 @@ def entry_after_write(served: ServedResource, key: str, revision: int, encoding:
 
 
 def not_found_error(served: ServedResource, name: str) -> errors.ApiError:
+    """Return the 404 error for a missing object of this resource."""
     return errors.not_found(served.group, served.plural, name)
 
 

@@ -57,6 +57,8 @@ _KNOWN: Final = frozenset(
 
 @dataclass(frozen=True)
 class DeleteOptions:
+    """The parsed options of a delete request. `uid` and `resource_version` are its preconditions."""
+
     grace_period_s: int | None = None
     propagation_policy: str = ""
     uid: str = ""

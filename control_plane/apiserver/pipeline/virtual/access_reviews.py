@@ -15,6 +15,8 @@ AUTHORIZATION_GROUP = "authorization.k8s.io"
 
 
 class AccessReviewHandler:
+    """Answers SubjectAccessReviews, their self and local variants, and SelfSubjectRulesReviews."""
+
     def __init__(self, authorization: AuthorizerChain, rbac: RbacAuthorizer) -> None:
         self._authorization = authorization
         self._rbac = rbac

@@ -26,6 +26,8 @@ LEASE_NAMES: Final = {"controller-manager": "kube-controller-manager", "schedule
 
 
 class ComponentStatusHandler:
+    """Serves ComponentStatuses, which it computes from leader election Leases and etcd health checks."""
+
     def __init__(
         self, clock: Clock, resources: ResourceRegistry, store: EtcdClient, members: EtcdMemberSyncer
     ) -> None:

@@ -18,6 +18,8 @@ ReadHandler = Callable[[ApiRequest], Awaitable[ObjectResult | ListResult]]
 
 
 class VirtualResourceDispatcher:
+    """Routes requests for resources that are computed instead of stored, such as TokenReviews, to their handlers."""
+
     def __init__(
         self,
         schemas: SchemaRegistry,

@@ -8,6 +8,8 @@ from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 
 
 class EventType(Enum):
+    """The `type` of a Kubernetes watch event."""
+
     ADDED = "ADDED"
     MODIFIED = "MODIFIED"
     DELETED = "DELETED"

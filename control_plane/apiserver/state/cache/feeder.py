@@ -131,6 +131,7 @@ class CacheFeeder:
         self.listener: CacheListener | None = None
 
     def caches(self) -> Iterable[ResourceCache]:
+        """The watch caches that are being filled from etcd."""
         return self._caches.values()
 
     def add_cache(self, cache: ResourceCache) -> None:
@@ -170,6 +171,7 @@ class CacheFeeder:
             old.close_watchers()
 
     def remove_cache(self, cache: ResourceCache) -> None:
+        """Stop filling a watch cache from etcd, and empty it."""
         if self._caches.get(cache.prefix) is cache:
             del self._caches[cache.prefix]
         cache.reset((), self.revision)

@@ -47,6 +47,7 @@ class ChangeHistory:
             del self.expired_for[next(iter(self.expired_for))]
 
     def add(self, change: ObjectChange) -> None:
+        """Append an object change to the history, and add its JSON size to `size_bytes`."""
         self._changes.append(change)
         self.size_bytes += len(change.entry.raw)
 

@@ -18,6 +18,10 @@ MAX_CACHED_SELECTORS: Final = 16
 
 
 class LabelSelectorCache:
+    """Remembers which watch cache entries match recently used label selectors, so that repeated lists need no
+    scan.
+    """
+
     def __init__(self) -> None:
         self._views: OrderedDict[Selector, OrderedEntries] = OrderedDict()
 
@@ -33,6 +37,9 @@ class LabelSelectorCache:
         return found
 
     def apply_change(self, new: CacheEntry | None, old: CacheEntry | None) -> None:
+        """Update each cached selector's matches after an object changed from `old` to `new`. None means that it is
+        absent.
+        """
         for selector, view in self._views.items():
             if new is not None and _matches(selector, new):
                 view.put(new)
@@ -40,6 +47,7 @@ class LabelSelectorCache:
                 view.remove(old.key)
 
     def clear(self) -> None:
+        """Forget all cached label selectors and their matching entries."""
         self._views.clear()
 
 

@@ -12,6 +12,8 @@ _key = attrgetter("key")
 
 
 class OrderedEntries:
+    """A collection of watch cache entries sorted by key, which can be iterated by namespace or from a given key."""
+
     def __init__(self, entries: Iterable[CacheEntry] = ()) -> None:
         self._entries = sorted(entries, key=_key)
         self._keys = list(map(_key, self._entries))
@@ -27,6 +29,7 @@ class OrderedEntries:
             self._keys.insert(at, entry.key)
 
     def remove(self, key: str) -> None:
+        """Remove the entry with this key, if there is one."""
         at = bisect_left(self._keys, key)
         if at < len(self._keys) and self._keys[at] == key:
             del self._entries[at], self._keys[at]

@@ -76,6 +76,7 @@ class ResourceCache:
         return self.history.oldest_revision
 
     def get(self, key: str) -> CacheEntry | None:
+        """Return the cached entry for a key, which is `namespace/name` or a cluster-scoped name, or None."""
         return self._entries.get(key)
 
     def entries(self) -> Collection[CacheEntry]:
@@ -108,6 +109,7 @@ class ResourceCache:
         return self._views.matching_entries(labels, self._entries.values())
 
     def has_index(self, field: str) -> bool:
+        """Return whether this cache indexes its objects by the given field."""
         return field in self._by_field
 
     # Methods for the feeder
@@ -141,6 +143,7 @@ class ResourceCache:
             watcher.close()
 
     def iter_watchers(self) -> Iterator[CacheWatcher]:
+        """Yield every watcher that is registered with this cache."""
         for bucket in self._watchers.values():
             yield from bucket.values()
 
@@ -216,6 +219,7 @@ class ResourceCache:
         self._watcher_count += 1
 
     def remove_watcher(self, watcher: CacheWatcher) -> None:
+        """Unregister a watcher from this cache and cancel its timer."""
         watcher.cancel_timer()
         bucket = self._watchers.get(watcher.bucket)
         if bucket is not None and bucket.pop(id(watcher), None) is not None:

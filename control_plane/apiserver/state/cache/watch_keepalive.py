@@ -44,6 +44,7 @@ class WatchKeepalive:
         self._last_response_s = self._loop.time()
 
     def stop(self) -> None:
+        """Cancel the keepalive timer."""
         self._timer.cancel()
 
     @background.essential_callback

@@ -39,7 +39,9 @@ class WatchTap(Protocol):
     def is_holding(self) -> bool:
         """Whether events may be held back, in which case a bookmark would skip them."""
 
-    async def next_events(self, timeout_s: float) -> list[CachedEvent]: ...
+    async def next_events(self, timeout_s: float) -> list[CachedEvent]:
+        """Wait up to `timeout_s` for watch events, and return those that are ready."""
+        ...
 
 
 class CacheWatcher:
@@ -70,6 +72,7 @@ class CacheWatcher:
         self.tap: WatchTap | None = None
 
     def matches(self, entry: CacheEntry) -> bool:
+        """Return whether a cached object is in the watched namespace and matches the watch's selectors."""
         if self._namespace and entry.obj["metadata"].get("namespace") != self._namespace:
             return False
         return self._match is None or self._match(entry.obj)

@@ -15,6 +15,8 @@ from argosy.wire.rpc import Channel, Network, Tls
 
 @dataclass(frozen=True, eq=False)
 class EtcdEndpoint:
+    """The address of one etcd member and the gRPC channel to it."""
+
     address: str
     """The address as `host:port`."""
     channel: Channel
@@ -52,6 +54,7 @@ class EtcdEndpoints:
         self.current = current
 
     async def close(self) -> None:
+        """Close the gRPC channels to all etcd members."""
         for endpoint in self.all:
             await endpoint.channel.close()
 

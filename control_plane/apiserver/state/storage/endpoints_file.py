@@ -27,6 +27,10 @@ class StoredEndpoints:
 
 
 class EndpointsFile:
+    """A JSON file that saves the discovered etcd member addresses, so that the API server finds etcd after a
+    restart.
+    """
+
     def __init__(self, path: str) -> None:
         self._path = path
 

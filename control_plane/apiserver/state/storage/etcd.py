@@ -74,6 +74,7 @@ class EtcdClient:
         self._fencing = asyncio.Lock()
 
     async def close(self) -> None:
+        """Close the connections to all etcd members."""
         await self.endpoints.close()
 
     async def range(self, request: pb.RangeRequest) -> pb.RangeResponse:

@@ -15,6 +15,8 @@ MAX_OBJECTS_PER_LEASE: Final = 1000
 
 
 class LeasePool:
+    """Shares each etcd lease among many expiring objects, so that not every write needs a new lease."""
+
     def __init__(self, client: EtcdClient, clock: Clock, ttl_s: float) -> None:
         self._client = client
         self._clock = clock

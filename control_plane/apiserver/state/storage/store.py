@@ -120,6 +120,7 @@ class EtcdStorage:
 
     @property
     def client(self) -> EtcdClient:
+        """The etcd client through which this storage reads and writes."""
         return self._client
 
     async def fetch_decryption_keys(self, kvs: Iterable[pb.KeyValue]) -> None:

@@ -58,6 +58,11 @@ class ManagedFields:
 
 
 def make_field_manager(operation: str, name: str, api_version: str, subresource: str) -> FieldManager:
+    """Return the identity of a managedFields entry.
+
+    An empty name becomes `unknown`. The API version is left out for Apply, whose manager is the same in every
+    version.
+    """
     return FieldManager(
         operation, name or "unknown", "" if operation == APPLY_OPERATION else api_version, subresource
     )
@@ -166,6 +171,8 @@ def cap_update_managers(managed: ManagedFields) -> None:
 
 
 def are_equal_ignoring_times(left: Iterable[JsonObject], right: Iterable[JsonObject]) -> bool:
+    """Return whether two managedFields lists have the same entries, ignoring their order and `time` fields."""
+
     def bare(entries: Iterable[JsonObject]) -> list[JsonObject]:
         rows = [{key: value for key, value in entry.items() if key != "time"} for entry in entries]
         return sorted(rows, key=lambda row: (row["operation"], row["manager"], str(row.get("subresource"))))

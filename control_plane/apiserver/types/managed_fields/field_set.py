@@ -87,6 +87,7 @@ def difference(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
 
 
 def intersection(left: FieldSetNode, right: FieldSetNode) -> FieldSetNode:
+    """Return the field set of the paths that are in both `left` and `right`."""
     result: FieldSetNode = {}
     for element, node in left.items():
         other = right.get(element)
@@ -171,6 +172,7 @@ def _rank(value: object) -> tuple[int, object]:
 
 
 def has_path(root: FieldSetNode, path: tuple[str, ...]) -> bool:
+    """Return whether the field path is itself a member of the field set `root`."""
     node = root
     for element in path:
         found = node.get(element)

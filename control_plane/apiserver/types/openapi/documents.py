@@ -53,6 +53,7 @@ class OpenApiDocuments:
         self._v2_protobuf = b""
 
     def has_group_version(self, path: str) -> bool:
+        """Return whether there is an OpenAPI v3 document for the group version at `path`."""
         return path in self._groups
 
     def v3_root(self) -> bytes:

@@ -180,6 +180,7 @@ _BUILT_IN: Final = ("io.k8s.api.", "io.k8s.apiextensions-apiserver.")
 
 
 def with_enums(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
+    """Return the OpenAPI definitions with an `enum` list added to each field that has a known set of values."""
     return {
         name: _annotate_definition(name, definition, "enum", FIELD_ENUMS) for name, definition in definitions.items()
     }

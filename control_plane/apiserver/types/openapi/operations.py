@@ -58,6 +58,7 @@ def group_versions(kinds: Iterable[Kind]) -> list[tuple[str, str]]:
 
 
 def served_group_versions(kind: Kind) -> list[tuple[str, str]]:
+    """Return every (API group, version) in which a kind is served."""
     return [
         (kind.group, kind.version),
         *((kind.group if v.group is None else v.group, v.version) for v in kind.other_versions),
@@ -76,6 +77,7 @@ def tag_to_id_part(tag: str) -> str:
 
 
 def resource_operations(kinds: Sequence[Kind], group: str, version: str) -> list[PathOperation]:
+    """Return the OpenAPI operations of all the kinds that are served in this API group and version."""
     resources = (_Resource(kind, group, version) for kind in kinds if (group, version) in served_group_versions(kind))
     return [operation for resource in resources for operation in resource.operations()]
 

@@ -30,6 +30,10 @@ Parameter = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class PathOperation:
+    """One OpenAPI operation, an HTTP method on a URL path, in a form from which both v2 and v3 documents are
+    built.
+    """
+
     path: str
     method: str
     id: str
@@ -81,6 +85,7 @@ def group_by_path(operations: Sequence[PathOperation]) -> Iterator[tuple[str, se
 
 
 def definition_name(catalog: DefinitionCatalog, gvk: GroupVersionKind) -> str | None:
+    """Return the name of the OpenAPI definition for a group, version and kind, or None if the catalog lacks it."""
     name = catalog.definition_name(*gvk) or _WITHOUT_KIND.get(gvk)
     return name if name in catalog.definitions else None
 

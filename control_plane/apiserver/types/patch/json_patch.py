@@ -201,5 +201,6 @@ def is_json_equal(left: Any, right: Any) -> bool:
 
 
 def json_type_name(value: object) -> str:
+    """Return the name of a decoded JSON value's type: string, bool, array, object, null or number."""
     names: dict[type, str] = {str: "string", bool: "bool", list: "array", dict: "object", type(None): "null"}
     return names.get(type(value), "number")

@@ -72,6 +72,7 @@ class DefinitionCatalog:
         return {name: source.build(name) for name in (self.definitions if names is None else names)}
 
     def reachable_names(self, roots: Iterable[str]) -> set[str]:
+        """Return the names of the OpenAPI definitions that can be reached from `roots` by following references."""
         return reachable_definitions(self.definitions, roots)
 
 

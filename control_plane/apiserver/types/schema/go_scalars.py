@@ -113,6 +113,7 @@ def normalize_float(value: object) -> float:
 
 
 def check_int32(value: object) -> int:
+    """Return the value if it is an integer that fits in an int32. Raises UnmarshalTypeError otherwise."""
     if type(value) is not int or not INT32_RANGE[0] <= value <= INT32_RANGE[1]:
         raise UnmarshalTypeError(_number(value), "int32")
     return value

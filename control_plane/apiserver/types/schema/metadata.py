@@ -150,6 +150,7 @@ def validate(obj: JsonObject, kind: Kind, *, is_create: bool = True) -> list[Fie
 
 
 def validate_labels(labels: dict[str, str] | None, path: str) -> list[FieldError]:
+    """Return an error for each invalid label key or value. `path` is the field path that the errors report."""
     found: list[FieldError] = []
     for label in (labels or {}).items():
         if label in _GOOD_LABELS:
@@ -165,6 +166,9 @@ def validate_labels(labels: dict[str, str] | None, path: str) -> list[FieldError
 
 
 def validate_annotations(annotations: dict[str, str] | None, path: str) -> list[FieldError]:
+    """Return errors for invalid annotation keys and for an excessive total size. `path` is the field path to
+    report.
+    """
     found: list[FieldError] = []
     size = 0
     for key, value in (annotations or {}).items():

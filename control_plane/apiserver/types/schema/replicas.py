@@ -18,6 +18,7 @@ _METADATA: Final = ("name", "namespace", "uid", "resourceVersion", "creationTime
 
 
 def build_scale(obj: JsonObject, kind: Kind) -> JsonObject:
+    """Return the autoscaling/v1 Scale of an object, with its desired and current replicas and its selector."""
     in_spec, in_status, in_selector = _paths(kind)
     status: JsonObject = {"replicas": _number(_get(obj, in_status))}
     text = _selector(obj, kind, in_selector)

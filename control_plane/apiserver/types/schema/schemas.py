@@ -129,6 +129,7 @@ class SchemaRegistry:
         self._kinds[compiled.group, compiled.version, compiled.kind] = compiled
 
     def remove(self, group: str, version: str, kind: str) -> None:
+        """Forget the compiled schema of a kind, if there is one."""
         self._kinds.pop((group, version, kind), None)
 
     def compile_definition(self, name: str) -> tuple[SchemaType, checks.CheckFunction]:

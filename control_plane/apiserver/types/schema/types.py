@@ -13,6 +13,8 @@ from enum import Enum
 
 
 class TypeKind(Enum):
+    """The shape of a schema type: a struct, map, list, scalar or arbitrary JSON."""
+
     STRUCT = "struct"
     """An object with named fields. Any others are unknown."""
     MAP = "map"
@@ -24,6 +26,8 @@ class TypeKind(Enum):
 
 
 class ScalarType(Enum):
+    """The type of a scalar field in a schema. Each value is the name of the corresponding Go type."""
+
     STRING = "string"
     INT32 = "int32"
     INT64 = "int64"

@@ -29,6 +29,8 @@ GROUP_VERSION_SEGMENTS: Final = 3
 
 
 class AggregatedApiProxy:
+    """Authorizes REST requests for aggregated APIs and forwards them to the aggregated API server."""
+
     def __init__(self, aggregation: AggregationLayer, authorization: AuthorizerChain, served: RequestMetrics) -> None:
         self._parts = aggregation
         self._authorization = authorization

@@ -52,6 +52,7 @@ def request_headers(http: web.BaseRequest) -> list[tuple[str, str]]:
 
 
 def response_headers(upstream: http1.Response) -> CIMultiDict[str]:
+    """Return the headers of a backend's response that a proxy passes on: all except the hop-by-hop ones."""
     headers: CIMultiDict[str] = CIMultiDict()
     for name, value in upstream.headers:
         if name not in HOP_BY_HOP_HEADERS:

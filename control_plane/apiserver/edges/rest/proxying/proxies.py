@@ -43,6 +43,8 @@ RETRYABLE_METHODS: Final = ("GET", "HEAD", "OPTIONS")
 
 
 class ProxySubresourceHandler:
+    """Serves the `proxy` subresource by forwarding HTTP requests to a pod, Service or node."""
+
     def __init__(self, parts: ServerComponents, dialer: KubeletDialer) -> None:
         rng = parts.pipeline.context.host.rng
         self._pipeline = parts.pipeline

@@ -39,6 +39,10 @@ class CsrAdmission(AdmissionPlugin):
         self._authorization = authorization
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Record the requesting user in a new CSR's spec.
+
+        Raises ApiError 403 if the CSR asks for an API client certificate in the group system:masters.
+        """
         kind = attributes.kind
         if (kind.group, kind.plural) != (CSR_GROUP, "certificatesigningrequests") or attributes.obj is None:
             return
@@ -60,6 +64,7 @@ class CsrAdmission(AdmissionPlugin):
                 spec.pop(key, None)
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if the user approves or signs a CSR without that permission for its signer."""
         kind = attributes.kind
         if (kind.group, kind.plural) != (CSR_GROUP, "certificatesigningrequests"):
             return

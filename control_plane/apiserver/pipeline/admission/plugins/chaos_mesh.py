@@ -37,6 +37,10 @@ class ChaosMeshAdmission(AdmissionPlugin):
         return crd is not None and api.is_addon_crd(crd.obj)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Default each pod selector of a Chaos Mesh object, other than a Schedule, to the object's own namespace.
+
+        Raises ApiError 400 if the Chaos Mesh kind is not supported.
+        """
         if attributes.obj is None or not self._applies(attributes):
             return
         if attributes.kind.kind in api.UNSUPPORTED_KINDS:
@@ -49,6 +53,10 @@ class ChaosMeshAdmission(AdmissionPlugin):
                     selector["namespaces"] = [attributes.namespace]
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Reject a Chaos Mesh object that is invalid (422) or that selects pods in a forbidden namespace (403).
+
+        A namespace is forbidden if the user may not create objects of the same kind there.
+        """
         obj, old = attributes.obj, attributes.old
         if obj is None or not self._applies(attributes):
             return

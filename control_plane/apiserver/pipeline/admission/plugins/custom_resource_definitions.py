@@ -34,6 +34,8 @@ _MAPS: Final = ("properties", "patternProperties", "definitions", "dependencies"
 
 
 class CrdAdmission(AdmissionPlugin):
+    """The admission plugin that decodes and validates the schemas, defaults and CEL rules of CRDs."""
+
     name = "CustomResourceDefinitions"
     handled_resources = frozenset({("apiextensions.k8s.io", "customresourcedefinitions")})
 

@@ -13,6 +13,8 @@ from argosy.objects import meta
 
 
 class DefaultIngressClass(AdmissionPlugin):
+    """The admission plugin that assigns the default IngressClass to a new Ingress that names no class."""
+
     name = "DefaultIngressClass"
     handled_resources = frozenset({("networking.k8s.io", "ingresses")})
 
@@ -20,6 +22,9 @@ class DefaultIngressClass(AdmissionPlugin):
         self._classes = resources.require("networking.k8s.io", "ingressclasses").cache
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Set `ingressClassName` on a new Ingress without a class, using the newest IngressClass marked as
+        default.
+        """
         if attributes.operation is not AdmissionOperation.CREATE or attributes.subresource:
             return
         if not attributes.is_resource("networking.k8s.io", "ingresses"):

@@ -12,6 +12,8 @@ from argosy.scheduling.taints import NOT_READY, UNREACHABLE
 
 
 class DefaultTolerations(AdmissionPlugin):
+    """The admission plugin that lets pods tolerate the not-ready and unreachable node taints for a limited time."""
+
     name = "DefaultTolerationSeconds"
     handled_resources = frozenset({("", "pods")})
 
@@ -19,7 +21,10 @@ class DefaultTolerations(AdmissionPlugin):
         self._seconds = {NOT_READY: not_ready_s, UNREACHABLE: unreachable_s}
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
-        """Add the missing tolerations. Updates need this too, since a client may replace the list without them."""
+        """Add tolerations for the not-ready and unreachable node taints to a pod that lacks them.
+
+        This also runs on updates, because a client may replace the list of tolerations.
+        """
         if attributes.operation is AdmissionOperation.DELETE or not attributes.is_resource("", "pods"):
             return
         assert attributes.obj is not None

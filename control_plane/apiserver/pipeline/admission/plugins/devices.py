@@ -68,6 +68,11 @@ _SIZES: Final = SizedType(
 
 
 class DraAdmission(FieldValidationPlugin):
+    """The admission plugin for Dynamic Resource Allocation (DRA) objects.
+
+    It timestamps device taints, checks CEL selectors, and authorizes admin access and ResourceClaim status changes.
+    """
+
     name = "Devices"
     handled_resources = frozenset((GROUP, plural) for plural in (CLASSES, CLAIMS, TEMPLATES, SLICES))
 
@@ -80,6 +85,7 @@ class DraAdmission(FieldValidationPlugin):
         self._namespaces = NamespaceLookup(resources, store)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Set `timeAdded` to the current time on each device taint of a ResourceSlice that lacks it."""
         if attributes.obj is None or not attributes.is_resource(GROUP, SLICES):
             return
         now = rfc3339(self._clock.now())

@@ -16,6 +16,8 @@ from argosy.objects import errors, meta
 
 
 class ClusterIpProtection(AdmissionPlugin):
+    """The admission plugin that prevents deleting an IPAddress object while a Service uses it as a cluster IP."""
+
     name = "ServiceAddresses"
 
     def __init__(self, resources: ResourceRegistry, store: EtcdStorage) -> None:

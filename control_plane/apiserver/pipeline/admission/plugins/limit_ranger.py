@@ -23,6 +23,10 @@ LIMIT_RANGER_ANNOTATION: Final = "kubernetes.io/limit-ranger"
 
 
 class LimitRanger(AdmissionPlugin):
+    """The admission plugin that applies a namespace's LimitRange defaults to pods and enforces its bounds on pods and
+    PVCs.
+    """
+
     name = "LimitRanger"
     handled_resources = frozenset({("", "pods"), ("", "persistentvolumeclaims")})
 
@@ -37,6 +41,7 @@ class LimitRanger(AdmissionPlugin):
                     yield item
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Fill in a new pod's missing container requests and limits from the namespace's LimitRange defaults."""
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj
@@ -51,6 +56,7 @@ class LimitRanger(AdmissionPlugin):
             pod["metadata"]["annotations"] = {**meta.annotations(pod), LIMIT_RANGER_ANNOTATION: text}
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if a new or resized pod, or a PVC, violates a LimitRange of its namespace."""
         if attributes.obj is None or attributes.operation not in (
             AdmissionOperation.CREATE,
             AdmissionOperation.UPDATE,

@@ -23,6 +23,10 @@ UNDELETABLE_NAMESPACES: Final = ("default", "kube-system", "kube-public")
 
 
 class NamespaceLifecycle(AdmissionPlugin):
+    """The admission plugin that rejects new objects in missing or terminating namespaces, and protects system
+    namespaces from deletion.
+    """
+
     name = "NamespaceLifecycle"
 
     def __init__(self, resources: ResourceRegistry, store: EtcdStorage) -> None:
@@ -30,6 +34,9 @@ class NamespaceLifecycle(AdmissionPlugin):
         self._store = store
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Reject the creation of an object in a namespace that is missing (404) or terminating. Nothing is
+        modified.
+        """
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.kind.namespaced:
             return
         if attributes.kind.virtual:
@@ -41,6 +48,7 @@ class NamespaceLifecycle(AdmissionPlugin):
             raise _terminating(attributes)
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if the request deletes a protected system namespace."""
         if attributes.operation is not AdmissionOperation.DELETE or not attributes.is_resource("", "namespaces"):
             return
         if attributes.request.name in UNDELETABLE_NAMESPACES:

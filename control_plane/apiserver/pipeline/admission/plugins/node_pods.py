@@ -20,6 +20,10 @@ _CLAIM_STATUSES: Final = {
 
 
 class NodePodRestrictions:
+    """The NodeRestriction admission rules for pods. A kubelet may create mirror pods, and may update the status of,
+    delete or evict its own pods.
+    """
+
     def __init__(self, resources: ResourceRegistry) -> None:
         self._pods = resources.require("", "pods").cache
         self._nodes = resources.require("", "nodes").cache

@@ -44,10 +44,13 @@ _KUBELET_LABEL_DOMAINS: Final = ("kubelet.kubernetes.io", "node.kubernetes.io")
 
 
 class TaintNodesByCondition(AdmissionPlugin):
+    """The admission plugin that taints new Nodes as not ready, so that no pods are scheduled to them too early."""
+
     name = "TaintNodesByCondition"
     handled_resources = frozenset({("", "nodes")})
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Add the not-ready NoSchedule taint to a new Node that lacks it."""
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "nodes"):
             return
         assert attributes.obj is not None
@@ -58,6 +61,8 @@ class TaintNodesByCondition(AdmissionPlugin):
 
 
 class NodeRestriction(AdmissionPlugin):
+    """The admission plugin that limits a kubelet to writing objects that belong to its own node."""
+
     name = "NodeRestriction"
 
     def __init__(self, resources: ResourceRegistry) -> None:
@@ -76,6 +81,7 @@ class NodeRestriction(AdmissionPlugin):
         """The checks by resource. Token requests modify no object and are checked in `subresources/token.py`."""
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if a kubelet makes a write that its node is not allowed. Other users are not checked."""
         if not is_node_user(attributes.user) or attributes.operation is AdmissionOperation.CONNECT:
             return
         node = node_name(attributes.user)

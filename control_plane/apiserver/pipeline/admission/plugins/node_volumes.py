@@ -16,6 +16,10 @@ _RESIZE_STATUS_FIELDS: Final = ("capacity", "conditions", "allocatedResources", 
 
 
 class NodeVolumeRestrictions:
+    """The NodeRestriction admission rules for storage. A kubelet may manage the PVs on its own disk and report a
+    PVC's new size.
+    """
+
     def __init__(self, resources: ResourceRegistry) -> None:
         self._claims = resources.require("", "persistentvolumeclaims").cache
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache

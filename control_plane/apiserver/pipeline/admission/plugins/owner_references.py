@@ -20,6 +20,8 @@ from argosy.objects.types import JsonObject
 
 
 class OwnerReferencesAdmission(AdmissionPlugin):
+    """The admission plugin that checks whether a user is permitted to change an object's ownerReferences."""
+
     name = "OwnerReferencesPermissionEnforcement"
 
     def __init__(self, resources: ResourceRegistry, authorization: AuthorizerChain) -> None:
@@ -27,6 +29,11 @@ class OwnerReferencesAdmission(AdmissionPlugin):
         self._authorization = authorization
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Reject a change to ownerReferences that the user lacks permission for.
+
+        Changing an existing object's owners requires permission to delete it. Setting blockOwnerDeletion requires
+        permission to update the owner's finalizers.
+        """
         if attributes.operation not in (
             AdmissionOperation.CREATE,
             AdmissionOperation.UPDATE,

@@ -24,6 +24,8 @@ UNSUPPORTED_PLATFORM_CAUSE: Final = "UnsupportedPlatform"
 
 
 class PodResizeValidator(AdmissionPlugin):
+    """The admission plugin that rejects an in-place pod resize that the pod's node cannot support."""
+
     name = "PodResizeValidator"
     handled_resources = frozenset({("", "pods")})
 

@@ -19,6 +19,8 @@ TOPOLOGY_LABELS: Final = ("topology.kubernetes.io/region", "topology.kubernetes.
 
 
 class PodTopologyLabels(AdmissionPlugin):
+    """The admission plugin that copies a node's zone and region labels to the pods that are bound to it."""
+
     name = "PodTopologyLabels"
     handled_resources = frozenset({("", "pods")})
 
@@ -26,7 +28,10 @@ class PodTopologyLabels(AdmissionPlugin):
         self._nodes = resources.require("", "nodes").cache
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
-        """Label a pod that is created with a nodeName, or a Binding, whose labels are then copied to the pod."""
+        """Copy the node's zone and region labels to a new pod that already names its node, or to a Binding.
+
+        A Binding's labels are later copied to the pod that it binds.
+        """
         obj = attributes.obj
         if obj is None or attributes.operation is not AdmissionOperation.CREATE:
             return

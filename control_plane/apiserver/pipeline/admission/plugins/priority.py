@@ -19,6 +19,8 @@ DEFAULT_PREEMPTION_POLICY = "PreemptLowerPriority"
 
 
 class PriorityAdmission(AdmissionPlugin):
+    """The admission plugin that sets each pod's priority from its PriorityClass and allows only one default class."""
+
     name = "Priority"
     handled_resources = frozenset({("", "pods"), ("scheduling.k8s.io", "priorityclasses")})
 
@@ -26,6 +28,11 @@ class PriorityAdmission(AdmissionPlugin):
         self._classes = resources.require("scheduling.k8s.io", "priorityclasses").cache
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Set a new pod's `priority` and `preemptionPolicy` from its PriorityClass, and keep them if an update omits
+        them.
+
+        Raises ApiError 403 if a new pod specifies values that differ from its class's.
+        """
         if not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj
@@ -73,6 +80,9 @@ class PriorityAdmission(AdmissionPlugin):
         return entry.obj
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if the request deletes a system PriorityClass or makes a second class the global
+        default.
+        """
         if not attributes.is_resource("scheduling.k8s.io", "priorityclasses"):
             return
         if attributes.operation is AdmissionOperation.DELETE and attributes.request.name in SYSTEM_CLASS_PRIORITIES:

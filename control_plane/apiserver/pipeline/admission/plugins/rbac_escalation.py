@@ -40,6 +40,7 @@ class RbacEscalationAdmission(AdmissionPlugin):
         self._authorization = authorization
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Reject a role or binding that grants permissions which the user writing it is not allowed to grant."""
         kind = attributes.kind
         if kind.group != RBAC_API_GROUP or attributes.obj is None or MASTERS_GROUP in attributes.user.groups:
             return

@@ -36,6 +36,10 @@ CHARGED_ON_UPDATE: Final = (("services", ""), ("persistentvolumeclaims", ""), ("
 
 
 class ResourceQuotaAdmission(AdmissionPlugin):
+    """The admission plugin that adds a request's usage to the namespace's ResourceQuotas and rejects it if one is
+    exceeded.
+    """
+
     name = "ResourceQuota"
 
     def __init__(self, resources: ResourceRegistry, store: EtcdStorage, clock: Clock) -> None:

@@ -13,6 +13,8 @@ from argosy.objects.types import JsonObject
 
 
 class RuntimeClassAdmission(AdmissionPlugin):
+    """The admission plugin that applies a RuntimeClass's overhead and scheduling rules to new pods."""
+
     name = "RuntimeClass"
     handled_resources = frozenset({("", "pods")})
 
@@ -20,6 +22,10 @@ class RuntimeClassAdmission(AdmissionPlugin):
         self._classes = resources.require("node.k8s.io", "runtimeclasses").cache
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Copy the overhead and scheduling rules of a new pod's RuntimeClass into its spec.
+
+        Raises ApiError 403 if the class does not exist or the pod conflicts with it.
+        """
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj

@@ -34,6 +34,8 @@ ENFORCE_MOUNTABLE_ANNOTATION: Final = "kubernetes.io/enforce-mountable-secrets"
 
 
 class ServiceAccountAdmission(AdmissionPlugin):
+    """The admission plugin that assigns each new pod a ServiceAccount and mounts that account's token."""
+
     name = "ServiceAccount"
     handled_resources = frozenset({("", "pods")})
 
@@ -43,6 +45,10 @@ class ServiceAccountAdmission(AdmissionPlugin):
         self._rng = rng
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Default a new pod's ServiceAccount and image pull Secrets, and mount the token unless automounting is off.
+
+        Mirror pods are left unchanged. Raises ApiError 403 if the ServiceAccount does not exist.
+        """
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
             return
         pod = attributes.obj

@@ -30,6 +30,8 @@ NOT_RESIZABLE_MESSAGE: Final = (
 
 
 class DefaultStorageClass(AdmissionPlugin):
+    """The admission plugin that assigns the default StorageClass to a new PVC that names no class."""
+
     name = "DefaultStorageClass"
     handled_resources = frozenset({("", PVC_RESOURCE)})
 
@@ -37,6 +39,7 @@ class DefaultStorageClass(AdmissionPlugin):
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Set `storageClassName` on a new PVC without a class, if the cluster has a default StorageClass."""
         if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", PVC_RESOURCE):
             return
         claim = attributes.obj
@@ -49,10 +52,13 @@ class DefaultStorageClass(AdmissionPlugin):
 
 
 class StorageObjectInUseProtection(AdmissionPlugin):
+    """The admission plugin that adds the finalizers which keep storage objects from being deleted while in use."""
+
     name = "StorageObjectInUseProtection"
     handled_resources = frozenset(PROTECTION_FINALIZERS)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
+        """Add the in-use protection finalizer to a new storage object, such as a PVC or PersistentVolume."""
         if attributes.operation is not AdmissionOperation.CREATE or attributes.obj is None:
             return
         for resource, finalizer in PROTECTION_FINALIZERS.items():
@@ -63,6 +69,8 @@ class StorageObjectInUseProtection(AdmissionPlugin):
 
 
 class PvcResizeAdmission(AdmissionPlugin):
+    """The admission plugin that lets a PVC grow only if it is bound and its StorageClass allows expansion."""
+
     name = "PersistentVolumeClaimResize"
     handled_resources = frozenset({("", PVC_RESOURCE)})
 
@@ -70,6 +78,9 @@ class PvcResizeAdmission(AdmissionPlugin):
         self._classes = resources.require("storage.k8s.io", "storageclasses").cache
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if an update enlarges a PVC that is unbound or whose StorageClass does not allow
+        expansion.
+        """
         if attributes.operation is not AdmissionOperation.UPDATE or not attributes.is_resource("", PVC_RESOURCE):
             return
         new, old = attributes.obj or {}, attributes.old or {}

@@ -76,6 +76,7 @@ def forbidden_profile_types(profile: JsonObject | None, allowed: Collection[str]
 
 
 def check_app_armor(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod sets an AppArmor profile other than the runtime default or a localhost one."""
     who, values = find_in_security_contexts(
         pod, lambda part: forbidden_profile_types(part.get("appArmorProfile"), ALLOWED_PROFILE_TYPES)
     )
@@ -104,6 +105,7 @@ def forbidden_capabilities(container: JsonObject, allowed: Collection[str]) -> l
 
 
 def check_capabilities(pod: PodToCheck) -> Violation | None:
+    """Return a violation if a container adds a Linux capability that the baseline level does not allow."""
     names, found = find_in_containers(pod, lambda container: forbidden_capabilities(container, ALLOWED_CAPABILITIES))
     if not names:
         return None
@@ -115,16 +117,20 @@ def check_capabilities(pod: PodToCheck) -> Violation | None:
 
 
 def check_host_namespaces(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod sets hostNetwork, hostPID or hostIPC."""
     found = [f"{field}=true" for field in ("hostNetwork", "hostPID", "hostIPC") if pod.spec.get(field)]
     return Violation("host namespaces", ", ".join(found)) if found else None
 
 
 def check_host_path_volumes(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod has a hostPath volume."""
     names = [volume["name"] for volume in pod.spec.get("volumes") or () if volume.get("hostPath") is not None]
     return Violation("hostPath volumes", noun_with_names("volume", names)) if names else None
 
 
 def check_host_ports(pod: PodToCheck) -> Violation | None:
+    """Return a violation if a container uses a hostPort."""
+
     def faults(container: JsonObject) -> Iterator[str]:
         return (str(port["hostPort"]) for port in container.get("ports") or () if port.get("hostPort"))
 
@@ -137,6 +143,8 @@ def check_host_ports(pod: PodToCheck) -> Violation | None:
 
 
 def check_probe_hosts(pod: PodToCheck) -> Violation | None:
+    """Return a violation if a container's probe or lifecycle hook sets the `host` field."""
+
     def faults(container: JsonObject) -> Iterator[str]:
         hooks = container.get("lifecycle") or {}
         probes = (container.get(name) for name in ("livenessProbe", "readinessProbe", "startupProbe"))
@@ -154,6 +162,7 @@ def check_probe_hosts(pod: PodToCheck) -> Violation | None:
 
 
 def check_privileged(pod: PodToCheck) -> Violation | None:
+    """Return a violation if a container is privileged."""
     names, _ = find_in_containers(
         pod, lambda container: ["true"] if security_context(container).get("privileged") else ()
     )
@@ -179,6 +188,10 @@ def check_proc_mount_strict(pod: PodToCheck) -> Violation | None:
 
 
 def check_proc_mount(pod: PodToCheck) -> Violation | None:
+    """Return a violation if a container sets a non-default procMount.
+
+    Pods in a user namespace are exempt in policy versions that support user namespaces.
+    """
     return (
         None
         if pod.uses_user_namespace and pod.minor_version >= USER_NAMESPACE_SINCE_MINOR
@@ -187,6 +200,10 @@ def check_proc_mount(pod: PodToCheck) -> Violation | None:
 
 
 def check_selinux_options(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod or a container sets an SELinux user, an SELinux role or a forbidden SELinux
+    type.
+    """
+
     def faults(part: JsonObject) -> Iterator[str]:
         options = part.get("seLinuxOptions") or {}
         kind = options.get("type") or ""
@@ -204,6 +221,9 @@ def check_selinux_options(pod: PodToCheck) -> Violation | None:
 
 
 def check_seccomp_profile_types(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod or a container sets a seccomp profile type other than RuntimeDefault or
+    Localhost.
+    """
     who, kinds = find_in_security_contexts(
         pod, lambda part: forbidden_profile_types(part.get("seccompProfile"), ALLOWED_PROFILE_TYPES)
     )
@@ -215,6 +235,10 @@ def check_seccomp_profile_types(pod: PodToCheck) -> Violation | None:
 
 
 def check_seccomp(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod asks for a seccomp profile that the baseline level forbids, such as Unconfined.
+
+    Policy versions before 1.19 check the seccomp annotations instead of the security context.
+    """
     if pod.minor_version >= 19:
         return check_seccomp_profile_types(pod)
     keys = {
@@ -234,12 +258,15 @@ def check_seccomp(pod: PodToCheck) -> Violation | None:
 
 
 def check_sysctls(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod sets a sysctl that its policy version does not list as safe."""
     names = [str(sysctl.get("name")) for sysctl in security_context(pod.spec).get("sysctls") or ()]
     found = [name for name in names if ALLOWED_SYSCTLS.get(name, pod.minor_version + 1) > pod.minor_version]
     return Violation("forbidden sysctls", ", ".join(found)) if found else None
 
 
 def check_host_process(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod or a container runs as a Windows HostProcess."""
+
     def faults(part: JsonObject) -> list[str]:
         return ["true"] if (part.get("windowsOptions") or {}).get("hostProcess") else []
 

@@ -44,6 +44,8 @@ MAX_PODS_CHECKED: Final = 3000
 
 
 class PodSecurity(AdmissionPlugin):
+    """The admission plugin that applies the Pod Security Standards selected by a namespace's labels to its pods."""
+
     name = "PodSecurity"
     handled_resources = frozenset({("", "pods"), ("", "namespaces"), *POD_TEMPLATE_PATHS})
 

@@ -40,6 +40,7 @@ class PodToCheck:
 
     @property
     def is_windows(self) -> bool:
+        """Whether the pod's `spec.os.name` is `windows`."""
         return (self.spec.get("os") or {}).get("name") == "windows"
 
     @property
@@ -84,6 +85,7 @@ def find_in_security_contexts(pod: PodToCheck, find_forbidden: ForbiddenValueFin
 
 
 def join_quoted(names: Iterable[str]) -> str:
+    """Return the names in double quotes, separated by commas."""
     return ", ".join(f'"{name}"' for name in names)
 
 

@@ -47,6 +47,10 @@ def _is_exempt_windows_pod(pod: PodToCheck) -> bool:
 
 
 def check_privilege_escalation(pod: PodToCheck) -> Violation | None:
+    """Return a violation unless every container sets allowPrivilegeEscalation to false. Windows pods can be
+    exempt.
+    """
+
     def faults(container: JsonObject) -> list[str]:
         return [] if security_context(container).get("allowPrivilegeEscalation") is False else ["true"]
 
@@ -58,6 +62,11 @@ def check_privilege_escalation(pod: PodToCheck) -> Violation | None:
 
 
 def check_capabilities(pod: PodToCheck) -> Violation | None:
+    """Return a violation unless every container drops ALL capabilities and adds at most NET_BIND_SERVICE.
+
+    Windows pods can be exempt.
+    """
+
     def keeps(container: JsonObject) -> list[str]:
         dropped = (security_context(container).get("capabilities") or {}).get("drop") or ()
         return [] if "ALL" in dropped else ["ALL"]
@@ -80,6 +89,7 @@ def check_capabilities(pod: PodToCheck) -> Violation | None:
 
 
 def check_volume_types(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod has a type of volume that the restricted level does not allow."""
     names: list[str] = []
     kinds: set[str] = set()
     for volume in pod.spec.get("volumes") or ():
@@ -94,6 +104,10 @@ def check_volume_types(pod: PodToCheck) -> Violation | None:
 
 
 def check_run_as_non_root(pod: PodToCheck) -> Violation | None:
+    """Return a violation unless runAsNonRoot is true for every container, and is false nowhere in the pod.
+
+    Pods in a user namespace are exempt in policy versions that support user namespaces.
+    """
     if pod.uses_user_namespace and pod.minor_version >= USER_NAMESPACE_SINCE_MINOR:
         return None
     reason = "runAsNonRoot != true"
@@ -108,6 +122,10 @@ def check_run_as_non_root(pod: PodToCheck) -> Violation | None:
 
 
 def check_run_as_user(pod: PodToCheck) -> Violation | None:
+    """Return a violation if the pod or a container sets runAsUser to 0.
+
+    Pods in a user namespace are exempt in policy versions that support user namespaces.
+    """
     if pod.uses_user_namespace and pod.minor_version >= USER_NAMESPACE_SINCE_MINOR:
         return None
     who, _ = find_in_security_contexts(pod, lambda part: ["0"] if part.get("runAsUser") == 0 else [])
@@ -115,6 +133,10 @@ def check_run_as_user(pod: PodToCheck) -> Violation | None:
 
 
 def check_seccomp(pod: PodToCheck) -> Violation | None:
+    """Return a violation unless every container gets a RuntimeDefault or Localhost seccomp profile.
+
+    Windows pods can be exempt.
+    """
     if _is_exempt_windows_pod(pod):
         return None
     breach = check_seccomp_profile_types(pod)

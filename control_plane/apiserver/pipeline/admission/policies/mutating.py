@@ -31,6 +31,8 @@ from argosy.objects.types import JsonObject
 
 
 class MutatingPolicyAdmission(PolicyPlugin):
+    """The admission plugin that changes objects by applying the matching MutatingAdmissionPolicies."""
+
     name = "MutatingAdmissionPolicy"
     plurals = (MUTATING_POLICIES_PLURAL, MUTATING_BINDINGS_PLURAL)
 

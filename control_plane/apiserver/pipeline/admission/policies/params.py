@@ -30,6 +30,8 @@ def format_param_kind(kind: JsonObject) -> str:
 
 
 class PolicyParamResolver:
+    """Finds the parameter objects that an admission policy's paramKind and its binding's paramRef refer to."""
+
     def __init__(self, resources: ResourceRegistry, store: EtcdStorage) -> None:
         self._resources = resources
         self._store = store

@@ -29,6 +29,9 @@ class MatchResources:
 
     @classmethod
     def parse(cls, spec: JsonObject) -> MatchResources:
+        """Parse the match criteria of an admission policy or binding, compiling its namespace and object
+        selectors.
+        """
         chosen = (
             selectors.from_label_selector(spec.get(key) or {}) for key in ("namespaceSelector", "objectSelector")
         )
@@ -88,6 +91,7 @@ class AdmissionPolicy:
 
     @property
     def ignores_failures(self) -> bool:
+        """Whether the policy's failurePolicy is Ignore, so that evaluation errors do not reject requests."""
         return bool(self.spec.get("failurePolicy") == "Ignore")
 
 

@@ -49,6 +49,11 @@ NO_AUDIT_LOG_WARNING: Final = "audit logging is not enabled on this API server, 
 
 
 class PolicyValidation(FieldValidationPlugin):
+    """The admission plugin that validates admission policies and their bindings when they are written.
+
+    It checks that their CEL expressions compile and that the user may read their parameter objects.
+    """
+
     name = "ValidatingAdmissionPolicyWrites"
 
     def __init__(

@@ -42,6 +42,8 @@ EVALUATIONS_PER_YIELD: Final = 20
 
 
 class ValidatingPolicyAdmission(PolicyPlugin):
+    """The admission plugin that checks requests against the matching ValidatingAdmissionPolicies."""
+
     name = "ValidatingAdmissionPolicy"
     plurals = (VALIDATING_POLICIES_PLURAL, VALIDATING_BINDINGS_PLURAL)
 

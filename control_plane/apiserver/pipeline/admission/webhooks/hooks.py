@@ -48,6 +48,7 @@ class Webhook:
 
     @property
     def ignores_failures(self) -> bool:
+        """Whether the webhook's failurePolicy is Ignore, so that a failed call does not reject the request."""
         return bool(self.spec.get("failurePolicy") == "Ignore")
 
 

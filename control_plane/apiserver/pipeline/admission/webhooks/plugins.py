@@ -176,6 +176,8 @@ class _WebhookPlugin(AdmissionPlugin):
 
 
 class MutatingWebhooks(_WebhookPlugin):
+    """The admission plugin that calls the matching mutating webhooks and applies their patches."""
+
     name = "MutatingAdmissionWebhook"
     plural = MUTATING_WEBHOOKS_PLURAL
     mutating = True
@@ -247,6 +249,8 @@ class MutatingWebhooks(_WebhookPlugin):
 
 
 class ValidatingWebhooks(_WebhookPlugin):
+    """The admission plugin that calls the matching validating webhooks, any of which can reject the request."""
+
     name = "ValidatingAdmissionWebhook"
     plural = VALIDATING_WEBHOOKS_PLURAL
 

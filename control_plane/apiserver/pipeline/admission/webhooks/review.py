@@ -36,6 +36,8 @@ class InvalidWebhookResponse(Exception):
 
 @dataclass(frozen=True)
 class AdmissionResponse:
+    """The parsed response of an admission webhook: whether it allows the request, and its warnings and patch."""
+
     allowed: bool
     result: JsonObject
     warnings: Sequence[str] = ()

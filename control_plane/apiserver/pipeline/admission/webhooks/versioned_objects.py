@@ -25,6 +25,10 @@ SERVER_MANAGED_METADATA: Final = (
 
 
 class VersionConverter:
+    """Converts a request's object to the API version that a webhook or policy expects, and applies their changes to
+    it.
+    """
+
     def __init__(self, schemas: SchemaRegistry) -> None:
         self._schemas = schemas
 

@@ -27,6 +27,8 @@ DEFAULT_KMS_TIMEOUT_S: Final = 3.0
 
 @dataclass(frozen=True)
 class KmsSettings:
+    """The settings of one KMS provider in an EncryptionConfiguration: its name, socket path and call timeout."""
+
     name: str
     path: str
     """The path of the KMS plugin's Unix socket."""
@@ -35,6 +37,8 @@ class KmsSettings:
 
 @dataclass(frozen=True)
 class ProviderSettings:
+    """One provider in an EncryptionConfiguration: its type, such as `aesgcm`, and its named keys or KMS settings."""
+
     kind: str
     keys: tuple[tuple[str, bytes], ...] = ()
     kms: KmsSettings | None = None
@@ -42,12 +46,15 @@ class ProviderSettings:
 
 @dataclass(frozen=True)
 class EncryptionRule:
+    """One entry of an EncryptionConfiguration, which lists resources and the providers that encrypt them in etcd."""
+
     resources: tuple[str, ...]
     """Resource patterns, such as `secrets`, `deployments.apps`, `*.apps`, `*.` (the core group) and `*.*`."""
     providers: tuple[ProviderSettings, ...]
     """The providers in order. The first one encrypts, and any of them may decrypt."""
 
     def covers(self, group: str, resource: str) -> bool:
+        """Return whether this encryption rule lists the resource, by name or by wildcard."""
         return any(name in self.resources for name in (_join(resource, group), f"*.{group}", "*.*"))
 
 

@@ -88,9 +88,11 @@ class KmsProvider:
 
     @property
     def current_key_id(self) -> bytes:
+        """An identifier of the KMS plugin's current key, which changes when that key is rotated."""
         return self.prefix + self.key_id.encode()
 
     def uses_current_key(self, ciphertext: bytes) -> bool:
+        """Return whether this provider encrypted the stored value under the KMS plugin's current key."""
         try:
             return ciphertext.startswith(self.prefix) and self._parse(ciphertext).key_id == self.key_id
         except DecryptionError:
@@ -99,6 +101,10 @@ class KmsProvider:
     # Encryption and decryption
 
     def encrypt(self, key: str, value: bytes) -> bytes:
+        """Encrypt the value of the etcd key `key` with AES-GCM, using a key derived from a KMS-protected seed.
+
+        Raises EncryptionError if the seed is missing or has expired.
+        """
         seed = self._seed
         if seed is None:
             raise EncryptionError(f"KMS provider {self.name}: {self.health_error}")
@@ -116,6 +122,11 @@ class KmsProvider:
         return self.prefix + body.SerializeToString()
 
     def decrypt(self, key: str, ciphertext: bytes) -> bytes:
+        """Decrypt the stored value of the etcd key `key`, without calling the KMS plugin.
+
+        `fetch_key` must have fetched the value's data encryption key first. Raises DecryptionError if decryption
+        fails.
+        """
         body = self._parse(ciphertext)
         identity = _seed_cache_key(body)
         secret = self._known.get(identity)
@@ -135,6 +146,11 @@ class KmsProvider:
         return gcm_decrypt(_derive_key(secret, data[:HKDF_INFO_BYTES]), data[HKDF_INFO_BYTES:], key)
 
     async def fetch_key(self, ciphertext: bytes) -> None:
+        """Ask the KMS plugin to decrypt the data encryption key or seed of a stored value, and cache it for
+        `decrypt`.
+
+        A failure is not raised here, but by `decrypt`.
+        """
         try:
             body = self._parse(ciphertext)
         except DecryptionError:
@@ -220,6 +236,7 @@ class KmsProvider:
             raise KmsError(f"{method}: {error.code.name}: {error.message}") from None
 
     async def close(self) -> None:
+        """Close the gRPC connection to the KMS plugin."""
         await self._channel.close()
 
 

@@ -22,6 +22,8 @@ class DecryptionError(ValueError):
 
 
 class EncryptionProvider(Protocol):
+    """The interface of an encryption-at-rest provider, which encrypts and decrypts the values stored in etcd."""
+
     prefix: bytes
     """The prefix of this provider's values. It is empty for identity, which reads unencrypted values."""
 
@@ -47,12 +49,16 @@ class EncryptionError(Exception):
 
 
 class IdentityProvider:
+    """The `identity` encryption provider, which stores values in etcd unencrypted."""
+
     prefix = b""
 
     def encrypt(self, key: str, value: bytes) -> bytes:
+        """Return the value unchanged, because the identity provider does not encrypt."""
         return value
 
     def decrypt(self, key: str, ciphertext: bytes) -> bytes:
+        """Return the stored value unchanged. Raises DecryptionError if it is encrypted."""
         if ciphertext.startswith(ENCRYPTED_PREFIX):
             raise DecryptionError("identity transformer tried to read encrypted data")
         return ciphertext
@@ -62,9 +68,11 @@ class IdentityProvider:
 
     @property
     def current_key_id(self) -> bytes:
+        """The constant `identity`, because this provider has no key."""
         return b"identity"
 
     def uses_current_key(self, ciphertext: bytes) -> bool:
+        """Return whether the stored value is unencrypted, as this provider would write it."""
         return not ciphertext.startswith(ENCRYPTED_PREFIX)
 
 
@@ -137,6 +145,8 @@ def gcm_decrypt(secret: bytes, data: bytes, key: str) -> bytes:
 
 
 class AesGcmProvider(_NamedKeyProvider):
+    """The `aesgcm` encryption provider, which encrypts etcd values with AES-GCM and a random nonce."""
+
     prefix = b"k8s:enc:aesgcm:v1:"
 
     def _encrypt(self, secret: bytes, key: str, value: bytes) -> bytes:

@@ -74,9 +74,11 @@ class EncryptionTransformer:
 
     @property
     def kms_providers(self) -> list[KmsProvider]:
+        """The KMS providers of all rules in the encryption configuration."""
         return [each for _, providers in self._rules for each in providers if isinstance(each, KmsProvider)]
 
     def is_healthy(self) -> bool:
+        """Whether no KMS provider currently reports a health error."""
         return not any(each.health_error for each in self.kms_providers)
 
     # Encrypting and decrypting values

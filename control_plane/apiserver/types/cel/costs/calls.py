@@ -47,6 +47,7 @@ class Operand:
 
     @property
     def size_range(self) -> CostRange:
+        """The minimum and maximum size of this CEL value, or an unbounded range if its size is unknown."""
         return UNBOUNDED_RANGE if self.size is None else self.size
 
 

@@ -19,9 +19,11 @@ class CostRange(NamedTuple):
     high: int
 
     def plus(self, other: CostRange) -> CostRange:
+        """Add two ranges bound by bound, capping each result at the largest uint64."""
         return CostRange(min(self.low + other.low, MAX_UINT64), min(self.high + other.high, MAX_UINT64))
 
     def times(self, other: CostRange) -> CostRange:
+        """Multiply two ranges bound by bound, capping each result at the largest uint64."""
         return CostRange(min(self.low * other.low, MAX_UINT64), min(self.high * other.high, MAX_UINT64))
 
     def scale(self, factor: float) -> CostRange:
@@ -29,6 +31,7 @@ class CostRange(NamedTuple):
         return CostRange(_scale(self.low, factor), _scale(self.high, factor))
 
     def union(self, other: CostRange) -> CostRange:
+        """Return the smallest range that contains both ranges."""
         return CostRange(min(self.low, other.low), max(self.high, other.high))
 
 

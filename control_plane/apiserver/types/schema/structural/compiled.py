@@ -19,6 +19,8 @@ OBJECT_META_DEFINITION: Final = "io.k8s.apimachinery.pkg.apis.meta.v1.ObjectMeta
 
 
 class CustomResourceSchema(CompiledSchema):
+    """The compiled schema of one CRD version, which checks custom resources and prunes their unknown fields."""
+
     def __init__(self, kind: Kind, node: SchemaNode, schemas: SchemaRegistry) -> None:
         metadata, check = schemas.compile_definition(OBJECT_META_DEFINITION)
         root = type_graph.build_root_type(node, metadata)
@@ -29,6 +31,10 @@ class CustomResourceSchema(CompiledSchema):
         self._metadata = check
 
     def check(self, obj: JsonObject) -> CheckResult:
+        """Prune a custom resource's unknown fields in place, and return them with any decoding errors.
+
+        Decoding covers the object's metadata and its embedded resources.
+        """
         result = super().check(obj)
         result.unknown_fields += [f'unknown field "{path}"' for path in prune_and_default.prune(obj, self.node)]
         if self.node.has_embedded:
