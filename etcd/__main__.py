@@ -40,6 +40,7 @@ FLAGS_BY_ENV_VAR: Final = {
 
 
 def main() -> int:
+    """Run one etcd member, configured by flags and environment variables, and return the exit code."""
     sys.argv[1:1] = flags_from_environment(os.environ)
     config = flags.parse(Config, "etcd", "Run one member of Argosy's etcd: the etcd v3 API over Raft.")
     logs.setup(config.log_level, config.log_file)

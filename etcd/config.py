@@ -140,6 +140,7 @@ class Config:
         return _id("cluster", self.cluster_token, *sorted(self.peer_addresses()))
 
     def member_id(self, name: str) -> int:
+        """Return the numeric etcd member ID that is derived from the cluster token and a member's name."""
         return _id("member", self.cluster_token, name)
 
     def wal_owner_id(self) -> int:

@@ -58,12 +58,15 @@ class InProcessEtcd:
         return self._host.rng
 
     def methods(self) -> Methods:
+        """Return the gRPC handlers that serve the etcd v3 API from this in-process etcd."""
         return service.build_rpc_methods(self)
 
     async def propose(self, kind: CommandKind, request: bytes) -> bytes:
+        """Apply a serialized write request at once, without Raft, and return the serialized response."""
         return self.apply(kind, request)
 
     def propose_with_waiter(self, kind: CommandKind, request: bytes, waiter: Waiter[bytes]) -> None:
+        """Apply a serialized write request at once, without Raft, and pass the serialized response to `waiter`."""
         waiter.set_result(self.apply(kind, request))
 
     def apply(self, kind: CommandKind, request: bytes) -> bytes:
@@ -92,9 +95,11 @@ class InProcessEtcd:
         """Do nothing: applied writes are visible immediately."""
 
     def check_up_to_date(self, then: Callable[[bool], None]) -> None:
+        """Call `then(True)` at once, because an etcd without replication is never behind a leader."""
         then(True)
 
     async def keep_alive(self, lease_id: int) -> int:
+        """Renew a lease and return its TTL in seconds, or 0 if it does not exist."""
         lease = self.state_machine.leases.get(lease_id)
         if lease is None:
             return 0
@@ -102,18 +107,23 @@ class InProcessEtcd:
         return lease.ttl_s
 
     async def remaining_ttl_s(self, lease_id: int) -> float:
+        """Return the seconds left until a lease expires."""
         return self._leases.remaining_ttl_s(lease_id, self.clock.monotonic())
 
     def members(self) -> list[MemberInfo]:
+        """Return a member list that contains only this in-process etcd."""
         return [MemberInfo(1, self._name, (), ())]
 
     def is_learner(self) -> bool:
+        """Return False, because an in-process etcd is never a Raft learner."""
         return False
 
     async def change_members(self, change: MemberChange) -> None:
+        """Raise EtcdError, because an in-process etcd does not support membership changes."""
         raise EtcdError(errors.UNIMPLEMENTED, "etcdserver: an in-process etcd does not support membership changes")
 
     def leader_id(self) -> int:
+        """Return this member's own ID, because an in-process etcd is always the leader."""
         return self.state_machine.member_id
 
     def raft_indexes(self) -> tuple[int, int]:
@@ -121,12 +131,17 @@ class InProcessEtcd:
         return self._applied, self._applied
 
     def disk_bytes(self) -> int:
+        """Return 0, because an in-process etcd stores nothing on disk."""
         return 0
 
     def status_errors(self) -> list[str]:
+        """Return no errors for the Status RPC, because an in-process etcd cannot lose its leader."""
         return []
 
     async def move_leader(self, target_id: int) -> None:
+        """Do nothing if `target_id` is this member's ID. Otherwise raise EtcdError, because there is no other
+        member.
+        """
         if target_id != self.state_machine.member_id:
             raise errors.bad_transferee()
 

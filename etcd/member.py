@@ -338,11 +338,17 @@ class Member:
     # Commands
 
     async def propose(self, kind: CommandKind, request: bytes) -> bytes:
+        """Replicate a serialized write request through Raft, and return the serialized response once it is
+        applied.
+        """
         if self._ending.is_set():
             raise errors.server_stopped()
         return await self._batcher.propose(kind, request)
 
     def propose_with_waiter(self, kind: CommandKind, request: bytes, waiter: Waiter[bytes]) -> None:
+        """Queue a serialized write request for replication through Raft. `waiter` later receives the response or
+        error.
+        """
         if self._ending.is_set():
             raise errors.server_stopped()
         self._batcher.enqueue(kind, request, waiter)
@@ -366,6 +372,9 @@ class Member:
     # Members
 
     async def change_members(self, change: MemberChange) -> None:
+        """Add, remove, update or promote an etcd member through Raft, and wait until this member has applied the
+        change.
+        """
         if self._ending.is_set():
             raise errors.server_stopped()
         index = await self._reconfiguration.change_members(change)
@@ -407,6 +416,10 @@ class Member:
             self.tokens.add(users_pb2.Login.FromString(request), self.clock.monotonic())
 
     async def require_extension_support(self) -> None:
+        """Raise EtcdError unless all members support the Raft log commands that newer Argosy releases added.
+
+        The other members are not asked if such commands are already in use.
+        """
         if not self.state_machine.uses_extended_commands:
             others = [row.key for row in self._membership.table.rows if row.key != self._own.key]
             await extensions.require_extension_support(
@@ -414,15 +427,21 @@ class Member:
             )
 
     async def read_barrier(self) -> None:
+        """Wait until this member has applied every write committed before the call, so that a read is
+        linearizable.
+        """
         await self._reads.read_barrier()
 
     def check_up_to_date(self, then: Callable[[bool], None]) -> None:
+        """Call `then` with whether this member is confirmed to be current enough to serve a linearizable read."""
         self._reads.check_up_to_date(then)
 
     async def keep_alive(self, lease_id: int) -> int:
+        """Renew a lease and return its TTL in seconds."""
         return await self._leases.keep_alive(lease_id)
 
     async def remaining_ttl_s(self, lease_id: int) -> float:
+        """Return the seconds left until a lease expires."""
         return await self._leases.remaining_ttl_s(lease_id)
 
     # Messages
@@ -471,6 +490,7 @@ class Member:
     # Status for the client services
 
     def members(self) -> list[MemberInfo]:
+        """Return the ID, name, URLs and learner status of every member of the etcd cluster."""
         urls = self.state_machine.client_urls
         rows = self._membership.table.rows
         return [MemberInfo(row.id, row.name, row.peer_urls, urls.get(row.id, ()), row.is_learner) for row in rows]
@@ -482,6 +502,7 @@ class Member:
         return self._membership.is_learner
 
     def leader_id(self) -> int:
+        """Return the member ID of the Raft leader, or 0 if none is known."""
         return self._membership.member_id(self.raft.leader) if self.raft.leader else 0
 
     def raft_indexes(self) -> tuple[int, int]:
@@ -489,10 +510,13 @@ class Member:
         return self.raft.commit_index, self.raft.applied_index
 
     def disk_bytes(self) -> int:
+        """Return the disk space that this member's write-ahead log and snapshot use."""
         return self._wal.disk_bytes() + self._snapshots.size_bytes
 
     def status_errors(self) -> list[str]:
+        """Return the errors to report in the Status RPC: "no leader" if none is known, and otherwise none."""
         return [] if self.raft.leader else ["etcdserver: no leader"]
 
     async def move_leader(self, target_id: int) -> None:
+        """Transfer Raft leadership to the member with this ID."""
         await self._leadership_transfer.move_leader(target_id)

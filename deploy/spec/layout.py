@@ -126,10 +126,12 @@ def _to_family(pattern: str, address: str, family: str) -> str:
 
 
 def etcd_ip(number: int, lan: str = LAN_CIDR) -> str:
+    """Return the IP address of the etcd member with this number, on the cluster's LAN with the CIDR `lan`."""
     return translate_to_lan(lan, f"10.77.1.{number}")
 
 
 def control_plane_ip(number: int, lan: str = LAN_CIDR) -> str:
+    """Return the IP address of the control plane with this number, on the cluster's LAN with the CIDR `lan`."""
     return translate_to_lan(lan, f"10.77.2.{number}")
 
 
@@ -166,10 +168,12 @@ class Layout:
 
     @property
     def state_dir(self) -> str:
+        """The directory of the cluster's persistent state, such as certificates and etcd data."""
         return f"{STATE_ROOT}/{self.name}"
 
     @property
     def run_dir(self) -> str:
+        """The directory of the cluster's runtime files, such as sockets."""
         return f"{RUN_ROOT}/{self.name}"
 
     @property
@@ -178,6 +182,7 @@ class Layout:
 
     @property
     def pki_dir(self) -> str:
+        """The directory of the cluster's certificates and keys."""
         return f"{self.state_dir}/pki"
 
     @property
@@ -227,6 +232,7 @@ class Layout:
 
     @property
     def control_socket(self) -> str:
+        """The path of the Unix socket on which the cluster's supervisor process accepts commands."""
         return f"{self.run_dir}/control.sock"
 
     @property
@@ -270,6 +276,7 @@ class Layout:
 
     @property
     def images_dir(self) -> str:
+        """The directory of the image archives that are loaded into the cluster's nodes."""
         return f"{self.state_dir}/images"
 
     @property
@@ -296,6 +303,7 @@ class Layout:
         return f"{self.run_dir}/api.sock" if number == 1 else f"{self.run_dir}/api-{number}.sock"
 
     def api_sockets(self, apiservers: int) -> list[str]:
+        """Return the socket path of each API server, given how many API servers there are."""
         return [self.api_socket(number) for number in range(1, apiservers + 1)]
 
     def endpoints_file(self, process: str) -> str:
@@ -306,6 +314,7 @@ class Layout:
         return f"{self.state_dir}/stores/{name}"
 
     def node_dir(self, node: str) -> str:
+        """Return the directory on the host that holds a node's persistent state."""
         return f"{self.state_dir}/nodes/{node}"
 
     def node_pki_dir(self, node: str) -> str:
@@ -336,6 +345,7 @@ class Layout:
         return self.netns_prefix + member
 
     def netns_path(self, member: str) -> str:
+        """Return the path under /run/netns of the network namespace of a host on the cluster's LAN."""
         return f"/run/netns/{self.netns_name(member)}"
 
     @property
@@ -344,6 +354,7 @@ class Layout:
         return f"argosy/{self.name}"
 
     def node_cgroup(self, node: str) -> str:
+        """Return the name of the cgroup that holds all of a node's processes."""
         return f"{self.cgroup}/{node}"
 
 

@@ -101,6 +101,7 @@ def is_supervisor(line: Sequence[str], cluster: str) -> bool:
 
 
 def python_command(module: str, *flags: str) -> tuple[str, ...]:
+    """Return the command line that runs a module with the current Python interpreter."""
     return (sys.executable, "-m", module, *flags)
 
 

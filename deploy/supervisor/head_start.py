@@ -24,6 +24,11 @@ _SHARED_MODULES: Final = ("argosy.deploy.supervisor.status", "argosy.client", "a
 
 
 def main() -> None:
+    """Import the supervisor's modules in advance, wait for its arguments on standard input, then run the supervisor.
+
+    This also forks the helper process from which the supervisor's children are forked. If no arguments arrive, the
+    supervisor is not run.
+    """
     link = socket.socket(fileno=os.dup(0))
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)

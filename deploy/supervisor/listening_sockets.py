@@ -33,6 +33,7 @@ class ListeningSockets:
         self._sockets: dict[str, socket.socket] = {}
 
     def get_sockets(self, names: Iterable[str]) -> dict[str, socket.socket]:
+        """Return the already open listening sockets with these names, by name."""
         return {name: self._sockets[name] for name in names}
 
     def names_with_changed_port(self, wanted: Mapping[str, Listener]) -> set[str]:
@@ -50,6 +51,7 @@ class ListeningSockets:
                 self._sockets[name] = _recover_socket(name, adoptable) or _create_socket(listener)
 
     def close(self, names: Iterable[str]) -> None:
+        """Close and forget the listening sockets with these names."""
         for name in names:
             self._sockets.pop(name).close()
 

@@ -63,6 +63,7 @@ class LocalNodeGroups:
         self._server = await GrpcNetwork().serve(f"unix:{path}", build_rpc_methods(self))
 
     async def close(self) -> None:
+        """Stop the node group gRPC server, and cancel the background tasks that add and remove nodes."""
         if self._server is not None:
             await self._server.stop(0.0)
         for task in list(self._tasks):
@@ -72,6 +73,7 @@ class LocalNodeGroups:
     # ---- what is asked
 
     async def list_groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
+        """Return (name, minimum size, maximum size, current size, Node template) for each autoscaled node group."""
         config = self._config()
         return [
             (
@@ -85,11 +87,16 @@ class LocalNodeGroups:
         ]
 
     async def list_instances(self, group: str) -> Sequence[pb.Instance]:
+        """Return the nodes of a node group as autoscaler instances, including those being removed."""
         config = self._config()
         self._group(config, group)
         return [self._instance(item) for item in config.nodes if item.group == group]
 
     async def increase_size(self, group: str, count: int) -> None:
+        """Add `count` nodes to a node group, and start them in the background. Raises NodeGroupError if that exceeds
+        a limit.
+        """
+
         def grow(config: ClusterConfig) -> ClusterConfig:
             found = self._group(config, group)
             there = len(_remaining_nodes(config, group))
@@ -111,6 +118,12 @@ class LocalNodeGroups:
         self._spawn(self._apply_config())
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        """Mark nodes of a node group for removal, and remove them in the background.
+
+        Raises NodeGroupError if a node is not in the group, or if removing started nodes would take it below its
+        minimum size.
+        """
+
         def shrunk(config: ClusterConfig) -> ClusterConfig:
             found = self._group(config, group)
             staying = {item.name: item for item in _remaining_nodes(config, group)}

@@ -33,11 +33,17 @@ class NodeGroupProvider(Protocol):
     async def list_groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
         """Return each group's name, minimum size, maximum size, target size and template Node."""
 
-    async def list_instances(self, group: str) -> Sequence[pb.Instance]: ...
+    async def list_instances(self, group: str) -> Sequence[pb.Instance]:
+        """Return the nodes of a node group as autoscaler instances."""
+        ...
 
-    async def increase_size(self, group: str, count: int) -> None: ...
+    async def increase_size(self, group: str, count: int) -> None:
+        """Add `count` nodes to a node group."""
+        ...
 
-    async def delete_nodes(self, group: str, names: Sequence[str]) -> None: ...
+    async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        """Remove the named nodes from a node group."""
+        ...
 
     async def decrease_target_size(self, group: str, count: int) -> None:
         """Cancel the request for `count` nodes that have not been created yet, without deleting any node."""

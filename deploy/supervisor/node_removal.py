@@ -56,6 +56,7 @@ class NodeRemover:
                 task.add_done_callback(lambda _, name=item.name: self._tasks.pop(name, None))  # type: ignore[misc]
 
     async def close(self) -> None:
+        """Cancel the node removals in progress, and wait for their tasks to end."""
         tasks = list(self._tasks.values())
         for task in tasks:
             task.cancel()

@@ -69,6 +69,8 @@ log = logs.get("deploy.supervisor")
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the supervisor, the process that runs a cluster's other processes."""
+
     name: str = option(help="the cluster's name")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")

@@ -191,12 +191,17 @@ class PeerAdmission:
             )
 
     def on_connected(self, peer: str) -> None:
+        """Tell Raft that a peer has connected, and send the peer this member's introduction message.
+
+        The peer counts as running an outdated release until its own introduction says otherwise.
+        """
         self._linked[peer] = None
         self._raft.set_peer_outdated(peer, True)  # until its introduction reports its release
         self._raft.on_connected(peer)
         self._introduce(peer)
 
     def on_disconnected(self, peer: str) -> None:
+        """Forget what a disconnected peer reported about itself, and tell Raft that the connection is down."""
         self._linked.pop(peer, None)
         self._standings.pop(peer, None)
         self._introductions.pop(peer, None)

@@ -162,6 +162,7 @@ class Batcher:
         self.schedule_flush()
 
     def close(self) -> None:
+        """Fail all proposals that are queued or in flight, because the etcd member is stopping."""
         self.fail_in_flight()
         while self._waiting:
             _fail(self._waiting.popleft(), errors.server_stopped())

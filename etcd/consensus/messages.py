@@ -88,6 +88,8 @@ class KeepAlive(Message, tag="beat"):
 
 
 class AppendEntries(Message, tag="append_entries"):
+    """Raft's AppendEntries message, with which the leader replicates log entries to a follower."""
+
     term: int
     commit_index: int
     entries: list[tuple[bytes, int, int]]
@@ -104,12 +106,16 @@ class InstallSnapshot(Message, tag="install"):
 
 
 class RequestVote(Message, tag="request_vote"):
+    """Raft's RequestVote message, with which a candidate asks a peer for its vote in an election."""
+
     term: int
     last_log_index: int
     last_log_term: int
 
 
 class ResponseVote(Message, tag="response_vote"):
+    """A Raft message that grants the sender's vote to a candidate for `term`."""
+
     term: int
 
 
@@ -243,6 +249,7 @@ def decode(data: bytes | memoryview) -> PeerMessage:
 
 
 def encode(message: Message | dict[str, object]) -> bytes:
+    """Serialize a message for sending to another etcd member."""
     return _encoder.encode(message)
 
 
@@ -252,6 +259,7 @@ def decode_introduction(hello: Hello) -> Introduction:
 
 
 def encode_introduction(cluster_id: int, name: str, introduction: Introduction) -> bytes:
+    """Serialize a `Hello` message that carries this member's cluster ID, name and `Introduction` to a peer."""
     return encode(Hello(PROTOCOL_VERSION, cluster_id, name, msgspec.json.encode(introduction).decode()))
 
 

@@ -98,7 +98,9 @@ class PeerTransport(PeerSender, Protocol):
     def is_congested(self, peer: str) -> bool:
         """Return whether the peer reads more slowly than we write, in which case optional data should wait."""
 
-    async def stop(self) -> None: ...
+    async def stop(self) -> None:
+        """Close all connections to the other etcd members, and stop listening."""
+        ...
 
 
 class PeerTlsContexts:
@@ -142,12 +144,18 @@ class PeerConnection(asyncio.Protocol):
         self._transport: asyncio.Transport | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Keep the new connection's transport. If the peer is already known, as when dialing, send it a hello
+        message.
+        """
         assert isinstance(transport, asyncio.Transport) or hasattr(transport, "write")
         self._transport = transport  # type: ignore[assignment]  # uvloop's transports are of their own class
         if self.peer:
             self._hello()
 
     def data_received(self, data: bytes) -> None:
+        """Buffer bytes from the peer and handle each complete length-prefixed message. A bad message aborts the
+        connection.
+        """
         self.last_received_s = self._owner.now()
         self.traffic.received_bytes += len(data)
         buffer = self._buffer
@@ -174,17 +182,20 @@ class PeerConnection(asyncio.Protocol):
             del buffer[:offset]
 
     def connection_lost(self, error: Exception | None) -> None:
+        """Mark the connection as closed, and tell the peer transport that owns it."""
         if not self.closed.done():
             self.closed.set_result(None)
         self._owner.on_link_lost(self)
 
     def write(self, data: bytes) -> None:
+        """Send a length-prefixed message to the peer, preceded by any that `write_deferred` has queued."""
         if self._transport is not None:
             frames, self._held = b"".join((self._held, len(data).to_bytes(_HEADER_BYTES, "little"), data)), b""
             self.traffic.sent_bytes += len(frames)
             self._transport.write(frames)
 
     def write_deferred(self, data: bytes) -> None:
+        """Queue a message to be sent together with the next `write`."""
         self._held += len(data).to_bytes(_HEADER_BYTES, "little") + data
 
     @property
@@ -193,9 +204,11 @@ class PeerConnection(asyncio.Protocol):
         return self._transport is not None
 
     def buffered_bytes(self) -> int:
+        """Return how many bytes are waiting in the connection's write buffer."""
         return self._transport.get_write_buffer_size() if self._transport is not None else 0
 
     def abort(self) -> None:
+        """Close the connection at once, discarding unsent data."""
         if self._transport is not None:
             self._transport.abort()
 
@@ -319,6 +332,7 @@ class TcpPeerTransport:
         return self.certificates.get(peer) or peer
 
     def now(self) -> float:
+        """Return the event loop's monotonic time in seconds."""
         return asyncio.get_running_loop().time()
 
     async def start(
@@ -327,12 +341,16 @@ class TcpPeerTransport:
         on_up: Callable[[str], None],
         on_down: Callable[[str], None],
     ) -> None:
+        """Register the callbacks for peers' messages, connects and disconnects. If there are other members, listen
+        and dial them.
+        """
         self.on_message, self._on_up, self._on_down = on_message, on_up, on_down
         if any(name != self.name for name in self.addresses):
             await self.listen()
             self._dial_all()
 
     async def listen(self) -> None:
+        """Start accepting TCP connections from other etcd members, unless already listening."""
         if self._server is not None:
             return
         loop = asyncio.get_running_loop()
@@ -342,9 +360,14 @@ class TcpPeerTransport:
         self._watching = background.spawn_essential(self._watch(), "peer watchdog")
 
     def set_identity(self, name: str, cluster_id: int) -> None:
+        """Set the member name and cluster ID that this etcd member presents to its peers."""
         self.name, self.cluster_id = name, cluster_id
 
     def set_members(self, contacts: Mapping[str, PeerContact], removal_notices: Mapping[str, bytes]) -> None:
+        """Replace the set of etcd members to stay connected to, dialing new ones and disconnecting from removed ones.
+
+        `removal_notices` holds, by member name, the last message to send to a removed member.
+        """
         self.addresses = {name: contact.address for name, contact in contacts.items()}
         self.certificates = {name: contact.certificate for name, contact in contacts.items()}
         self.removal_notices = removal_notices
@@ -359,6 +382,10 @@ class TcpPeerTransport:
     async def request_identity(
         self, name: str, address: str, request: messages.IdentityRequest
     ) -> messages.IdentityResponse:
+        """Send an `IdentityRequest` to the etcd member `name` over a temporary connection, and return its response.
+
+        Raises OSError if it cannot be reached, or ValueError if its certificate or response is wrong.
+        """
         host, _, port = address.rpartition(":")
         context = self.tls.client if self.tls is not None else None
         async with asyncio.timeout(DIAL_TIMEOUT_S):
@@ -382,6 +409,9 @@ class TcpPeerTransport:
         return response
 
     def send(self, peer: str, data: bytes) -> bool:
+        """Send a message to a peer. Return False if it is not connected, or is disconnected now because it has
+        stopped reading.
+        """
         link = self._links.get(peer)
         if link is None:
             self._failed(peer)
@@ -395,6 +425,9 @@ class TcpPeerTransport:
         return True
 
     def send_deferred(self, peer: str, data: bytes) -> None:
+        """Queue a message to go out with the next one sent to this peer. It is dropped if the peer is not
+        connected.
+        """
         if (link := self._links.get(peer)) is not None:
             link.write_deferred(data)
         else:
@@ -405,10 +438,12 @@ class TcpPeerTransport:
             self.traffic[peer].failures += 1
 
     def is_congested(self, peer: str) -> bool:
+        """Return whether a peer is disconnected, or has a large backlog of unsent bytes."""
         link = self._links.get(peer)
         return link is None or link.buffered_bytes() > CONGESTED_BYTES
 
     async def stop(self) -> None:
+        """Stop listening and dialing, and abort all connections to other etcd members."""
         tasks = [*self._dials.values(), *([self._watching] if self._watching is not None else ())]
         for task in tasks:
             task.cancel()
@@ -435,6 +470,7 @@ class TcpPeerTransport:
         self._on_up(link.peer)
 
     def on_link_lost(self, link: PeerConnection) -> None:
+        """Forget a closed connection. If it was a peer's current one, report that peer as down."""
         self._accepted.pop(link, None)
         if self._links.get(link.peer) is link:
             del self._links[link.peer]

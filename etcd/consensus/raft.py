@@ -244,6 +244,7 @@ class Raft:
         self._start_first_election()
 
     def on_connected(self, peer: str) -> None:
+        """Tell the Raft engine that a peer has connected, and start the first election if that is now possible."""
         self._engine.on_connected(self._node(peer))
         self._start_first_election()
 
@@ -253,6 +254,9 @@ class Raft:
             self._engine.elect_now()
 
     def on_disconnected(self, peer: str) -> None:
+        """Tell the Raft engine that a peer has disconnected. If it was the leader, bring the next election
+        forward.
+        """
         if peer == self.leader:
             self._engine.hasten_election()
         self._guard.on_disconnected(peer)

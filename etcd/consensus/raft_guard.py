@@ -210,6 +210,7 @@ class RaftGuard:
             message["prevLogIdx"], message["prevLogTerm"] = entries[same - 1][1], entries[same - 1][2]
 
     def on_disconnected(self, peer: str) -> None:
+        """Forget the AppendEntries acknowledgements that are recorded or deferred for a disconnected peer."""
         self._successes.pop(peer, None)
         self._last_success = _NO_SUCCESS
         self._deferred_acks = [(to, ack) for to, ack in self._deferred_acks if to != peer]

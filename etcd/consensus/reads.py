@@ -83,6 +83,7 @@ class LinearizableReads:
             self.rounds.restart()
 
     def close(self) -> None:
+        """Fail the pending linearizable reads with "server stopped", because the etcd member is stopping."""
         self._stopped = True
         self.rounds.complete(None, errors.server_stopped())
 

@@ -77,9 +77,11 @@ class Reconfiguration:
         self._number = 0
 
     def on_connected(self, peer: str) -> None:
+        """Record the time at which a peer connected."""
         self._linked[peer] = _now()
 
     def on_disconnected(self, peer: str) -> None:
+        """Record that a peer is no longer connected."""
         self._linked.pop(peer, None)
 
     async def change_members(self, change: MemberChange) -> int:
@@ -227,6 +229,9 @@ class Reconfiguration:
         self._send(peer, messages.encode(response))
 
     def handle_response(self, response: messages.MemberChangeResponse) -> None:
+        """Complete a membership change that was forwarded to the leader, with the log index or error in the leader's
+        response.
+        """
         pending = self._forwarded.get(response.number)
         if pending is None or pending.done():
             return

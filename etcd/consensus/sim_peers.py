@@ -56,6 +56,9 @@ class MemoryPeerTransport:
         on_up: Callable[[str], None],
         on_down: Callable[[str], None],
     ) -> None:
+        """Register the callbacks for peers' messages, connects and disconnects, and connect to all peers on the
+        simulated network.
+        """
         self._on_message, self._on_up, self._on_down = on_message, on_up, on_down
         await self.listen()
         for name in self._addresses:
@@ -63,14 +66,21 @@ class MemoryPeerTransport:
                 self._listen(name)
 
     async def listen(self) -> None:
+        """Start serving this etcd member's peer address on the simulated network, unless already doing so."""
         if self._server is None:
             self._server = await self._network.serve(self._own_address, Methods({}, {}))
             self._server.callback_handlers[LISTEN_METHOD] = self._serve
 
     def set_identity(self, name: str, cluster_id: int) -> None:
+        """Set the member name and cluster ID that this etcd member presents to its peers."""
         self._name, self._cluster_id = name, cluster_id
 
     def set_members(self, contacts: Mapping[str, PeerContact], removal_notices: Mapping[str, bytes]) -> None:
+        """Replace the set of etcd members to stay connected to, connecting to new ones and disconnecting from removed
+        ones.
+
+        `removal_notices` holds, by member name, the last message to send to a removed member.
+        """
         former, self._gone = self._addresses, removal_notices
         self._addresses = {name: contact.address for name, contact in contacts.items()}
         for name in former:
@@ -90,6 +100,10 @@ class MemoryPeerTransport:
     async def request_identity(
         self, name: str, address: str, request: messages.IdentityRequest
     ) -> messages.IdentityResponse:
+        """Send an `IdentityRequest` to another member on the simulated network, and return its response.
+
+        Raises OSError if the member is unreachable.
+        """
         response: asyncio.Future[messages.PeerMessage] = asyncio.get_running_loop().create_future()
 
         def take(data: bytes) -> None:
@@ -109,6 +123,9 @@ class MemoryPeerTransport:
         return found
 
     def send(self, peer: str, data: bytes) -> bool:
+        """Send a message to a peer, after any deferred ones. Return False if the peer is disconnected or its queue is
+        full.
+        """
         outbox = self._outboxes.get(peer)
         if outbox is None or not self._up.get(peer, False):
             return False
@@ -120,14 +137,19 @@ class MemoryPeerTransport:
         return outbox.send_response(data)
 
     def send_deferred(self, peer: str, data: bytes) -> None:
+        """Queue a message to go out with the next one sent to this peer. It is dropped if the peer is not
+        connected.
+        """
         if self._up.get(peer, False):
             self._held.setdefault(peer, []).append(data)
 
     def is_congested(self, peer: str) -> bool:
+        """Return whether a peer is disconnected, or has a large backlog of undelivered messages."""
         outbox = self._outboxes.get(peer)
         return outbox is None or outbox.messages_in_flight > CONGESTED_MESSAGES
 
     async def stop(self) -> None:
+        """Close all simulated connections to other etcd members, and stop listening."""
         self._stopped = True
         for peer, outbox in list(self._outboxes.items()):
             self._close(peer, outbox)

@@ -257,6 +257,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         return bool(2 * (1 + sum([indexes[node] >= index for node in self._SyncObj__otherNodes])) > self._voters)
 
     def is_connected_to_majority(self) -> bool:
+        """Return whether this member and its connected peers make up a majority of the Raft voters."""
         return 2 * (1 + len(self._SyncObj__otherNodes & self._SyncObj__connectedNodes)) > self._voters
 
     @property
@@ -318,6 +319,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
             self._onTick(0)
 
     def propose(self, command: bytes, callback: ProposalCallback) -> None:
+        """Submit a command for replication through Raft. `callback` is called with the outcome."""
         self._applyCommand(command, callback, _COMMAND)
 
     def propose_change(self, change: bytes, callback: ProposalCallback) -> bool:
@@ -404,9 +406,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         self._SyncObj__onMessageReceived(peer, message)
 
     def on_connected(self, peer: RaftNode) -> None:
+        """Tell PySyncObj that the connection to a peer is up."""
         self._SyncObj__onNodeConnected(peer)
 
     def on_disconnected(self, peer: RaftNode) -> None:
+        """Tell PySyncObj that the connection to a peer is down."""
         self._SyncObj__onNodeDisconnected(peer)
 
     def acknowledge(self, follower: RaftNode, index: int) -> None:

@@ -35,12 +35,15 @@ _CHANGES: Final = {
 
 
 class AuthService:
+    """Implements etcd's Auth gRPC service, which manages users, roles and permissions, and issues tokens."""
+
     def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
         self._passwords = PasswordHasher(store.rng)
 
     def methods(self) -> Methods:
+        """Return the handlers of etcd's Auth service, by gRPC method path."""
         calls: dict[str, Callable[[bytes, Call], Awaitable[bytes]]] = {
             name: partial(self._change, kind, message) for name, (kind, message) in _CHANGES.items()
         }

@@ -19,10 +19,13 @@ from argosy.wire.rpc import Call, Methods
 
 
 class ClusterService:
+    """Implements etcd's Cluster gRPC service, which lists, adds, removes, updates and promotes members."""
+
     def __init__(self, store: EtcdBackend) -> None:
         self._store = store
 
     def methods(self) -> Methods:
+        """Return the handlers of etcd's Cluster service, by gRPC method path."""
         return Methods(
             {
                 "/etcdserverpb.Cluster/MemberList": self.member_list,
@@ -34,6 +37,7 @@ class ClusterService:
         )
 
     async def member_list(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's MemberList RPC: return the cluster's members as a serialized response."""
         request = parse_request(pb.MemberListRequest, data)
         if request.linearizable:
             try:
@@ -43,6 +47,7 @@ class ClusterService:
         return self._encode_response(pb.MemberListResponse(members=self._members()))
 
     async def member_add(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's MemberAdd RPC: add a voter or learner with a random ID, and return the serialized response."""
         request = parse_request(pb.MemberAddRequest, data)
         member_id = int.from_bytes(self._store.rng.token(8), "big") or 1
         try:
@@ -56,10 +61,12 @@ class ClusterService:
         return self._encode_response(pb.MemberAddResponse(member=added, members=self._members()))
 
     async def member_remove(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's MemberRemove RPC: remove a member, and return the remaining ones as a serialized response."""
         await self._change(MemberChange(MEMBER_REMOVE, parse_request(pb.MemberRemoveRequest, data).ID))
         return self._encode_response(pb.MemberRemoveResponse(members=self._members()))
 
     async def member_update(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's MemberUpdate RPC: change a member's peer URLs, and return the serialized response."""
         request = parse_request(pb.MemberUpdateRequest, data)
         try:
             urls = validate_peer_urls(tuple(request.peerURLs))
@@ -69,6 +76,7 @@ class ClusterService:
         return self._encode_response(pb.MemberUpdateResponse(members=self._members()))
 
     async def member_promote(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's MemberPromote RPC: make a learner a voting member, and return the serialized response."""
         await self._change(MemberChange(MEMBER_PROMOTE, parse_request(pb.MemberPromoteRequest, data).ID))
         return self._encode_response(pb.MemberPromoteResponse(members=self._members()))
 

@@ -104,9 +104,11 @@ class ContenderQueue:
         return found if found is not None and found.kvs else None
 
     async def range(self, request: pb.RangeRequest, call: Call) -> pb.RangeResponse:
+        """Read a range of keys through etcd's KV service, with the credentials of the RPC `call`."""
         return pb.RangeResponse.FromString(await self._kv.range(request.SerializeToString(), call))
 
     async def txn(self, request: pb.TxnRequest, call: Call) -> pb.TxnResponse:
+        """Run a transaction through etcd's KV service, with the credentials of the RPC `call`."""
         return pb.TxnResponse.FromString(await self._kv.txn(request.SerializeToString(), call))
 
     async def watch_events(self, key: bytes, range_end: bytes, revision: int) -> AsyncGenerator[pb.Event, None]:

@@ -13,10 +13,13 @@ from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class ElectionService:
+    """Implements etcd's Election gRPC service, with which clients elect a leader among themselves."""
+
     def __init__(self, contenders: ContenderQueue) -> None:
         self._contenders = contenders
 
     def methods(self) -> Methods:
+        """Return the handlers of etcd's Election service, by gRPC method path."""
         return Methods(
             {
                 "/v3electionpb.Election/Campaign": self.campaign,
@@ -28,6 +31,9 @@ class ElectionService:
         )
 
     async def campaign(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Campaign RPC: join an election, wait until the caller leads it, and return the serialized
+        response.
+        """
         request = parse_request(pb.CampaignRequest, data)
         contender = await self._contenders.enqueue(request.name, request.lease, request.value, call)
         leader = pb.LeaderKey(name=request.name, key=contender.key, rev=contender.revision, lease=contender.lease)
@@ -37,17 +43,24 @@ class ElectionService:
         return pb.CampaignResponse(header=contender.header, leader=leader).SerializeToString()
 
     async def proclaim(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Proclaim RPC: update the value of an election's leader, and return the serialized response."""
         request = parse_request(pb.ProclaimRequest, data)
         response = await self._put(_leader(request), request.value, call)
         return pb.ProclaimResponse(header=response.header).SerializeToString()
 
     async def resign(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Resign RPC: delete the caller's leader key so that the next candidate wins. Return the
+        serialized response.
+        """
         leader = _leader(parse_request(pb.ResignRequest, data))
         then = etcd_pb2.RequestOp(request_delete_range=etcd_pb2.DeleteRangeRequest(key=leader.key))
         response = await self._contenders.txn(txn_if_owner(leader.key, leader.rev, then), call)
         return pb.ResignResponse(header=response.header).SerializeToString()
 
     async def leader(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Leader RPC: return an election's leading key as a serialized response. Raises RpcError if
+        there is none.
+        """
         found = await self._contenders.oldest_key(parse_request(pb.LeaderRequest, data).name, call)
         if not found.kvs:
             raise RpcError(Code.UNKNOWN, "election: no leader")

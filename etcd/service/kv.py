@@ -22,11 +22,14 @@ from argosy.wire.rpc import Call, Methods
 
 
 class KvService:
+    """Implements etcd's KV gRPC service: Range, Put, DeleteRange, Txn and Compact."""
+
     def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
     def methods(self) -> Methods:
+        """Return the handlers of etcd's KV service, by gRPC method path."""
         return Methods(
             {
                 "/etcdserverpb.KV/Range": self.range,
@@ -38,6 +41,9 @@ class KvService:
         )
 
     async def range(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Range RPC: read keys, linearizably unless the request is `serializable`. Return the serialized
+        response.
+        """
         request = parse_request(pb.RangeRequest, data)
         try:
             ranges.validate_range_request(request)
@@ -52,6 +58,7 @@ class KvService:
             raise to_rpc_error(error) from None
 
     async def put(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Put RPC: write a key through Raft, and return the serialized response."""
         try:
             write_requests.check_put(parse_request(pb.PutRequest, data))
             require_free_space(self._store)
@@ -60,6 +67,7 @@ class KvService:
             raise to_rpc_error(error) from None
 
     async def delete_range(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's DeleteRange RPC: delete keys through Raft, and return the serialized response."""
         try:
             write_requests.check_delete(parse_request(pb.DeleteRangeRequest, data))
             return await self._access.propose(CommandKind.DELETE_RANGE, data, call)
@@ -67,6 +75,9 @@ class KvService:
             raise to_rpc_error(error) from None
 
     async def txn(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Txn RPC and return the serialized response. Only a transaction that can write is proposed to
+        Raft.
+        """
         try:
             kind, plan = self._plan(data)
             if plan.is_readonly:
@@ -102,6 +113,10 @@ class KvService:
         return CommandKind.TXN, plan
 
     async def compact(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Compact RPC: discard the history before a revision, and return the serialized response.
+
+        A `physical` request also waits until the old versions have been removed.
+        """
         request = parse_request(pb.CompactionRequest, data)
         try:
             response = await self._access.propose(CommandKind.COMPACT, data, call)

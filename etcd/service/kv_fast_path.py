@@ -50,9 +50,13 @@ class KvFastPath:
         self._running: dict[asyncio.Task[None], None] = {}
 
     def methods(self) -> dict[str, Direct]:
+        """Return the callback-based handlers for etcd's Range, Put and Txn RPCs, by gRPC method path."""
         return {RANGE_METHOD: self.range, "/etcdserverpb.KV/Put": self.put, "/etcdserverpb.KV/Txn": self.txn}
 
     def put(self, data: bytes, metadata: Metadata, responder: Responder) -> bool:
+        """Try to serve a serialized Put request, replying through `responder`. Return False to leave it to the
+        regular KV service.
+        """
         try:
             write_requests.check_put(pb.PutRequest.FromString(data))
         except (DecodeError, EtcdError):
@@ -60,6 +64,10 @@ class KvFastPath:
         return self._write(CommandKind.PUT, data, metadata, responder)
 
     def txn(self, data: bytes, metadata: Metadata, responder: Responder) -> bool:
+        """Try to serve a serialized Txn request that writes, replying through `responder`.
+
+        Return False to leave the request to the regular KV service, as for a read-only or invalid one.
+        """
         try:
             is_readonly = write_requests.parse_txn(data).is_readonly
         except (DecodeError, EtcdError):
@@ -79,6 +87,10 @@ class KvFastPath:
         return True
 
     def range(self, data: bytes, metadata: Metadata, responder: Responder) -> bool:
+        """Try to serve a serialized Range request for a linearizable read of one key, replying through `responder`.
+
+        Return False to leave the request to the regular KV service, as for any other kind of read.
+        """
         if self._is_special(metadata):
             return False
         try:

@@ -17,11 +17,14 @@ from argosy.wire.rpc import Call, Methods
 
 
 class LeaseService:
+    """Implements etcd's Lease gRPC service, which grants, renews, revokes and lists leases."""
+
     def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
     def methods(self) -> Methods:
+        """Return the handlers of etcd's Lease service, by gRPC method path."""
         return Methods(
             {
                 "/etcdserverpb.Lease/LeaseGrant": self.grant,
@@ -33,6 +36,9 @@ class LeaseService:
         )
 
     async def grant(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's LeaseGrant RPC: create a lease, with a random ID if none is given. Return the serialized
+        response.
+        """
         request = parse_request(pb.LeaseGrantRequest, data)
         try:
             if request.TTL > MAX_TTL_S:
@@ -45,6 +51,7 @@ class LeaseService:
             raise to_rpc_error(error) from None
 
     async def revoke(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's LeaseRevoke RPC: delete a lease and its keys, and return the serialized response."""
         parse_request(pb.LeaseRevokeRequest, data)
         try:
             return await self._access.propose(CommandKind.LEASE_REVOKE, data, call)
@@ -52,6 +59,9 @@ class LeaseService:
             raise to_rpc_error(error) from None
 
     async def keep_alive(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
+        """Serve etcd's LeaseKeepAlive stream: renew the lease in each request, and yield a serialized response with
+        its TTL.
+        """
         async for data in requests:
             request = parse_request(pb.LeaseKeepAliveRequest, data)
             try:
@@ -65,6 +75,9 @@ class LeaseService:
             yield self._store.state_machine.encode_header() + response.SerializeToString()
 
     async def time_to_live(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's LeaseTimeToLive RPC: return a serialized response with a lease's remaining TTL, or -1 if it is
+        unknown.
+        """
         request = parse_request(pb.LeaseTimeToLiveRequest, data)
         try:
             await self._store.read_barrier()
@@ -82,6 +95,7 @@ class LeaseService:
         return self._store.state_machine.encode_header() + response.SerializeToString()
 
     async def list_leases(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's LeaseLeases RPC: return the IDs of all leases as a serialized response."""
         parse_request(pb.LeaseLeasesRequest, data)
         try:
             await self._store.read_barrier()

@@ -15,11 +15,16 @@ from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class MaintenanceService:
+    """Implements etcd's Maintenance gRPC service: status, alarms, hashes, snapshots, defragmentation and leader
+    transfer.
+    """
+
     def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
     def methods(self) -> Methods:
+        """Return the handlers of etcd's Maintenance service, by gRPC method path."""
         return Methods(
             {
                 "/etcdserverpb.Maintenance/Status": self.status,
@@ -34,6 +39,9 @@ class MaintenanceService:
         )
 
     async def status(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Status RPC: return this member's version, database size, Raft state and alarms as a serialized
+        response.
+        """
         parse_request(pb.StatusRequest, data)
         store = self._store
         commit, applied = store.raft_indexes()
@@ -54,6 +62,9 @@ class MaintenanceService:
         return store.state_machine.encode_header() + response.SerializeToString()
 
     async def alarm(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Alarm RPC: list, activate or deactivate alarms such as NOSPACE, and return the serialized
+        response.
+        """
         request = parse_request(pb.AlarmRequest, data)
         machine = self._store.state_machine
         if request.action not in pb.AlarmRequest.AlarmAction.values() or request.alarm not in pb.AlarmType.values():
@@ -77,6 +88,9 @@ class MaintenanceService:
         return self._store.state_machine.encode_header()
 
     async def hash(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's Hash RPC: return a checksum of the key-value store at its current revision, as a serialized
+        response.
+        """
         parse_request(pb.HashRequest, data)
         return (
             self._store.state_machine.encode_header()
@@ -84,6 +98,9 @@ class MaintenanceService:
         )
 
     async def hash_kv(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's HashKV RPC: return a checksum of the key-value store at a given revision, as a serialized
+        response.
+        """
         request = parse_request(pb.HashKVRequest, data)
         machine = self._store.state_machine
         try:
@@ -98,6 +115,9 @@ class MaintenanceService:
         return machine.encode_header() + response.SerializeToString()
 
     async def move_leader(self, data: bytes, call: Call) -> bytes:
+        """Serve etcd's MoveLeader RPC: transfer Raft leadership to another member, and return the serialized
+        response.
+        """
         request = parse_request(pb.MoveLeaderRequest, data)
         try:
             await self._store.move_leader(request.targetID)
@@ -115,4 +135,5 @@ class MaintenanceService:
             yield pb.SnapshotResponse(remaining_bytes=left, blob=piece).SerializeToString()
 
     async def reject_unsupported(self, data: bytes, call: Call) -> bytes:
+        """Fail an RPC that Argosy's etcd does not implement, such as Downgrade, with the status UNIMPLEMENTED."""
         raise RpcError(Code.UNIMPLEMENTED, f"etcdserver: {call.method.rpartition('/')[2]} is not supported")

@@ -62,7 +62,9 @@ class PeerMetrics(Protocol):
     def round_trips(self) -> Histogram:
         """Round-trip times in seconds."""
 
-    def traffic(self) -> Mapping[str, PeerTraffic]: ...
+    def traffic(self) -> Mapping[str, PeerTraffic]:
+        """The bytes sent to and received from each other etcd member."""
+        ...
 
 
 class EtcdBackend(Protocol):
@@ -71,19 +73,33 @@ class EtcdBackend(Protocol):
     """
 
     @property
-    def state_machine(self) -> StateMachine: ...
+    def state_machine(self) -> StateMachine:
+        """The replicated state of etcd: its keys, leases, users and alarms."""
+        ...
+
     @property
-    def watch_hub(self) -> WatchHub: ...
+    def watch_hub(self) -> WatchHub:
+        """The dispatcher that delivers key changes to clients' watch streams."""
+        ...
+
     @property
-    def compactor(self) -> Compactor: ...
+    def compactor(self) -> Compactor:
+        """The worker that removes old key versions after a compaction."""
+        ...
+
     @property
     def clock(self) -> Clock: ...
     @property
     def rng(self) -> Rng: ...
     @property
-    def tokens(self) -> AuthTokens: ...
+    def tokens(self) -> AuthTokens:
+        """The authentication tokens of etcd's clients."""
+        ...
+
     @property
-    def limits(self) -> RequestLimits: ...
+    def limits(self) -> RequestLimits:
+        """The limits that etcd enforces on requests, such as the storage quota and the operations per transaction."""
+        ...
 
     async def propose(self, kind: CommandKind, request: bytes) -> bytes:
         """Replicate and apply a command, and return its encoded response.
@@ -112,7 +128,10 @@ class EtcdBackend(Protocol):
     async def remaining_ttl_s(self, lease_id: int) -> float:
         """Return the remaining TTL of an existing lease in seconds. Raises EtcdError on failure."""
 
-    def members(self) -> list[MemberInfo]: ...
+    def members(self) -> list[MemberInfo]:
+        """Return all members of the etcd cluster."""
+        ...
+
     def is_learner(self) -> bool:
         """Return whether this member is a learner, which receives the log but does not vote."""
 
@@ -171,6 +190,7 @@ def require_free_space(store: EtcdBackend) -> None:
 
 
 def has_alarm(store: EtcdBackend, wanted: pb.AlarmType) -> bool:
+    """Return whether any etcd member has an active alarm of this type, such as NOSPACE."""
     return any(kind == wanted for _, kind in store.state_machine.alarms)
 
 

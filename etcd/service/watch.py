@@ -15,14 +15,20 @@ from argosy.wire.rpc import Call, Code, Methods, RpcError
 
 
 class WatchService:
+    """Implements etcd's Watch gRPC service, which streams changes of keys to clients."""
+
     def __init__(self, store: EtcdBackend, access: AccessControl) -> None:
         self._store = store
         self._access = access
 
     def methods(self) -> Methods:
+        """Return the handler of etcd's Watch service, by gRPC method path."""
         return Methods({}, {"/etcdserverpb.Watch/Watch": self.watch})
 
     async def watch(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
+        """Serve one etcd Watch stream: handle the client's requests in the background, and yield the serialized
+        responses.
+        """
         stream = self._store.watch_hub.open_stream()
         reader = asyncio.get_running_loop().create_task(self._read(requests, stream, call))
         try:

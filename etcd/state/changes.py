@@ -71,6 +71,9 @@ class ChangeLog:
         return self.end - self.start
 
     def append(self, item: KeyVersion) -> None:
+        """Add a new key version to the end of the change log. Older versions are packed once the recent ones exceed
+        their size limit.
+        """
         item.number = self.end
         self.end += 1
         self._revisions.append(item.mod_revision)

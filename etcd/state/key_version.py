@@ -36,6 +36,7 @@ class KeyVersion:
 
     @property
     def value(self) -> bytes:
+        """The key's value in this version, decoded from the stored KeyValue message."""
         return pb.KeyValue.FromString(self.encoded).value
 
     @staticmethod
@@ -63,6 +64,7 @@ class KeyVersion:
 
     @staticmethod
     def tombstone(key: bytes, revision: int) -> KeyVersion:
+        """Return the key version that records the deletion of `key` at `revision`."""
         return KeyVersion(key, 0, revision, 0, 0, pb.KeyValue(key=key, mod_revision=revision).SerializeToString())
 
     @staticmethod

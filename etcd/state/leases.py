@@ -17,6 +17,8 @@ MIN_TTL_S = 2
 
 
 class Lease:
+    """An etcd lease: its ID, its granted TTL, and the keys that are attached to it."""
+
     __slots__ = ("id", "keys", "ttl_s")
 
     def __init__(self, lease_id: int, ttl_s: int) -> None:

@@ -90,9 +90,17 @@ A_contra = TypeVar("A_contra", contravariant=True)
 class Waiter(Protocol[A_contra]):
     """The receiver of an operation's result: a future, or a cheaper object with the same methods."""
 
-    def done(self) -> bool: ...
-    def set_result(self, response: A_contra, /) -> None: ...
-    def set_exception(self, error: EtcdError, /) -> None: ...
+    def done(self) -> bool:
+        """Return whether the waiter already has a result or has been cancelled."""
+        ...
+
+    def set_result(self, response: A_contra, /) -> None:
+        """Deliver the response to the request that is being waited for."""
+        ...
+
+    def set_exception(self, error: EtcdError, /) -> None:
+        """Fail the request that is being waited for with `error`."""
+        ...
 
 
 M = TypeVar("M", bound=Message)

@@ -48,6 +48,7 @@ class MemberEntry(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def contact(self) -> PeerContact:
+        """The address and certificate that other etcd members use to connect to this one."""
         return PeerContact(peer_url_to_address(self.peer_urls[0]) if self.peer_urls else "", self.certificate)
 
 
@@ -81,6 +82,7 @@ class MemberTable(msgspec.Struct, array_like=True, frozen=True):
 
     @property
     def voters(self) -> tuple[MemberEntry, ...]:
+        """The members that vote in Raft, which are all but the learners."""
         return tuple(row for row in self.rows if not row.is_learner)
 
     def changed(self, change: MemberChange) -> MemberTable:
@@ -157,6 +159,7 @@ _decoder: Final[msgspec.msgpack.Decoder[MemberChange]] = msgspec.msgpack.Decoder
 
 
 def encode_change(change: MemberChange) -> bytes:
+    """Serialize a change of etcd's membership."""
     return _encoder.encode(change)
 
 

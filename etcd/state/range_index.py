@@ -32,6 +32,9 @@ class RangeIndex(Generic[G]):
             self._cover[at][value] = None
 
     def remove(self, start: bytes, end: bytes | None, value: G) -> None:
+        """Remove a value that was added for the key range from `start` up to `end`. An `end` of None means no upper
+        bound.
+        """
         if end == start + b"\0":
             del self._exact[start]
             return

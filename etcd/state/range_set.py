@@ -16,6 +16,9 @@ class RangeSet:
             self.add(start, end)
 
     def add(self, start: bytes, end: bytes | None) -> None:
+        """Add the keys from `start` up to but excluding `end`, merging ranges that touch. An `end` of None means no
+        upper bound.
+        """
         if end is not None and end <= start:
             return
         starts, ends = self._starts, self._ends

@@ -17,6 +17,7 @@ MAX_TOKENS: Final = 100_000
 
 
 def hash_token(token: str) -> bytes:
+    """Return the SHA-256 digest of an authentication token."""
     return hashlib.sha256(token.encode()).digest()
 
 

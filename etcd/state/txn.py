@@ -152,6 +152,7 @@ class WriteTxn:
         return b"".join(parts)
 
     def delete_key(self, key: bytes) -> KeyVersion:
+        """Delete an existing key in this transaction, detach it from its lease, and return its previous version."""
         old = self._history.delete(key, self._next)
         self._changed = True
         if old.lease:

@@ -28,6 +28,8 @@ Permissions = dict[tuple[bytes, bytes], int]
 
 @dataclass
 class User:
+    """An etcd user's password and roles."""
+
     password_digest: str
     """The password's digest, or "" if there is no password."""
     no_password: bool
@@ -82,6 +84,7 @@ class AuthStore:
     # Authorisation
 
     def is_root(self, name: str) -> bool:
+        """Return whether the named etcd user exists and has the root role."""
         user = self._users.get(name)
         return user is not None and ROOT_NAME in user.roles
 
@@ -127,6 +130,7 @@ class AuthStore:
     # Changes: each method takes the corresponding request of etcd's Auth API
 
     def enable(self, request: pb.AuthEnableRequest) -> None:
+        """Turn etcd's authentication on. Raises EtcdError unless a root user with the root role exists."""
         if self.enabled:
             return
         if ROOT_NAME not in self._users:
@@ -137,11 +141,15 @@ class AuthStore:
         self._since = self.revision
 
     def disable(self, request: pb.AuthDisableRequest) -> None:
+        """Turn etcd's authentication off, if it is on."""
         if self.enabled:
             self.enabled = False
             self._changed()
 
     def add_user(self, request: pb.AuthUserAddRequest) -> None:
+        """Create an etcd user without roles. Raises EtcdError if the name is empty or taken, or there are too many
+        users.
+        """
         if not request.name:
             raise errors.user_name_empty()
         if request.name in self._users:
@@ -153,6 +161,7 @@ class AuthStore:
         self._users[request.name] = User(digest, no_password, self.revision)
 
     def delete_user(self, request: pb.AuthUserDeleteRequest) -> None:
+        """Delete an etcd user. Raises EtcdError if it is unknown, or is root while authentication is on."""
         if self.enabled and request.name == ROOT_NAME:
             raise errors.invalid_auth_management()
         self._user(request.name)
@@ -160,6 +169,9 @@ class AuthStore:
         self._changed()
 
     def change_password(self, request: pb.AuthUserChangePasswordRequest) -> None:
+        """Set an etcd user's password hash and invalidate the user's tokens. A user created without a password stays
+        without.
+        """
         user = self._user(request.name)
         self._changed()
         user.password_revision = self.revision
@@ -167,6 +179,9 @@ class AuthStore:
             user.password_digest = request.hashedPassword
 
     def grant_role(self, request: pb.AuthUserGrantRoleRequest) -> None:
+        """Give a role to an etcd user. Raises EtcdError if either is unknown, although the root role need not
+        exist.
+        """
         user = self._user(request.user)
         if request.role != ROOT_NAME:
             self._role(request.role)
@@ -175,6 +190,9 @@ class AuthStore:
             self._changed()
 
     def revoke_role(self, request: pb.AuthUserRevokeRoleRequest) -> None:
+        """Take a role from an etcd user. Raises EtcdError if the user lacks it, or for root's root role while
+        authentication is on.
+        """
         if self.enabled and request.name == request.role == ROOT_NAME:
             raise errors.invalid_auth_management()
         user = self._user(request.name)
@@ -184,6 +202,9 @@ class AuthStore:
         self._changed()
 
     def add_role(self, request: pb.AuthRoleAddRequest) -> None:
+        """Create an etcd role without permissions. Raises EtcdError if the name is empty or taken, or there are too
+        many roles.
+        """
         if not request.name:
             raise errors.role_name_empty()
         if request.name in self._roles:
@@ -193,6 +214,9 @@ class AuthStore:
         self._changed()
 
     def delete_role(self, request: pb.AuthRoleDeleteRequest) -> None:
+        """Delete an etcd role and take it from all users. Raises EtcdError if it is unknown, or is root while
+        authentication is on.
+        """
         if self.enabled and request.role == ROOT_NAME:
             raise errors.invalid_auth_management()
         self._role(request.role)
@@ -202,6 +226,9 @@ class AuthStore:
         self._changed()
 
     def grant_permission(self, request: pb.AuthRoleGrantPermissionRequest) -> None:
+        """Set a role's read or write permission on a key range. Raises EtcdError if the role is unknown or the
+        permission invalid.
+        """
         if not request.HasField("perm"):
             raise errors.permission_not_given()
         perm = request.perm
@@ -212,6 +239,7 @@ class AuthStore:
         self._changed()
 
     def revoke_permission(self, request: pb.AuthRoleRevokePermissionRequest) -> None:
+        """Remove a role's permission on exactly this key range. Raises EtcdError if the role has none."""
         if self._role(request.role).pop((request.key, request.range_end), None) is None:
             raise errors.permission_not_granted()
         self._changed()

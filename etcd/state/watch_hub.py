@@ -140,6 +140,7 @@ class WatchHub:
         return stream
 
     def encode_header(self) -> bytes:
+        """Return a serialized etcd response header with the watch hub's current revision."""
         return self._encode_header(self.revision)
 
     def dispatch_changes(self) -> None:
@@ -177,6 +178,9 @@ class WatchHub:
             stream.send_progress()
 
     def add_synced_watcher(self, watcher: Watcher) -> None:
+        """Start sending new events to a watcher that has caught up, by adding it to the group of watchers for its key
+        range.
+        """
         key = watcher.range
         group = self._groups.get(key)
         if group is None:
@@ -186,6 +190,9 @@ class WatchHub:
         watcher.group = group
 
     def remove_synced_watcher(self, watcher: Watcher) -> None:
+        """Stop sending new events to a watcher, and drop the group of watchers for its key range if that is now
+        empty.
+        """
         group = watcher.group
         if group is None:
             return
@@ -337,6 +344,7 @@ class WatchStream:
                 watcher.quiet = True
 
     def close(self) -> None:
+        """Cancel all watches of this stream, and wake its reader so that the stream ends."""
         if self._closed:
             return
         self._closed = True
@@ -387,6 +395,7 @@ class WatchStream:
         self._wake()
 
     def mark_synced(self, watcher: Watcher) -> None:
+        """Record that a watcher has caught up with past events, so that it receives new ones as they happen."""
         self._behind.pop(watcher, None)
         self._hub.add_synced_watcher(watcher)
 

@@ -36,6 +36,7 @@ class TxnPlan:
 
     @property
     def operations(self) -> tuple[TxnOperation, ...]:
+        """The operations of both branches of the transaction: success, then failure."""
         return self.success + self.failure
 
     @property

@@ -87,6 +87,9 @@ class LogIndex:
         return entry
 
     def append(self, entry: LogEntry, location: int = 0) -> None:
+        """Append a Raft log entry, given as (command, index, term). `location` is where it is stored on disk, if
+        known.
+        """
         if not self._terms:
             self.first_index = entry[1]
         self._terms.append(entry[2])

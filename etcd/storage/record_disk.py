@@ -24,6 +24,10 @@ class _Inode:
 
 
 class RecordingFile:
+    """A file that copies its writes to a shadow file on each sync, so that the copy holds only what a power failure
+    would leave.
+    """
+
     def __init__(self, file: File, inode: _Inode) -> None:
         self._file = file
         self._inode = inode
@@ -31,6 +35,7 @@ class RecordingFile:
         self._dirty: list[tuple[int, int]] = []
 
     def pwrite(self, data: bytes, offset: int) -> None:
+        """Write `data` at `offset`, and remember the range so that the next sync copies it to the shadow file."""
         self._file.pwrite(data, offset)
         with self._lock:
             self._dirty.append((offset, len(data)))
@@ -42,9 +47,11 @@ class RecordingFile:
         return self._file.size()
 
     def truncate(self, size_bytes: int) -> None:
+        """Truncate the real file. Its shadow copy is truncated at the next sync."""
         self._file.truncate(size_bytes)
 
     def datasync(self) -> None:
+        """Sync the real file, then copy the ranges written since the last sync to its shadow file."""
         with self._lock:
             dirty, self._dirty = self._dirty, []
         self._file.datasync()
@@ -76,10 +83,12 @@ class RecordingDisk:
         self._adopt(self._root)
 
     def makedirs(self, path: str) -> None:
+        """Create a directory and its parents, both on the real disk and in the shadow copy of synced data."""
         self._disk.makedirs(path)
         os.makedirs(self._target(path), exist_ok=True)
 
     def open(self, path: str, *, create: bool = False) -> File:
+        """Open a file on the real disk, wrapped so that its synced writes are also copied to a shadow file."""
         existed = self._disk.exists(path)
         file = self._disk.open(path, create=create)
         inode = self._inodes.get(path)
@@ -88,10 +97,12 @@ class RecordingDisk:
         return RecordingFile(file, inode)
 
     def rename(self, source: str, target: str) -> None:
+        """Rename a file on the real disk, and associate its shadow file with the new path."""
         self._disk.rename(source, target)
         self._inodes[target] = self._inodes.pop(source)
 
     def unlink(self, path: str) -> None:
+        """Delete a file from the real disk, and stop tracking its shadow file."""
         self._disk.unlink(path)
         self._inodes.pop(path, None)
 

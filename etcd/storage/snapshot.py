@@ -298,6 +298,7 @@ class SnapshotManager:
         return data, offset == 0, not data
 
     def cancelTransmisstion(self, node: object) -> None:
+        """Abandon the snapshot transfer to a peer, if one is in progress. The misspelled name is PySyncObj's."""
         found = self._outgoing.pop(node, None)
         if found is not None:
             found[0].close()

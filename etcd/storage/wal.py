@@ -174,21 +174,25 @@ class Wal(LogIndex):
         return bool(self._buffer) and not self._busy
 
     def disk_bytes(self) -> int:
+        """Return the disk space allocated to the write-ahead log's segment files."""
         return sum(segment.capacity for segment in self._segments)
 
     # Writing
 
     def add(self, command: bytes, index: int, term: int) -> None:
+        """Append an entry to the Raft log in memory, and queue its record for the write-ahead log on disk."""
         command = bytes(command)
         self.append((command, index, term))
         self._record(_ENTRY, index, term, command)
 
     def clear(self) -> None:
+        """Discard all Raft log entries, and record that in the write-ahead log."""
         self.truncate_from(0)
         self._cut(0)
         self._record(_CLEAR, 0, 0, b"")
 
     def deleteEntriesFrom(self, at: int) -> None:
+        """Discard the Raft log entries from list position `at` on. Raises WalFailed if any of them is committed."""
         if at < len(self):
             index = self.first_index + at
             if index <= self.get_commit_index():
@@ -236,12 +240,14 @@ class Wal(LogIndex):
         return self._term
 
     def getVotedForNodeId(self) -> str | None:
+        """Return the ID of the member that this one voted for in the current Raft term, or None."""
         return self._vote or None
 
     def setRaftCommitIndex(self, index: int) -> None:
         """Do nothing: the commit index is not stored, because the leader reports it after a restart."""
 
     def getRaftCommitIndex(self) -> int:
+        """Return the highest Raft log index that is known to be committed."""
         return self.known_commit_index
 
     def onOneSecondTimer(self) -> None:

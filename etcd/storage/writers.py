@@ -24,6 +24,7 @@ class ThreadWriter:
         self._thread.start()
 
     def submit(self, work: DiskJob, done: DoneCallback) -> None:
+        """Queue the disk operation `work` for the writer thread. `done` is called when it has finished."""
         self._queue.put((work, done))
 
     def stop(self) -> None:
@@ -53,6 +54,7 @@ class LoopWriter:
         self._timer: asyncio.TimerHandle | None = None
 
     def submit(self, work: DiskJob, done: DoneCallback) -> None:
+        """Queue the disk operation `work` and schedule it to run. `done` is called when it has finished."""
         self._queue.append((work, done))
         self._arm()
 

@@ -62,6 +62,7 @@ class JsonGateway:
         self._server = web.Server(self._handle, access_log=None, handler_cancellation=True)
 
     def create_protocol(self) -> asyncio.Protocol:
+        """Return an asyncio protocol that serves one HTTP connection to etcd's JSON gateway."""
         return self._server()
 
     async def stop(self) -> None:

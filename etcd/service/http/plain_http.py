@@ -24,6 +24,7 @@ class EtcdNetwork(Http2Network):
     store: EtcdBackend
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
+        """Start and return a server that answers both gRPC `methods` and plain HTTP requests on one address."""
         server = MuxServer(methods, self._handle_get)
         await server.start(address, tls)
         return server

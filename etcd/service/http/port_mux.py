@@ -41,9 +41,13 @@ class MuxServer(Http2Server):
         self._gateway: JsonGateway | None = None
 
     def create_connection(self) -> asyncio.Protocol:
+        """Return the protocol for a new connection, which detects whether the client speaks gRPC or plain HTTP."""
         return ProtocolDetector(super().create_connection(), self._get_handler, self._http)
 
     async def stop(self, grace_s: float) -> None:
+        """Stop the gRPC server, giving calls `grace_s` seconds to finish, and then the JSON gateway if there is
+        one.
+        """
         await super().stop(grace_s)
         if self._gateway is not None:
             await self._gateway.stop()
@@ -78,15 +82,20 @@ class ProtocolDetector(asyncio.Protocol):
         self._responding: asyncio.Task[None] | None = None
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Start a timer that closes the new connection if its first request does not arrive in time."""
         self._transport = transport  # type: ignore[assignment]  # uvloop's transports are of their own class
         self._timer = asyncio.get_running_loop().call_later(FIRST_REQUEST_TIMEOUT_S, transport.close)
 
     def connection_lost(self, error: Exception | None) -> None:
+        """Cancel the first-request timer and any HTTP response in progress."""
         self._stop_timer()
         if self._responding is not None:
             self._responding.cancel()
 
     def data_received(self, data: bytes) -> None:
+        """Buffer a connection's first bytes, then hand it to gRPC if they are the HTTP/2 preface, or else answer it
+        as HTTP/1.
+        """
         transport = self._transport
         self._data += data
         if transport is None or self._responding is not None:
