@@ -22,6 +22,7 @@ from argosy.host import Host, real_host
 
 
 def main() -> int:
+    """Run the controller manager and return its exit code, which is 2 if the configuration is invalid."""
     options = flags.parse(Config, "argosy-controllers", "Argosy's controller manager.")
     logs.setup(options.log_level, options.log_file)
     process_memory.reduce_gc_frequency()

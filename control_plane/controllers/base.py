@@ -54,4 +54,6 @@ Controller = controller.Controller[Config]
 class MetricsProvider(Protocol):
     """A controller that exports metrics in addition to its work queue metrics."""
 
-    def metrics(self) -> Iterator[MetricLines]: ...
+    def metrics(self) -> Iterator[MetricLines]:
+        """Yield the controller's Prometheus metric families as lines of text."""
+        ...

@@ -11,6 +11,8 @@ from argosy.objects import load_balancer
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the controller manager."""
+
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
     ca: str = option("", "PEM file of the cluster CA")
     certificate: str = option("", "PEM file of this process's client certificate", needs=("ca", "key"))

@@ -20,6 +20,8 @@ LEASE_NAME = "kube-controller-manager"
 
 
 class ControllerManager:
+    """Runs the selected built-in controllers, under leader election if that is enabled."""
+
     def __init__(self, config: Config, host: Host, client: Client) -> None:
         """Validate the configuration and select the controllers. Raises ValueError if it is invalid."""
         config.validate()

@@ -26,6 +26,7 @@ from argosy.tasks import background
 
 
 def provider_id(instance: str) -> str:
+    """Return the `spec.providerID` of the hollow (simulated) node with this instance name."""
     return f"hollow://{instance}"
 
 
@@ -72,18 +73,24 @@ class HollowProvider:
         self._count = 0
 
     async def refresh(self) -> None:
+        """Check for a simulated outage of the provider. There is no remote state to reload."""
         self._check_reachable()
 
     async def list_groups(self) -> Sequence[NodeGroup]:
+        """Return the simulated node groups, with a false target size if that fault is injected."""
         self._check_reachable()
         lie = self.faults.reported_target_size
         return [group if lie is None else replace(group, target_size=lie) for group in self.groups_by_name.values()]
 
     async def list_instances(self, group: str) -> Sequence[Instance]:
+        """Return the simulated instances of the node group."""
         self._check_reachable()
         return list(self._instances[group].values())
 
     async def increase_size(self, group: str, count: int) -> None:
+        """Add `count` simulated instances to the group, and start their hollow nodes after a delay unless a fault is
+        injected.
+        """
         self._check_reachable()
         if self.faults.scale_up_error:
             raise ProviderError(self.faults.scale_up_error, "RESOURCE_EXHAUSTED")
@@ -103,6 +110,7 @@ class HollowProvider:
             self._instances[group][name] = instance
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        """Stop the named hollow nodes and lower the group's target size accordingly."""
         self._check_reachable()
         if self.faults.rejects_deletion:
             raise ProviderError("deletion is not allowed")
@@ -119,11 +127,13 @@ class HollowProvider:
             await self._machines.stop(name)
 
     async def decrease_target_size(self, group: str, count: int) -> None:
+        """Lower the group's target size by `count`, without stopping any node."""
         self._check_reachable()
         self.calls.append(f"decrease {group} {count}")
         self._change_target(group, -count)
 
     async def close(self) -> None:
+        """Cancel the startup of hollow nodes that have not started yet."""
         for task in self._tasks.values():
             task.cancel()
         await asyncio.gather(*self._tasks.values(), return_exceptions=True)

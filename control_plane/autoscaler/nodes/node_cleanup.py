@@ -31,7 +31,9 @@ class MachineLookup(Protocol):
     Failures raise ProviderError.
     """
 
-    async def is_gone(self, provider_id: str) -> bool: ...
+    async def is_gone(self, provider_id: str) -> bool:
+        """Return whether the machine with this provider ID no longer exists."""
+        ...
 
 
 class OrphanedNodeCleaner:
@@ -52,6 +54,7 @@ class OrphanedNodeCleaner:
     async def delete_orphaned_nodes(
         self, snapshot: ProviderSnapshot, nodes: Sequence[JsonObject], now_s: float
     ) -> None:
+        """Delete the Node objects that are not Ready and whose machines have failed or no longer exist."""
         by_id = {found: node for node in nodes if (found := meta.spec(node).get("providerID"))}
         listed = {item.provider_id: (name, item) for name, items in snapshot.instances.items() for item in items}
         self._seen = {

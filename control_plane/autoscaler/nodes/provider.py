@@ -32,6 +32,8 @@ class ProviderError(Exception):
 
 
 class InstanceState(Enum):
+    """Whether a node group's machine is being created, is running or is being deleted."""
+
     RUNNING = "running"
     CREATING = "creating"
     DELETING = "deleting"
@@ -111,9 +113,13 @@ class NodeProvider(Protocol):
     async def refresh(self) -> None:
         """Refresh any cached state. This is called before each scan."""
 
-    async def list_groups(self) -> Sequence[NodeGroup]: ...
+    async def list_groups(self) -> Sequence[NodeGroup]:
+        """Return the node groups that the autoscaler may scale."""
+        ...
 
-    async def list_instances(self, group: str) -> Sequence[Instance]: ...
+    async def list_instances(self, group: str) -> Sequence[Instance]:
+        """Return the machines of the named node group."""
+        ...
 
     async def increase_size(self, group: str, count: int) -> None:
         """Raise the group's target size by `count`."""

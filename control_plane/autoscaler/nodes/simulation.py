@@ -47,6 +47,7 @@ class ClusterSimulation:
         return node_name in self._snapshot.rows
 
     def add_node(self, node: JsonObject, pods: Iterable[JsonObject] = ()) -> None:
+        """Add a node, and the pods that run on it, to the simulated cluster."""
         self._snapshot.put_node(node)
         for pod in pods:
             self._snapshot.put_pod(PodInfo.from_pod(pod), meta.name(node))
@@ -58,12 +59,15 @@ class ClusterSimulation:
         self._snapshot.remove_node(name)
 
     def add_pod(self, info: PodInfo, node_name: str) -> None:
+        """Place a pod on the named node in the simulated cluster, without checking that it fits."""
         self._snapshot.put_pod(info, node_name)
 
     def remove_pod(self, info: PodInfo) -> None:
+        """Remove a pod from its node in the simulated cluster."""
         self._snapshot.remove_pod(info.uid)
 
     def pods_on(self, name: str) -> list[PodInfo]:
+        """Return the pods on the named node in the simulated cluster."""
         return self._snapshot.pods_on_node(name)
 
     def schedule_pod(self, info: PodInfo, allowed: Callable[[str], bool] | None = None) -> str:
@@ -77,6 +81,7 @@ class ClusterSimulation:
         return ""
 
     def pod_fits(self, info: PodInfo, name: str) -> bool:
+        """Return whether the named node passes the scheduler's filters for the pod."""
         mask, _ = run_filters(info, self._snapshot, self._profile)
         row = self._snapshot.rows.get(name)
         return row is not None and bool(mask[row])

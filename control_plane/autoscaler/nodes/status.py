@@ -49,6 +49,9 @@ class StatusRenderer:
         self._changed: dict[str, tuple[str, float]] = {}
 
     def build_config_map(self, name: str, report: ScanReport, now_s: float) -> JsonObject:
+        """Build the ConfigMap that publishes the node autoscaler's status after a scan, as YAML under the key
+        `status`.
+        """
         text = yaml_io.dump(self.build_document(report, now_s), sort_keys=False).decode()
         return {
             "apiVersion": "v1",
@@ -62,6 +65,9 @@ class StatusRenderer:
         }
 
     def build_document(self, report: ScanReport, now_s: float) -> dict[str, Any]:
+        """Build the node autoscaler's status document, which has cluster-wide and per-group health and scaling
+        activity.
+        """
         candidates = sum(len(names) for names in report.scale_down_candidates.values())
         registered = [node for state in report.group_states.values() for node in state.registered_nodes]
         unregistered = sum(len(state.unregistered) for state in report.group_states.values())

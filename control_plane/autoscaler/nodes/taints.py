@@ -39,6 +39,7 @@ def has_taint(node: JsonObject, key: str) -> bool:
 
 
 def is_startup_taint(taint: JsonObject, settings: NodeAutoscalerConfig) -> bool:
+    """Return whether the taint is one that a node has only while it is starting, judging by the taint's key."""
     key = str(taint.get("key", ""))
     prefixes = (*_STARTUP, *filter(None, settings.startup_taint_prefix))
     return key in settings.startup_taint or key in settings.ignore_taint or key.startswith(prefixes)

@@ -17,6 +17,8 @@ _UNITS: Final = {resources.CPU: 1000, resources.MEMORY: 1 << 30}
 
 
 class ClusterResourceTotals:
+    """The cluster's total CPU, memory and GPUs, and the minimums and maximums that node autoscaling must respect."""
+
     def __init__(self, settings: NodeAutoscalerConfig, gpu_label: str, nodes: Iterable[JsonObject]) -> None:
         """Add up the nodes' resources. A node's GPU type is the value of its `gpu_label`."""
         self._gpu_label = gpu_label
@@ -27,6 +29,7 @@ class ClusterResourceTotals:
         self._current = self._sum(nodes)
 
     def subtract_nodes(self, nodes: Iterable[JsonObject]) -> None:
+        """Subtract the resources of nodes that will be removed from the cluster's totals."""
         self._current.subtract(self._sum(nodes))
 
     def max_additional_nodes(self, template: JsonObject) -> int:

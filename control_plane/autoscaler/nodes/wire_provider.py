@@ -36,6 +36,7 @@ _ERRORS: Final = {
 
 
 def open_provider(config: Config, _host: Host) -> GrpcNodeProvider:
+    """Create a client for the gRPC node provider at the `--node-provider` address."""
     return GrpcNodeProvider(Http2Network(), config.node_provider)
 
 
@@ -47,9 +48,11 @@ class GrpcNodeProvider:
         self._channel: Channel = network.dial(address)
 
     async def refresh(self) -> None:
+        """Ask the gRPC provider to refresh its view of the node groups."""
         await self._call("Refresh", pb.RefreshRequest().SerializeToString())
 
     async def list_groups(self) -> Sequence[NodeGroup]:
+        """Fetch the node groups from the gRPC provider."""
         body = await self._call("Groups", pb.NodeGroupsRequest().SerializeToString())
         try:
             found = pb.NodeGroupsResponse.FromString(body).groups
@@ -61,6 +64,7 @@ class GrpcNodeProvider:
         ]
 
     async def list_instances(self, group: str) -> Sequence[Instance]:
+        """Fetch the node group's instances from the gRPC provider."""
         body = await self._call("Instances", pb.InstancesRequest(group=group).SerializeToString())
         try:
             found = pb.InstancesResponse.FromString(body).instances
@@ -69,12 +73,15 @@ class GrpcNodeProvider:
         return [_instance(item) for item in found]
 
     async def increase_size(self, group: str, count: int) -> None:
+        """Ask the gRPC provider to add `count` nodes to the group."""
         await self._call("Increase", pb.IncreaseRequest(group=group, count=count).SerializeToString())
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
+        """Ask the gRPC provider to delete the named instances from the group."""
         await self._call("DeleteNodes", pb.DeleteNodesRequest(group=group, names=names).SerializeToString())
 
     async def decrease_target_size(self, group: str, count: int) -> None:
+        """Ask the gRPC provider to lower the group's target size by `count`."""
         await self._call("DecreaseTarget", pb.DecreaseTargetRequest(group=group, count=count).SerializeToString())
 
     async def close(self) -> None:

@@ -60,12 +60,17 @@ MONITORED_KINDS: Final = (
 
 
 class UnservedKindReporter(Controller[Config]):
+    """The controller that tells users when their autoscaler objects have no effect because that autoscaler is
+    disabled.
+    """
+
     name = "unserved-autoscalers"
     watches = ()
     """No watches, because the kinds may not exist and a watch would keep retrying."""
     writes = tuple(kind.resource for kind in MONITORED_KINDS)
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the controller's only background task, which polls for objects of disabled autoscalers."""
         return (self._poll_forever,)
 
     async def _poll_forever(self) -> None:

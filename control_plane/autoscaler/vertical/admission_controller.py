@@ -51,6 +51,10 @@ async def check_webhook_lease(client: Client, clock: Clock) -> str:
 
 
 class AdmissionController(Controller[Config]):
+    """The controller that serves and registers the VPA's mutating webhook, which sets the resource requests of new
+    pods.
+    """
+
     name = "vpa-admission"
     watches = (VERTICAL_POD_AUTOSCALERS, LIMIT_RANGES)
     writes = (LEASES,)
@@ -66,9 +70,11 @@ class AdmissionController(Controller[Config]):
         )
 
     async def reconcile(self, key: str) -> float | None:
+        """Do nothing, because this controller only serves a webhook."""
         return None
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background task that serves the VPA webhook, or no task if `--webhook-listen` is unset."""
         return (self._serve,) if self.config.webhook_listen else ()
 
     async def _serve(self) -> None:

@@ -84,6 +84,9 @@ class AdmissionWebhook:
         return []
 
     async def handle(self, request: web.BaseRequest) -> web.Response:
+        """Answer an HTTP request that carries an AdmissionReview. A malformed or oversized request gets a 4xx
+        response.
+        """
         from aiohttp import web
 
         if request.method != "POST" or request.path != WEBHOOK_PATH:

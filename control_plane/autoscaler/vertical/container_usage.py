@@ -35,6 +35,7 @@ class MemoryAggregationConfig:
 
     @property
     def window_s(self) -> float:
+        """The length in seconds of the memory usage history, which is the total of all aggregation intervals."""
         return self.interval_s * self.interval_count
 
 
@@ -70,6 +71,7 @@ class AggregateUsage:
 
     @property
     def is_empty(self) -> bool:
+        """Whether no CPU usage sample has been recorded."""
         return self.sample_count == 0
 
     @property
@@ -80,6 +82,7 @@ class AggregateUsage:
         return min((self.last_sample_s - self.first_sample_s) / 86_400, self.sample_count / SAMPLES_PER_DAY)
 
     def add_cpu(self, cores: float, requested_cores: float, at_s: float) -> None:
+        """Record a CPU usage sample taken at time `at_s`, weighted by the container's CPU request."""
         self.cpu.add(cores, max(requested_cores, MIN_SAMPLE_WEIGHT), at_s)
         self.first_sample_s = min(self.first_sample_s or at_s, at_s)
         self.last_sample_s = max(self.last_sample_s, at_s)

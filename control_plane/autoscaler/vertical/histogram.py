@@ -19,6 +19,8 @@ MAX_CHECKPOINT_WEIGHT: Final = 10_000
 
 @dataclass(frozen=True)
 class ExponentialBuckets:
+    """The bucket boundaries of a histogram in which each bucket is `ratio` times as wide as the previous one."""
+
     first_size: float
     """Size of the first bucket."""
     max_value: float
@@ -26,12 +28,15 @@ class ExponentialBuckets:
 
     @property
     def count(self) -> int:
+        """The number of buckets needed to cover values up to `max_value`."""
         return math.ceil(math.log(self.max_value * (self.ratio - 1) / self.first_size + 1, self.ratio)) + 1
 
     def bucket_start(self, bucket: int) -> float:
+        """Return the lowest value that falls into the bucket with this index."""
         return self.first_size * (self.ratio**bucket - 1) / (self.ratio - 1)
 
     def find_bucket(self, value: float) -> int:
+        """Return the index of the bucket that holds `value`. Values that are too large go into the last bucket."""
         if value < self.first_size:
             return 0
         bucket = int(math.log(value * (self.ratio - 1) / self.first_size + 1, self.ratio))
@@ -44,6 +49,8 @@ MEMORY_BUCKETS: Final = ExponentialBuckets(1e7, 1e12)
 
 @dataclass
 class DecayingHistogram:
+    """A histogram of resource usage in which a sample's weight halves every `half_life_s` seconds."""
+
     buckets: ExponentialBuckets
     half_life_s: float = 86_400.0
     _weights: dict[int, float] = field(default_factory=dict)
@@ -52,9 +59,13 @@ class DecayingHistogram:
 
     @property
     def is_empty(self) -> bool:
+        """Whether the total weight of the samples is negligible."""
         return self._total < EPSILON
 
     def add(self, value: float, weight: float, at_s: float) -> None:
+        """Add a sample that was taken at time `at_s`. Newer samples count for more than older ones of the same
+        weight.
+        """
         self._put(self.buckets.find_bucket(value), weight * self._growth(at_s))
 
     def subtract(self, value: float, weight: float, at_s: float) -> None:

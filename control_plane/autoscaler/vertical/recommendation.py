@@ -56,10 +56,13 @@ class RecommendationSettings:
 
 @dataclass(frozen=True)
 class ResourceAmounts:
+    """An amount of CPU in millicores and an amount of memory in bytes."""
+
     cpu_milli: int
     memory_bytes: int
 
     def to_quantities(self) -> JsonObject:
+        """Return the CPU and memory amounts as Kubernetes quantity strings, by resource name."""
         return {name: format_amount(name, self.get_amount(name)) for name in RESOURCES}
 
     def get_amount(self, resource: str) -> int:
@@ -69,6 +72,8 @@ class ResourceAmounts:
 
 @dataclass(frozen=True)
 class Recommendation:
+    """The CPU and memory that the VPA recommends for a container: a target with lower and upper bounds."""
+
     lower: ResourceAmounts
     target: ResourceAmounts
     upper: ResourceAmounts

@@ -66,6 +66,8 @@ def _check(spec: JsonObject) -> None:
 
 
 class Recommender(Controller[Config]):
+    """The controller that periodically samples pod usage and writes resource recommendations to each VPA's status."""
+
     name = "vpa-recommender"
     watches = (VERTICAL_POD_AUTOSCALERS, PODS)
     writes = (VERTICAL_POD_AUTOSCALERS, VPA_CHECKPOINTS)
@@ -84,9 +86,11 @@ class Recommender(Controller[Config]):
         """The namespaces whose metrics could not be fetched, each with the reason."""
 
     async def reconcile(self, key: str) -> float | None:
+        """Do nothing, because the recommender processes all VPAs in periodic rounds."""
         return None
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the controller's only background task, which recomputes the recommendations periodically."""
         return (self._recommend,)
 
     async def _recommend(self) -> None:

@@ -83,6 +83,10 @@ def _since(condition: JsonObject, now_s: float) -> float:
 
 @dataclass(frozen=True)
 class UpdatePriority:
+    """How far a pod's requests are from its VPA's recommendation, which determines the order in which pods are
+    updated.
+    """
+
     is_outside_bounds: bool
     """True if any request is outside the recommended bounds."""
     needs_scale_up: bool

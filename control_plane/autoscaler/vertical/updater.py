@@ -63,6 +63,8 @@ WEBHOOK_INEFFECTIVE_MESSAGE = (
 
 
 class Updater(Controller[Config]):
+    """The controller that evicts or resizes pods whose requests are too far from their VPA's recommendation."""
+
     name = "vpa-updater"
     watches = (VERTICAL_POD_AUTOSCALERS, PODS, LIMIT_RANGES)
     writes = (PODS, VERTICAL_POD_AUTOSCALERS)
@@ -77,9 +79,11 @@ class Updater(Controller[Config]):
         """In InPlace mode, the recommendation that each pod could not be resized to, by pod UID."""
 
     async def reconcile(self, key: str) -> float | None:
+        """Do nothing, because the updater processes all VPAs in periodic rounds."""
         return None
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the controller's only background task, which periodically looks for pods to evict or resize."""
         return (self._update,)
 
     async def _update(self) -> None:

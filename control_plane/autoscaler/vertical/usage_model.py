@@ -30,6 +30,8 @@ MemoryConfigLookup = Callable[[str], MemoryAggregationConfig]
 
 @dataclass
 class UsageModel:
+    """The VPA recommender's in-memory history of CPU and memory usage, aggregated by VPA and container name."""
+
     aggregates: dict[AggregateKey, AggregateUsage] = field(default_factory=dict)
     _containers: dict[tuple[str, str, str], ContainerSampler] = field(default_factory=dict)
     """The sampling state by (pod UID, container name, VPA), because several VPAs can observe one pod."""
@@ -39,6 +41,9 @@ class UsageModel:
     """The memory settings of each VPA, by key."""
 
     def get_aggregate(self, autoscaler: str, container: str) -> AggregateUsage:
+        """Return the usage history for a container name under the VPA with the key `autoscaler`, creating it if
+        necessary.
+        """
         key = (autoscaler, container)
         if key not in self.aggregates:
             rules = self._rules.get(autoscaler)
@@ -66,10 +71,12 @@ class UsageModel:
         )
 
     def retain_autoscalers(self, kept: set[str]) -> None:
+        """Drop the usage history and settings of every VPA whose key is not in `kept`."""
         self.aggregates = {key: found for key, found in self.aggregates.items() if key[0] in kept}
         self._rules = {key: rules for key, rules in self._rules.items() if key in kept}
 
     def retain_pods(self, uids: set[str]) -> None:
+        """Drop the sampling state of every pod whose UID is not in `uids`. The aggregated usage history is kept."""
         self._containers = {key: found for key, found in self._containers.items() if key[0] in uids}
         self._ended = {key: found for key, found in self._ended.items() if key[0] in uids}
 
@@ -143,6 +150,7 @@ def checkpoint_name(autoscaler: str, container: str) -> str:
 
 
 def build_checkpoint_status(aggregate: AggregateUsage, now_s: float) -> JsonObject:
+    """Serialize a container's usage history as the status of a VerticalPodAutoscalerCheckpoint."""
     return {
         "version": CHECKPOINT_VERSION,
         "lastUpdateTime": rfc3339(now_s),

@@ -42,6 +42,8 @@ DECIDED_CSR_TTL_S: Final = 3600.0
 
 
 class CertificateController(Controller):
+    """The controller that approves, signs and eventually deletes CertificateSigningRequests."""
+
     name = "certificatesigningrequest-controller"
     watches = (CERTIFICATE_SIGNING_REQUESTS,)
     writes = (CERTIFICATE_SIGNING_REQUESTS, ACCESS_REVIEWS)
@@ -57,6 +59,9 @@ class CertificateController(Controller):
         self.enqueue_changes(self._requests)
 
     async def reconcile(self, key: str) -> float | None:
+        """Try to approve a pending CSR, sign an approved one, or delete an expired one. Return the seconds until the
+        next check.
+        """
         obj = self._requests.get(key)
         if obj is None or meta.is_deleting(obj):
             return None

@@ -22,6 +22,8 @@ def index_aggregated_roles(role: JsonObject) -> list[str]:
 
 
 class ClusterRoleAggregationController(Controller):
+    """The controller that fills in the rules of ClusterRoles that have an `aggregationRule`."""
+
     name = "clusterrole-aggregation-controller"
     watches = (CLUSTER_ROLES,)
     writes = (CLUSTER_ROLES,)
@@ -44,6 +46,7 @@ class ClusterRoleAggregationController(Controller):
                 self.enqueue(each)
 
     async def reconcile(self, key: str) -> float | None:
+        """Set an aggregated ClusterRole's rules to the combined rules of the ClusterRoles that it selects."""
         role = self._roles.get(key)
         if role is None or not role.get("aggregationRule"):
             return None

@@ -42,6 +42,7 @@ class RootCaController(Controller):
         self.queue.add(meta.namespace(config_map))
 
     async def reconcile(self, key: str) -> float | None:
+        """Create or repair the ConfigMap that publishes the cluster's root CA certificate in the namespace `key`."""
         namespace = self._namespaces.get(key)
         if namespace is None or meta.status(namespace).get("phase") == "Terminating" or meta.is_deleting(namespace):
             return None

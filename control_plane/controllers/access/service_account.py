@@ -43,6 +43,7 @@ class ServiceAccountController(Controller):
         self._accounts.add_handler(deleted=lambda account: self.queue.add(meta.namespace(account)))
 
     async def reconcile(self, key: str) -> float | None:
+        """Create the `default` ServiceAccount in the namespace `key` if it is missing."""
         namespace = self._namespaces.get(key)
         if namespace is None or meta.status(namespace).get("phase") == "Terminating" or meta.is_deleting(namespace):
             return None
@@ -84,6 +85,7 @@ class TokenController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of token Secrets that are reconciled concurrently."""
         return self.config.concurrent_serviceaccount_token_syncs
 
     def _secret_changed(self, secret: JsonObject) -> None:
@@ -95,6 +97,7 @@ class TokenController(Controller):
             self.enqueue(secret)
 
     async def reconcile(self, key: str) -> float | None:
+        """Fill in a service account token Secret, or delete it if its ServiceAccount no longer exists."""
         secret = self._secrets.get(key)
         owners = index_by_service_account(secret) if secret is not None else []
         if secret is None or not owners or meta.is_deleting(secret):

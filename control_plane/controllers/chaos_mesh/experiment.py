@@ -36,6 +36,8 @@ def _experiment_keys(fault: JsonObject) -> list[str]:
 
 
 class ExperimentController(Controller):
+    """The controller that runs Chaos Mesh experiments by translating them into Argosy's PodFault objects."""
+
     name = "chaos-mesh-experiment-controller"
     event_source = "chaos-mesh"
     watches = (*EXPERIMENTS.values(), *CRDS.values(), POD_FAULTS, PODS, NODES, SERVICES)
@@ -51,13 +53,16 @@ class ExperimentController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of experiments that are reconciled concurrently."""
         return 4
 
     def enqueue(self, obj: JsonObject) -> None:
+        """Enqueue a Chaos Mesh experiment or, if `obj` is a PodFault, the experiment that it belongs to."""
         for key in _experiment_keys(obj) if obj["kind"] == "PodFault" else [f"{obj['kind']}/{meta.key(obj)}"]:
             self.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
+        """Sync a Chaos Mesh experiment with its PodFaults, and delete any that were left by a deleted experiment."""
         if self.is_behind(key):
             return CACHE_LAG_S
         kind, _, name = key.partition("/")

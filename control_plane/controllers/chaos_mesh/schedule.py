@@ -19,6 +19,8 @@ from argosy.objects.types import JsonObject
 
 
 class ScheduleController(Controller):
+    """The controller that creates Chaos Mesh experiments at the times that a Schedule object specifies."""
+
     name = "chaos-mesh-schedule-controller"
     event_source = "chaos-mesh"
     watches = (SCHEDULES, CRDS[api.SCHEDULE], *EXPERIMENTS.values())
@@ -32,6 +34,7 @@ class ScheduleController(Controller):
             self.enqueue_changes(self.informer(resource))
 
     def enqueue(self, obj: JsonObject) -> None:
+        """Enqueue a Chaos Mesh Schedule or, if `obj` is an experiment, the Schedule that controls it."""
         owner = meta.controller_of(obj) or {}
         if obj["kind"] == api.SCHEDULE:
             super().enqueue(obj)
@@ -39,6 +42,9 @@ class ScheduleController(Controller):
             self.queue.add(f"{meta.namespace(obj)}/{owner['name']}")
 
     async def reconcile(self, key: str) -> float | None:
+        """Start a Chaos Mesh Schedule's experiment if one is due. Return the seconds until the next reconcile, or
+        None.
+        """
         if self.is_behind(key):
             return CACHE_LAG_S
         schedule, crd = (

@@ -27,6 +27,7 @@ MAX_COLLISIONS: Final = 100
 
 
 def sort_keys_recursively(value: Any) -> Any:
+    """Return a copy of a JSON value in which the keys of every object are sorted."""
     if isinstance(value, dict):
         return {key: sort_keys_recursively(value[key]) for key in sorted(value)}
     if isinstance(value, list):
@@ -42,6 +43,7 @@ def build_revision_data(owner: JsonObject) -> JsonObject:
 
 
 def revision_template(revision: JsonObject) -> JsonObject:
+    """Return the pod template that is stored in a ControllerRevision, without its `$patch` directive."""
     template = ((revision.get("data") or {}).get("spec") or {}).get("template") or {}
     return {key: value for key, value in template.items() if key != "$patch"}
 
@@ -52,6 +54,7 @@ def apply_revision(owner: JsonObject, revision: JsonObject) -> JsonObject:
 
 
 def get_revision_number(revision: JsonObject) -> int:
+    """Return a ControllerRevision's `revision` field, or 0 if it is unset."""
     value = revision.get("revision")
     return value if isinstance(value, int) else 0
 
@@ -69,6 +72,7 @@ def sort_revisions(revisions: Iterable[JsonObject]) -> list[JsonObject]:
 
 
 def next_revision_number(revisions: Sequence[JsonObject]) -> int:
+    """Return one more than the highest revision number of these ControllerRevisions."""
     return max((get_revision_number(each) for each in revisions), default=0) + 1
 
 
@@ -150,6 +154,9 @@ class RevisionWriter:
         return found, ordered, collisions
 
     async def set_revision_number(self, revision: JsonObject, new: int) -> JsonObject:
+        """Set a ControllerRevision's number to `new`, provided that the object has not changed, and return the
+        updated object.
+        """
         change = {
             "metadata": {"uid": meta.uid(revision), "resourceVersion": meta.resource_version(revision)},
             "revision": new,
@@ -176,4 +183,5 @@ class RevisionWriter:
         )
 
     async def delete(self, revision: JsonObject) -> None:
+        """Delete the ControllerRevision, unless another object has since taken its name."""
         await delete_with_uid_check(self._writer, revision)

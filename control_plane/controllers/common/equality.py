@@ -16,6 +16,7 @@ def strip_empty_values(value: object) -> object:
 
 
 def semantically_equal(a: object, b: object) -> bool:
+    """Return whether two JSON values are equal when empty values are treated as absent."""
     return a == b or strip_empty_values(a) == strip_empty_values(b)
 
 

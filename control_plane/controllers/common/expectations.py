@@ -24,6 +24,12 @@ class _Expectation:
 
 
 class Expectations:
+    """Tracks the creations and deletions that a controller has requested but not yet seen in its informer cache.
+
+    A controller waits for them before it acts on the same object again, so that a stale cache does not cause
+    duplicates.
+    """
+
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._open: dict[str, _Expectation] = {}
@@ -47,6 +53,9 @@ class Expectations:
             expectation.deletions.pop(name, None)
 
     def is_satisfied(self, key: str) -> bool:
+        """Return whether all creations and deletions expected for `key` were observed, or the wait for them has timed
+        out.
+        """
         expectation = self._open.get(key)
         if expectation is None:
             return True
@@ -55,4 +64,5 @@ class Expectations:
         return self._clock.monotonic() - expectation.since_s > EXPECTATIONS_TIMEOUT_S
 
     def forget(self, key: str) -> None:
+        """Drop the creations and deletions that are still expected for `key`."""
         self._open.pop(key, None)

@@ -34,6 +34,7 @@ class PodEventHandlers:
         self._enqueue = enqueue
 
     def register(self, pods: Informer) -> None:
+        """Subscribe these handlers to the pod informer's add, update and delete events."""
         pods.add_handler(added=self._added, updated=self._updated, deleted=self._deleted)
 
     def _owner(self, pod: JsonObject) -> JsonObject | None:

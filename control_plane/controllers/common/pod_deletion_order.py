@@ -35,6 +35,7 @@ def max_restart_counts(pod: JsonObject) -> tuple[int, int]:
 
 
 def deletion_cost(pod: JsonObject) -> int:
+    """Return the value of the pod's `pod-deletion-cost` annotation, or 0 if it is missing or invalid."""
     try:
         return int(meta.annotations(pod).get(DELETION_COST_ANNOTATION, "0"))
     except ValueError:

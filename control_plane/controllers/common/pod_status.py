@@ -15,10 +15,12 @@ from argosy.objects.types import JsonObject
 
 
 def phase(pod: JsonObject) -> str:
+    """Return the pod's `status.phase`, which defaults to Pending."""
     return str(meta.status(pod).get("phase", "Pending"))
 
 
 def is_terminal(pod: JsonObject) -> bool:
+    """Return whether the pod's phase is Succeeded or Failed."""
     return phase(pod) in ("Succeeded", "Failed")
 
 
@@ -33,6 +35,7 @@ def is_active(pod: JsonObject) -> bool:
 
 
 def is_ready(pod: JsonObject) -> bool:
+    """Return whether the pod's Ready condition is True."""
     return conditions.is_true(pod, "Ready")
 
 

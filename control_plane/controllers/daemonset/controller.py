@@ -69,10 +69,13 @@ class FailedPodBackoff:
         self._backoffs[owner][node] = longer_s, now_s
 
     def forget(self, owner: str) -> None:
+        """Drop the backoff that delays replacing the failed pods of the DaemonSet `owner`."""
         self._backoffs.pop(owner, None)
 
 
 class DaemonSetController(Controller):
+    """The controller that keeps one pod of each DaemonSet on every eligible node, and rolls out template changes."""
+
     name = "daemonset-controller"
     watches = (DAEMON_SETS, PODS, NODES, CONTROLLER_REVISIONS)
     writes = (DAEMON_SETS, PODS, CONTROLLER_REVISIONS)
@@ -97,6 +100,7 @@ class DaemonSetController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of DaemonSets that are reconciled concurrently."""
         return self.config.concurrent_daemonset_syncs
 
     # Event handlers.
@@ -121,6 +125,7 @@ class DaemonSetController(Controller):
     # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
+        """Create and delete a DaemonSet's pods so that each eligible node has one, and advance any rolling update."""
         daemon_set = self._sets.get(key)
         if daemon_set is None:
             self.expectations.forget(key)

@@ -23,6 +23,8 @@ PodsByNode = Mapping[str, Sequence[JsonObject]]
 
 @dataclass
 class DaemonSetPlan:
+    """The pods that one sync of a DaemonSet should create and delete."""
+
     nodes_needing_pod: list[str] = field(default_factory=list)
     """The names of the nodes to create a pod on."""
     pods_to_delete: list[JsonObject] = field(default_factory=list)
@@ -33,10 +35,12 @@ class DaemonSetPlan:
 
 
 def max_surge(daemon_set: JsonObject, nodes: int) -> int:
+    """Return the DaemonSet's `maxSurge` as a number of pods. A percentage is relative to the count `nodes`."""
     return _step(daemon_set, "maxSurge", nodes)
 
 
 def max_unavailable(daemon_set: JsonObject, nodes: int) -> int:
+    """Return the DaemonSet's `maxUnavailable` as a number of pods. A percentage is relative to the count `nodes`."""
     return _step(daemon_set, "maxUnavailable", nodes)
 
 

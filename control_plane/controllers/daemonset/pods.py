@@ -51,6 +51,9 @@ def daemon_tolerations(spec: JsonObject) -> list[JsonObject]:
 
 
 def node_eligibility(daemon_set: JsonObject, node: JsonObject) -> NodeEligibility:
+    """Return whether the DaemonSet should start a pod on the node, and whether an existing pod may keep running
+    there.
+    """
     template = meta.spec(daemon_set).get("template") or {}
     spec = template.get("spec") or {}
     name = meta.name(node)
@@ -143,5 +146,6 @@ def is_updated(pod: JsonObject, hash_: str) -> bool:
 
 
 def is_available(daemon_set: JsonObject, pod: JsonObject, now: float) -> bool:
+    """Return whether the pod has been ready for at least the DaemonSet's `minReadySeconds`."""
     min_ready_s = int(meta.spec(daemon_set).get("minReadySeconds", 0))
     return pod_status.seconds_until_available(pod, min_ready_s, now) == 0

@@ -42,6 +42,8 @@ from argosy.objects.types import JsonObject
 
 
 class DeploymentController(Controller):
+    """The controller that rolls out Deployments by creating and scaling their ReplicaSets."""
+
     name = "deployment-controller"
     watches = (DEPLOYMENTS, REPLICA_SETS, PODS)
     writes = (DEPLOYMENTS, REPLICA_SETS)
@@ -61,6 +63,7 @@ class DeploymentController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of Deployments that are reconciled concurrently."""
         return self.config.concurrent_deployment_syncs
 
     # Event handlers.
@@ -101,6 +104,7 @@ class DeploymentController(Controller):
     # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
+        """Take the next step of a Deployment's rollout, rollback or scaling, and update its status."""
         behind, deployment = self.is_behind(key), self._deployments.get(key)
         if behind or deployment is None:
             return None

@@ -33,6 +33,8 @@ MAX_HISTORY_CHARS = 2000
 
 
 class ScaleStep(NamedTuple):
+    """A ReplicaSet and the replica count to scale it to."""
+
     replica_set: JsonObject
     replicas: int
 
@@ -46,10 +48,12 @@ def total_desired_replicas(sets: Sequence[JsonObject]) -> int:
 
 
 def sum_status_field(sets: Sequence[JsonObject], field: str) -> int:
+    """Return the sum of an integer status field, such as `readyReplicas`, over the ReplicaSets."""
     return sum(int(meta.status(each).get(field, 0)) for each in sets)
 
 
 def int_annotation(replica_set: JsonObject, annotation: str) -> int | None:
+    """Return the value of a ReplicaSet's annotation as an integer, or None if it is missing or not an integer."""
     try:
         return int(meta.annotations(replica_set)[annotation])
     except (KeyError, ValueError):
@@ -57,6 +61,9 @@ def int_annotation(replica_set: JsonObject, annotation: str) -> int | None:
 
 
 def revision_number(obj: JsonObject) -> int:
+    """Return the revision annotation of a Deployment or ReplicaSet as an integer, or 0 if it is missing or
+    invalid.
+    """
     return int_annotation(obj, REVISION_ANNOTATION) or 0
 
 

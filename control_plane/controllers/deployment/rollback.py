@@ -23,6 +23,7 @@ class RollbackPlan(NamedTuple):
 
     @property
     def is_successful(self) -> bool:
+        """Whether the Deployment is rolled back to the requested revision."""
         return self.reason == "DeploymentRollback"
 
 

@@ -21,11 +21,13 @@ REASON_PAUSED: Final = "DeploymentPaused"
 
 
 def progress_deadline_s(deployment: JsonObject) -> int | None:
+    """Return the Deployment's `progressDeadlineSeconds`, or None if it has no deadline."""
     value = meta.spec(deployment).get("progressDeadlineSeconds")
     return None if value is None or int(value) == NO_DEADLINE else int(value)
 
 
 def new_condition(type_: str, status: bool | str, reason: str, message: str, now: float) -> JsonObject:
+    """Build a Deployment condition whose transition and update times are both `now`."""
     time = rfc3339(now)
     return {**conditions.new_condition(type_, status, time, reason, message), "lastUpdateTime": time}
 
@@ -162,6 +164,7 @@ def _deadline_at(deployment: JsonObject, status: JsonObject) -> float | None:
 
 
 def is_timed_out(deployment: JsonObject, status: JsonObject, now: float) -> bool:
+    """Return whether the Deployment's rollout has exceeded its progress deadline, judging by `status`."""
     current = _find(status.get("conditions") or [], "Progressing")
     if current is not None and current.get("reason") == REASON_TIMED_OUT:
         return True
@@ -194,4 +197,5 @@ def paused_condition(deployment: JsonObject, now: float) -> JsonObject | None:
 
 
 def is_rolled_out(deployment: JsonObject) -> bool:
+    """Return whether the Deployment's current status shows that its rollout is complete."""
     return is_complete(deployment, meta.status(deployment))

@@ -32,4 +32,5 @@ def surge_and_unavailable(deployment: JsonObject) -> tuple[int, int]:
 
 
 def min_available(deployment: JsonObject) -> int:
+    """Return the Deployment's desired replicas minus `maxUnavailable`, or 0 if it does not use rolling updates."""
     return desired_replicas(deployment) - surge_and_unavailable(deployment)[1] if is_rolling_update(deployment) else 0

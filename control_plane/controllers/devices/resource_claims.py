@@ -66,6 +66,8 @@ def _owning_pod(claim: JsonObject) -> JsonObject | None:
 
 
 class ResourceClaimController(Controller):
+    """The controller that creates ResourceClaims for pods from templates, and releases claims whose pods are done."""
+
     name = "resourceclaim-controller"
     event_source = "resource_claim"
     watches = (PODS, RESOURCE_CLAIMS, RESOURCE_CLAIM_TEMPLATES)
@@ -82,6 +84,7 @@ class ResourceClaimController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of pods and ResourceClaims that are reconciled concurrently."""
         return 8
 
     def _pod_put(self, pod: JsonObject) -> None:
@@ -120,6 +123,9 @@ class ResourceClaimController(Controller):
             self._pod_put(pod)
 
     async def reconcile(self, key: str) -> float | None:
+        """Create a pod's ResourceClaims or clean up a ResourceClaim, depending on whether `key` starts with `pod:` or
+        `claim:`.
+        """
         sort, _, own = key.partition(":")
         if self.is_behind(key):
             return 0.1

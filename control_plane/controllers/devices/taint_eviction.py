@@ -54,6 +54,8 @@ def eviction_time(taint: JsonObject, tolerations: Iterable[JsonObject]) -> float
 
 
 class DeviceTaintEvictionController(Controller):
+    """The controller that evicts pods whose allocated devices have a NoExecute taint that is not tolerated."""
+
     name = "device-taint-eviction-controller"
     watches = (PODS, RESOURCE_CLAIMS, RESOURCE_SLICES)
     writes = (PODS,)
@@ -73,6 +75,7 @@ class DeviceTaintEvictionController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of pods that are reconciled concurrently."""
         return 8
 
     def _pod_put(self, pod: JsonObject) -> None:
@@ -94,6 +97,9 @@ class DeviceTaintEvictionController(Controller):
             self._pod_put(pod)
 
     async def reconcile(self, key: str) -> float | None:
+        """Delete the pod if a device taint requires its eviction now. If the eviction is due later, return the
+        seconds until then.
+        """
         pod, was_waiting = self._pods.get(key), key in self._waiting
         self._waiting.discard(key)
         if pod is None or not meta.spec(pod).get("nodeName") or meta.is_deleting(pod) or pod_status.is_terminal(pod):

@@ -44,6 +44,8 @@ KUBELET_TERMINATION_REASON: Final = "TerminationByKubelet"
 
 
 class DisruptionController(Controller):
+    """The controller that computes how many disruptions each PodDisruptionBudget currently allows."""
+
     name = "disruption-controller"
     event_source = "controllermanager"
     watches = (POD_DISRUPTION_BUDGETS, PODS, REPLICA_SETS, DEPLOYMENTS, STATEFUL_SETS, REPLICATION_CONTROLLERS)
@@ -71,6 +73,7 @@ class DisruptionController(Controller):
             owners.add_handler(updated=self._scaled)
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background task that clears stale DisruptionTarget conditions from pods."""
         return (lambda: run_workers(self._stale, self._clear_stale, count=1, name=f"{self.name} stale"),)
 
     # Stale DisruptionTarget conditions.
@@ -122,6 +125,9 @@ class DisruptionController(Controller):
                 self.enqueue(pdb)
 
     async def reconcile(self, key: str) -> float | None:
+        """Count a PodDisruptionBudget's expected and healthy pods, and write the allowed disruptions to its
+        status.
+        """
         pdb = self._pdbs.get(key)
         if pdb is None or meta.is_deleting(pdb):
             return None

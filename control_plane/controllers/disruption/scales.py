@@ -22,6 +22,8 @@ class ScaleError(Exception):
 
 
 class ScaleReader:
+    """Reads the desired replica count of a pod's owner from the owner's scale subresource."""
+
     def __init__(self, client: Client) -> None:
         self._client = client
         self._known: dict[tuple[str, str], ApiResource] = {}

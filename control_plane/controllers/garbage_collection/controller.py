@@ -44,6 +44,8 @@ CACHE_SYNC_TIMEOUT_S: Final = 30.0
 
 
 class GarbageCollector(Controller):
+    """The controller that deletes objects whose owners are gone, and carries out foreground and orphan deletion."""
+
     name = "garbage-collector-controller"
     watches = ()
     """The resources watched from the start: none, because `_discover` adds a metadata informer for each resource."""
@@ -68,6 +70,7 @@ class GarbageCollector(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of objects that the garbage collector processes concurrently."""
         return self.config.concurrent_gc_syncs
 
     async def run(self) -> None:
@@ -87,6 +90,7 @@ class GarbageCollector(Controller):
         await super().run()
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background task that discovers new API resources to watch."""
         return (self._discovery_loop,)
 
     def _api_changed(self, _definition: JsonObject) -> None:
@@ -188,6 +192,7 @@ class GarbageCollector(Controller):
             self._absent.popitem(last=False)
 
     async def reconcile(self, key: str) -> float | None:
+        """Delete an object if it is garbage, or orphan its dependents. `key` has the form `action/UID`."""
         action, _, uid = key.partition("/")
         node = self.graph.get(uid)
         if node is None:

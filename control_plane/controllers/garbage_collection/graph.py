@@ -34,6 +34,8 @@ class ObjectIdentity:
 
 @dataclass
 class GraphNode:
+    """One API object in the garbage collector's ownership graph, with its owners, dependents and deletion state."""
+
     identity: ObjectIdentity
     """The object's identity. For an owner known only from a reference, it comes from that reference and may be wrong.
     """
@@ -59,6 +61,8 @@ def blocks_owner_deletion(node: GraphNode, owner_uid: str) -> bool:
 
 
 class OwnershipGraph:
+    """The garbage collector's graph of API objects, keyed by UID and linked by their owner references."""
+
     def __init__(self) -> None:
         self._nodes: dict[str, GraphNode] = {}
 
@@ -66,9 +70,11 @@ class OwnershipGraph:
         return len(self._nodes)
 
     def get(self, uid: str) -> GraphNode | None:
+        """Return the graph node of the object with this UID, or None if it is unknown."""
         return self._nodes.get(uid)
 
     def dependents(self, uid: str) -> list[GraphNode]:
+        """Return the graph nodes of the objects that name this UID as an owner."""
         node = self._nodes.get(uid)
         if node is None:
             return []

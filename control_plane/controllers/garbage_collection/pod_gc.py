@@ -28,14 +28,20 @@ QUEUE_KEY: Final = "round"
 
 
 def index_terminated(pod: JsonObject) -> list[str]:
+    """Return the informer index keys for a pod: one empty key if it has succeeded or failed, and otherwise none."""
     return [""] if pod_status.is_terminal(pod) else []
 
 
 def index_unscheduled_terminating(pod: JsonObject) -> list[str]:
+    """Return the informer index keys for a pod: one empty key if it is terminating and has no node, and otherwise
+    none.
+    """
     return [""] if meta.is_deleting(pod) and not meta.spec(pod).get("nodeName") else []
 
 
 class PodGarbageCollector(Controller):
+    """The controller that deletes excess finished pods, and pods that no kubelet will ever clean up."""
+
     name = "pod-garbage-collector-controller"
     watches = (PODS, NODES)
     writes = (PODS,)
@@ -51,6 +57,7 @@ class PodGarbageCollector(Controller):
         self.queue.add(QUEUE_KEY)
 
     async def reconcile(self, key: str) -> float | None:
+        """Run one round of pod garbage collection for the whole cluster, and return the seconds until the next."""
         for collect in (self._terminated, self._out_of_service, self._orphaned, self._unscheduled):
             try:
                 await collect()

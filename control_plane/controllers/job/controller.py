@@ -63,12 +63,15 @@ class PodCounts:
     terminating: int
 
     def record_deletions(self, pods: Sequence[JsonObject]) -> None:
+        """Update the counts so that these deleted pods are terminating and no longer active or ready."""
         self.active -= len(pods)
         self.terminating += len(pods)
         self.ready -= sum(pod_status.is_ready(pod) for pod in pods)
 
 
 class JobController(Controller):
+    """The controller that runs each Job's pods until the Job completes or fails."""
+
     name = "job-controller"
     watches = (JOBS, PODS)
     writes = (JOBS, PODS)
@@ -93,9 +96,11 @@ class JobController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of Jobs that are reconciled concurrently."""
         return self.config.concurrent_job_syncs
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background task that removes the tracking finalizer from pods that no Job will count."""
         return (lambda: run_workers(self._orphans, self._release_orphan, count=1, name=f"{self.name} orphans"),)
 
     # Event handlers.
@@ -216,6 +221,7 @@ class JobController(Controller):
     # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
+        """Count a Job's finished pods, create or delete pods as needed, and update the Job's status."""
         job = self._jobs.get(key)
         if job is None:
             self._forget(key)

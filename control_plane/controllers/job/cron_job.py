@@ -38,6 +38,8 @@ TZ_UNSUPPORTED_MESSAGE: Final = (
 
 
 class CronJobController(Controller):
+    """The controller that creates Jobs on each CronJob's schedule and deletes old ones."""
+
     name = "cronjob-controller"
     watches = (CRON_JOBS, JOBS)
     writes = (CRON_JOBS, JOBS)
@@ -52,6 +54,7 @@ class CronJobController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of CronJobs that are reconciled concurrently."""
         return self.config.concurrent_cron_job_syncs
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
@@ -84,6 +87,7 @@ class CronJobController(Controller):
         self._job_changed(new)
 
     async def reconcile(self, key: str) -> float | None:
+        """Delete a CronJob's old Jobs, start a new one if it is due, and update the CronJob's status."""
         cron_job = self._cron_jobs.get(key)
         if cron_job is None or self.is_behind(key):
             return None
@@ -269,6 +273,8 @@ class JobReplaceError(Exception):
 
 @dataclass(frozen=True)
 class ScheduledRun:
+    """A CronJob's most recent scheduled time, and whether too many scheduled times were missed."""
+
     at_s: float | None
     """The most recent scheduled time in Unix seconds, or None if none has passed yet."""
     has_too_many_missed: bool
@@ -293,15 +299,20 @@ def find_latest_run(schedule: Schedule, since_s: float, now: float) -> Scheduled
 
 
 def seconds_until_next_run(schedule: Schedule, now: float) -> float | None:
+    """Return the seconds until the schedule's next time, plus a small margin, or None if there is no next time."""
     at = schedule.next_time(now)
     return None if at is None else at + REQUEUE_MARGIN_S - now
 
 
 def job_name(cron_job: JsonObject, at_s: float) -> str:
+    """Return the name of the Job for the scheduled time `at_s`: the CronJob's name followed by that time in Unix
+    minutes.
+    """
     return f"{meta.name(cron_job)}-{int(at_s) // 60}"
 
 
 def new_job(cron_job: JsonObject, at_s: float) -> JsonObject:
+    """Build the Job for the CronJob's run that is scheduled at the Unix time `at_s`."""
     spec = meta.spec(cron_job)
     template = spec.get("jobTemplate") or {}
     source = template.get("metadata") or {}

@@ -32,6 +32,7 @@ def is_suspended(job: JsonObject) -> bool:
 
 
 def is_finished(job: JsonObject) -> bool:
+    """Return whether the Job's Complete or Failed condition is True."""
     return conditions.is_true(job, "Complete") or conditions.is_true(job, "Failed")
 
 
@@ -42,10 +43,14 @@ def replaces_only_failed_pods(job: JsonObject) -> bool:
 
 
 def has_tracking_finalizer(pod: JsonObject) -> bool:
+    """Return whether the pod still has the finalizer that keeps it until its Job has counted it."""
     return TRACKING_FINALIZER in meta.finalizers(pod)
 
 
 def completion_index(pod: JsonObject) -> int | None:
+    """Return the completion index from the annotation of an Indexed Job's pod, or None if it is missing or
+    invalid.
+    """
     text = meta.annotations(pod).get(COMPLETION_INDEX_KEY, "")
     return int(text) if text.isascii() and text.isdigit() and len(text) <= 10 else None
 

@@ -37,10 +37,12 @@ class JobOutcome:
 
     @property
     def is_success(self) -> bool:
+        """Whether the Job has met its success criteria, as opposed to having failed."""
         return self.type == "SuccessCriteriaMet"
 
     @property
     def final_condition_type(self) -> str:
+        """The type of the condition that finishes the Job, which is Complete or Failed."""
         return "Complete" if self.is_success else "Failed"
 
 
@@ -121,19 +123,25 @@ class JobSyncState:
 
     @property
     def is_indexed(self) -> bool:
+        """Whether the Job's `completionMode` is Indexed."""
         return job_pods.is_indexed(self.job)
 
     @property
     def has_per_index_backoff(self) -> bool:
+        """Whether the Job is Indexed and sets `backoffLimitPerIndex`."""
         return self.is_indexed and meta.spec(self.job).get("backoffLimitPerIndex") is not None
 
     @property
     def completions(self) -> int | None:
+        """The Job's `spec.completions`, or None if it is unset."""
         value = meta.spec(self.job).get("completions")
         return None if value is None else int(value)
 
     @property
     def uncounted_pods(self) -> JsonObject:
+        """The Job's `status.uncountedTerminatedPods`, which lists the UIDs of finished pods that are not in its
+        counters yet.
+        """
         uncounted_uids: JsonObject = self.status["uncountedTerminatedPods"]
         return uncounted_uids
 

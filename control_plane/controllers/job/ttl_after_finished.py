@@ -14,6 +14,8 @@ from argosy.objects.types import JsonObject
 
 
 class TtlAfterFinishedController(Controller):
+    """The controller that deletes finished Jobs once their `ttlSecondsAfterFinished` has passed."""
+
     name = "ttl-after-finished-controller"
     watches = (JOBS,)
     writes = (JOBS,)
@@ -25,6 +27,7 @@ class TtlAfterFinishedController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of Jobs that are reconciled concurrently."""
         return self.config.concurrent_ttl_after_finished_syncs
 
     def _changed(self, job: JsonObject) -> None:
@@ -32,6 +35,7 @@ class TtlAfterFinishedController(Controller):
             self.enqueue(job)
 
     async def reconcile(self, key: str) -> float | None:
+        """Delete a finished Job whose TTL has expired. If it expires later, return the seconds until then."""
         job = self._jobs.get(key)
         at = None if job is None else expiry_time(job)
         if job is None or at is None:

@@ -22,6 +22,10 @@ LOCAL_NODE_INDEX: Final = "local-node"
 
 
 class LocalSnapshotContentController(Controller):
+    """The controller for the VolumeSnapshotContents of local-path volumes. It also annotates the nodes that hold
+    snapshots.
+    """
+
     name = "local-path-snapshots"
     event_source = storage.LOCAL_PATH_PROVISIONER
     watches = (SNAPSHOT_CONTENTS, NODES)
@@ -56,6 +60,9 @@ class LocalSnapshotContentController(Controller):
         return is_marked != self._contents.is_indexed(LOCAL_NODE_INDEX, meta.name(node))
 
     async def reconcile(self, key: str) -> float | None:
+        """Sync a local-path VolumeSnapshotContent or, for a node's key, correct the annotation that says it holds
+        snapshots.
+        """
         if key.startswith(NODE_KEY_PREFIX):
             node = self._nodes.get(key.removeprefix(NODE_KEY_PREFIX))
             if node is not None and self._is_marked_wrongly(node):

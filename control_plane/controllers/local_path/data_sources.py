@@ -59,10 +59,14 @@ class DataSourceController(Controller):
             self.enqueue_pvcs_of_source(key)
 
     def is_local_path_pvc(self, claim: JsonObject) -> bool:
+        """Return whether the PVC's StorageClass uses the local-path provisioner and the PVC is not being deleted."""
         class_ = self.informer(STORAGE_CLASSES).get(storage.pvc_class_name(claim)) or {}
         return class_.get("provisioner") == storage.LOCAL_PATH_PROVISIONER and not meta.is_deleting(claim)
 
     async def reconcile(self, key: str) -> float | None:
+        """Annotate a local-path PVC with the data to copy and the node that holds it. Remove the copy annotation
+        afterwards.
+        """
         claim = self._claims.get(key)
         if claim is None or not self.is_local_path_pvc(claim):
             return None
@@ -90,6 +94,9 @@ class DataSourceController(Controller):
         await self.writer(PERSISTENT_VOLUME_CLAIMS).update(changed)
 
     def report_failure(self, claim: JsonObject, source: str, reason: str) -> None:
+        """Record a ProvisioningFailed event on the PVC, saying why its data source with the key `source` cannot be
+        used.
+        """
         message = (
             f'failed to provision volume with StorageClass "{storage.pvc_class_name(claim)}": error getting handle '
             "for "
@@ -104,6 +111,8 @@ def _is_copied(claim: JsonObject) -> bool:
 
 
 class LocalPathCloneController(DataSourceController):
+    """The controller that prepares local-path PVCs to be cloned from the PVC that their data source names."""
+
     name = "local-path-clones"
     watches = (PERSISTENT_VOLUME_CLAIMS, STORAGE_CLASSES, PERSISTENT_VOLUMES)
     source_kind = snapshots.PVC_SOURCE_KIND
@@ -124,6 +133,9 @@ class LocalPathCloneController(DataSourceController):
         self.enqueue_pvcs_of_source(storage.bound_pvc_key(volume))
 
     def locate_source(self, key: str, claim: JsonObject) -> tuple[str, str]:
+        """Return the (node name, PV name) of the source PVC `key`. Raises SourceUnavailableError if `claim` cannot
+        clone it.
+        """
         source, name = self._claims.get(key), meta.split_key(key)[1]
         if source is None:
             raise SourceUnavailableError(f'persistentvolumeclaims "{name}" not found')
@@ -144,6 +156,7 @@ class LocalPathCloneController(DataSourceController):
         return storage.local_path_node(volume), meta.name(volume)
 
     async def protect_source(self, key: str) -> None:
+        """Add a finalizer to the source PVC `key`, so that it is not deleted while it is being cloned."""
         source = self._claims.get(key) or {}
         await update_finalizers(self.writer(PERSISTENT_VOLUME_CLAIMS), source, add=[snapshots.CLONING_FINALIZER])
 
@@ -180,6 +193,7 @@ class DisabledRestoreController(DataSourceController):
     source_kind = snapshots.SNAPSHOT_SOURCE_KIND
 
     def locate_source(self, key: str, claim: JsonObject) -> tuple[str, str]:
+        """Raise SourceUnavailableError, because local-path snapshots are not enabled in the cluster."""
         raise SourceUnavailableError(
             "local-path snapshots are not enabled in this cluster; enable them with `argosy addons add snapshots`"
         )

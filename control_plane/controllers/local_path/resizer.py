@@ -19,6 +19,7 @@ RESIZING: Final = "Resizing"
 
 
 def needs_expansion(claim: JsonObject) -> bool:
+    """Return whether the PVC is bound and requests more storage than its current capacity."""
     status = meta.status(claim)
     held = (status.get("capacity") or {}).get("storage")
     return (
@@ -29,6 +30,8 @@ def needs_expansion(claim: JsonObject) -> bool:
 
 
 class LocalPathResizer(Controller):
+    """The controller that expands local-path volumes by raising the capacity recorded in the PV and the PVC."""
+
     name = "local-path-resizer"
     event_source = storage.LOCAL_PATH_PROVISIONER
     watches = (PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES)
@@ -43,6 +46,7 @@ class LocalPathResizer(Controller):
             self.enqueue(claim)
 
     async def reconcile(self, key: str) -> float | None:
+        """Raise the capacity of a local-path PVC and its PV to the size that the PVC requests."""
         claim = self.informer(PERSISTENT_VOLUME_CLAIMS).get(key)
         if claim is None or not needs_expansion(claim):
             return None

@@ -30,6 +30,10 @@ class LocalPathRestoreController(DataSourceController):
         )
 
     def locate_source(self, key: str, claim: JsonObject) -> tuple[str, str]:
+        """Return the (node name, VolumeSnapshotContent name) of the VolumeSnapshot `key`.
+
+        Raises SourceUnavailableError if the PVC `claim` cannot be restored from it.
+        """
         snapshot, name = self.informer(SNAPSHOTS).get(key), meta.split_key(key)[1]
         if snapshot is None:
             raise SourceUnavailableError(f'volumesnapshots.{snapshots.GROUP} "{name}" not found')

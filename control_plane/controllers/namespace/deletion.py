@@ -46,6 +46,8 @@ class RemainingContent:
 
 
 class NamespaceController(Controller):
+    """The controller that deletes everything in a terminating namespace and then finalizes the namespace."""
+
     name = "namespace-controller"
     watches = (NAMESPACES, PODS)
     writes = (NAMESPACES,)
@@ -59,6 +61,7 @@ class NamespaceController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of namespaces that are reconciled concurrently."""
         return self.config.concurrent_namespace_syncs
 
     def _changed(self, namespace: JsonObject) -> None:
@@ -72,6 +75,7 @@ class NamespaceController(Controller):
             self._changed(namespace)
 
     async def reconcile(self, key: str) -> float | None:
+        """Delete the objects in a terminating namespace, and remove the namespace's finalizer once none remain."""
         try:
             namespace = await self.reader(NAMESPACES).get(key)
         except ApiError as error:

@@ -47,6 +47,8 @@ log = logs.get("controllers.namespace.resource_quota")
 
 
 class ResourceQuotaController(Controller):
+    """The controller that keeps the usage in each ResourceQuota's status up to date."""
+
     name = "resourcequota-controller"
     watches = (RESOURCE_QUOTAS, DEVICE_CLASSES, *FULL_OBJECT_RESOURCES.values())
     """The resources always watched. A metadata informer is added for any other resource that a quota names."""
@@ -79,9 +81,11 @@ class ResourceQuotaController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of ResourceQuotas that are reconciled concurrently."""
         return self.config.concurrent_resource_quota_syncs
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background tasks, which periodically recount quotas and discover the API resources to count."""
         return (self._resync, self._discovery_loop)
 
     async def _resync(self) -> None:
@@ -189,6 +193,9 @@ class ResourceQuotaController(Controller):
             self.enqueue(found)
 
     async def reconcile(self, key: str) -> float | None:
+        """Recount a ResourceQuota's usage and write it to the status. If a decrease must wait, return the seconds to
+        wait.
+        """
         obj = self.informer(RESOURCE_QUOTAS).get(key)
         if obj is None or meta.is_deleting(obj):
             return None

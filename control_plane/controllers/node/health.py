@@ -67,6 +67,7 @@ class HeartbeatTracker:
         return now > sign.at_s + grace_s
 
     def forget(self, node: JsonObject) -> None:
+        """Drop the recorded heartbeat of a node."""
         self._heartbeats.pop(meta.uid(node), None)
 
     def reset_grace_periods(self) -> None:
@@ -154,12 +155,15 @@ def with_no_execute_taint(current_taints: Sequence[JsonObject], key: str, now: f
 
 
 class ZoneState(Enum):
+    """The health of an availability zone, judged by how many of its nodes are not ready."""
+
     NORMAL = "Normal"
     PARTIAL = "PartialDisruption"
     FULL = "FullDisruption"
 
 
 def zone_key(node: JsonObject) -> str:
+    """Return the node's availability zone as `region:zone`, taken from its topology labels."""
     labels = meta.labels(node)
     return f"{labels.get(REGION_LABEL, '')}:{labels.get(ZONE_LABEL, '')}"
 

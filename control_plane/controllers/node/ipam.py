@@ -45,6 +45,7 @@ class CidrSet:
 
     @property
     def version(self) -> int:
+        """The IP version of the CIDR, which is 4 or 6."""
         return self.network.version
 
     def occupy(self, cidr: Cidr, holder: str) -> str:
@@ -101,6 +102,8 @@ class CidrSet:
 
 
 class NodeIpamController(Controller):
+    """The controller that assigns each node its pod CIDRs from the cluster's CIDRs."""
+
     name = "node-ipam-controller"
     event_source = "cidrAllocator"
     watches = (NODES,)
@@ -168,6 +171,7 @@ class NodeIpamController(Controller):
                     log.error("two nodes have the same podCIDR", cidr=text, node=meta.name(node), other=other)
 
     async def run(self) -> None:
+        """Reserve the pod CIDRs that existing nodes already have, and then run the controller."""
         if self._sets:
             nodes = await self._all_nodes()
             for node in nodes:
@@ -186,6 +190,7 @@ class NodeIpamController(Controller):
         return nodes
 
     async def reconcile(self, key: str) -> float | None:
+        """Assign a pod CIDR of each IP family to a node that has none. Raises RuntimeError if no CIDR is free."""
         node = self._nodes.get(key)
         if node is None or pod_cidrs(node) or meta.is_deleting(node):
             return None
@@ -224,6 +229,7 @@ class NodeIpamController(Controller):
 
 
 def pod_cidrs(node: JsonObject) -> list[str]:
+    """Return the node's `spec.podCIDRs`, falling back to `spec.podCIDR`."""
     spec = meta.spec(node)
     single = spec.get("podCIDR")
     return list(spec.get("podCIDRs") or ([single] if single else []))

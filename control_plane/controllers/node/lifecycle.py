@@ -26,6 +26,8 @@ LEASE_NAMESPACE = "kube-node-lease"
 
 
 class NodeLifecycleController(Controller):
+    """The controller that monitors node heartbeats and taints nodes that are unhealthy or unreachable."""
+
     name = "node-lifecycle-controller"
     event_source = "node-controller"
     watches = (NODES, LEASES, PODS)
@@ -56,6 +58,7 @@ class NodeLifecycleController(Controller):
         return 30
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background tasks, which check node heartbeats and add NoExecute taints at a limited rate."""
         return (self._monitor, self._evict)
 
     def _added(self, node: JsonObject) -> None:
@@ -106,6 +109,10 @@ class NodeLifecycleController(Controller):
     # Reconciling a node's taints and pods.
 
     async def reconcile(self, key: str) -> float | None:
+        """Update a node's taints to match its conditions, and mark its pods as not ready if it is unreachable.
+
+        A node that needs its first NoExecute taint is only queued, so that evictions are rate-limited per zone.
+        """
         node = self._nodes.get(key)
         if node is None:
             return None

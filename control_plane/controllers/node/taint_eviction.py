@@ -17,6 +17,8 @@ from argosy.scheduling import taints
 
 
 class TaintEvictionController(Controller):
+    """The controller that evicts pods from nodes with a NoExecute taint that the pods do not tolerate."""
+
     name = "taint-eviction-controller"
     watches = (NODES, PODS)
     writes = (PODS,)
@@ -35,6 +37,7 @@ class TaintEvictionController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of pods that are reconciled concurrently."""
         return 8
 
     def _node_added(self, node: JsonObject) -> None:
@@ -84,6 +87,9 @@ class TaintEvictionController(Controller):
         return self._nodes.get(name) if name else None
 
     async def reconcile(self, key: str) -> float | None:
+        """Delete the pod if a node taint requires its eviction now. If the eviction is due later, return the seconds
+        until then.
+        """
         pod = self._pods.get(key)
         node = self._node(pod) if pod is not None else None
         if pod is None or node is None or meta.is_deleting(pod) or pod_status.is_terminal(pod):

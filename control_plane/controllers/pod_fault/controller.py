@@ -34,6 +34,10 @@ HEAL_TIMEOUT_S: Final = 30.0
 
 
 class PodFaultController(Controller):
+    """The controller for PodFaults, Argosy's fault injection objects. It selects the target pods and tracks each
+    fault's phase.
+    """
+
     name = "pod-fault-controller"
     watches = (PODS, SERVICES, ENDPOINT_SLICES)
     writes = (PODS, POD_FAULTS)
@@ -52,6 +56,7 @@ class PodFaultController(Controller):
             )
 
     def loops(self) -> tuple[Loop, ...]:
+        """Return the background task that watches PodFaults, whose CRD may not be installed."""
         return (self._faults.run,)
 
     def _changed(self, obj: JsonObject) -> None:
@@ -60,6 +65,7 @@ class PodFaultController(Controller):
                 self.enqueue(fault)
 
     async def reconcile(self, key: str) -> float | None:
+        """Advance a PodFault through its phases, or clean it up if it is being deleted."""
         fault = self._faults.get(key)
         if fault is None:
             return None

@@ -40,6 +40,8 @@ PARALLEL_DELETES: Final = 50
 
 
 class ReplicaSetController(Controller):
+    """The controller that keeps the desired number of pods running for each ReplicaSet."""
+
     name = "replicaset-controller"
     watches: ClassVar[tuple[ResourceName, ...]] = (REPLICA_SETS, PODS)
     writes: ClassVar[tuple[ResourceName, ...]] = (PODS, REPLICA_SETS)
@@ -64,6 +66,7 @@ class ReplicaSetController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of ReplicaSets that are reconciled concurrently."""
         return self.config.concurrent_replicaset_syncs
 
     # Event handlers.
@@ -75,6 +78,7 @@ class ReplicaSetController(Controller):
     # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
+        """Create or delete pods to match a ReplicaSet's replica count, and update its status."""
         if self.is_behind(key):
             return None
         replica_set = self._sets.get(key)
@@ -156,6 +160,8 @@ class ReplicaSetController(Controller):
 
 
 class ReplicationControllerController(ReplicaSetController):
+    """The ReplicaSet controller, adapted to manage ReplicationControllers."""
+
     name = "replicationcontroller-controller"
     event_source = "replication-controller"
     watches = (REPLICATION_CONTROLLERS, PODS)
@@ -165,4 +171,5 @@ class ReplicationControllerController(ReplicaSetController):
 
     @property
     def workers(self) -> int:
+        """The number of ReplicationControllers that are reconciled concurrently."""
         return self.config.concurrent_rc_syncs

@@ -18,6 +18,9 @@ PodWithCount = tuple[JsonObject, int]
 
 
 def count_pods(pods: Iterable[PodWithCount]) -> int:
+    """Return the total number of pods, given pairs of a representative pod and the number of pods that it stands
+    for.
+    """
     return sum(count for _, count in pods)
 
 

@@ -33,6 +33,8 @@ MANAGED_BY_VALUE: Final = "endpoint-controller"
 
 
 class EndpointsController(Controller):
+    """The controller that maintains the legacy Endpoints object of each Service that has a selector."""
+
     name = "endpoints-controller"
     watches = (SERVICES, PODS, ENDPOINTS)
     writes = (ENDPOINTS,)
@@ -56,6 +58,7 @@ class EndpointsController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of Services that are reconciled concurrently."""
         return self.config.concurrent_service_endpoint_syncs
 
     def _service_changed(self, service: JsonObject) -> None:
@@ -68,6 +71,9 @@ class EndpointsController(Controller):
         self.enqueue(service)
 
     async def reconcile(self, key: str) -> float | None:
+        """Make a Service's Endpoints object list the pods that it selects, or delete the object if the Service is
+        gone.
+        """
         if self.is_behind(key):
             return None
         service, current = self._services.get(key), self._endpoints.get(key)

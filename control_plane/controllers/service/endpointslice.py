@@ -46,6 +46,8 @@ def owner_keys(manager: str, versions: Iterable[JsonObject]) -> list[str]:
 
 
 class EndpointSliceController(Controller):
+    """The controller that maintains the EndpointSlices of each Service that has a selector."""
+
     name = "endpointslice-controller"
     event_source = "endpoint-slice-controller"
     watches = (SERVICES, PODS, ENDPOINT_SLICES, NODES)
@@ -78,6 +80,7 @@ class EndpointSliceController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of Services that are reconciled concurrently."""
         return self.config.concurrent_service_endpoint_syncs
 
     def _service_deleted(self, service: JsonObject) -> None:
@@ -103,6 +106,7 @@ class EndpointSliceController(Controller):
                 self.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
+        """Create, update and delete a Service's EndpointSlices so that they list the pods that it selects."""
         service = self._services.get(key)
         if service is None or meta.is_deleting(service):
             return None

@@ -36,6 +36,8 @@ SliceKey = tuple[str, slice_plan.EndpointPorts]
 
 
 class EndpointSliceMirroringController(Controller):
+    """The controller that copies user-managed Endpoints objects into EndpointSlices."""
+
     name = "endpointslice-mirroring-controller"
     event_source = "endpoint-slice-mirroring-controller"
     watches = (ENDPOINTS, ENDPOINT_SLICES, SERVICES)
@@ -55,6 +57,7 @@ class EndpointSliceMirroringController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of Endpoints objects that are mirrored concurrently."""
         return self.config.mirroring_concurrent_service_endpoint_syncs
 
     def _slices_changed(self, *versions: JsonObject) -> None:
@@ -62,6 +65,9 @@ class EndpointSliceMirroringController(Controller):
             self.queue.add(key)
 
     async def reconcile(self, key: str) -> float | None:
+        """Mirror an Endpoints object into EndpointSlices, or delete those slices if it should no longer be
+        mirrored.
+        """
         endpoints, service = self._endpoints.get(key), self._services.get(key)
         existing = [each for each in self._slices.by_index(MIRROR_INDEX, key) if not meta.is_deleting(each)]
         if endpoints is None or service is None or not should_mirror(endpoints, service):

@@ -126,6 +126,9 @@ class ServiceLbController(Controller):
             self.enqueue(service)
 
     async def reconcile(self, key: str) -> float | None:
+        """Assign addresses from the load balancer pool to a LoadBalancer Service, or release them if it no longer
+        needs any.
+        """
         service = self._services.get(key)
         if service is None or self.is_behind(key):
             return None

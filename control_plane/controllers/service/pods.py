@@ -28,6 +28,7 @@ class EndpointPort(NamedTuple):
     app_protocol: str = ""
 
     def as_json(self) -> JsonObject:
+        """Return the port as an entry for the `ports` list of an EndpointSlice or Endpoints object."""
         result: JsonObject = {"name": self.name, "port": self.port, "protocol": self.protocol}
         if self.app_protocol:
             result["appProtocol"] = self.app_protocol
@@ -54,6 +55,7 @@ def index_by_selector(service: JsonObject) -> Iterable[str]:
 
 
 def selects_pod(service: JsonObject, pod: JsonObject) -> bool:
+    """Return whether the Service has a selector that matches the pod's labels."""
     labels = meta.labels(pod)
     wanted = meta.spec(service).get("selector") or {}
     return bool(wanted) and all(labels.get(key) == value for key, value in wanted.items())
@@ -81,6 +83,9 @@ class PodEventHandlers:
         services.add_index(SELECTOR_INDEX, index_by_selector)
 
     def register(self, pods: Informer) -> None:
+        """Index the pod informer by label and subscribe to it, so that pod changes enqueue the Services that select
+        them.
+        """
         pods.add_index(LABEL_INDEX, by_labels)
         pods.add_handler(added=self.enqueue_services, updated=self._updated, deleted=self.enqueue_services)
 
@@ -161,6 +166,7 @@ def _target(item: JsonObject, protocol: str, pod: JsonObject) -> int | None:
 
 
 def target_reference(pod: JsonObject) -> JsonObject:
+    """Return the `targetRef` with which an endpoint refers to the pod."""
     return {"kind": "Pod", "namespace": meta.namespace(pod), "name": meta.name(pod), "uid": meta.uid(pod)}
 
 

@@ -27,6 +27,8 @@ log = logs.get("controllers.service.service_cidr")
 
 
 class ServiceCidrController(Controller):
+    """The controller that marks ServiceCIDRs as ready and blocks their deletion while their addresses are in use."""
+
     name = "service-cidr-controller"
     watches = (SERVICE_CIDRS, IP_ADDRESSES)
     writes = (SERVICE_CIDRS,)
@@ -45,6 +47,7 @@ class ServiceCidrController(Controller):
                 self.enqueue(obj)
 
     async def reconcile(self, key: str) -> float | None:
+        """Add a ServiceCIDR's finalizer and Ready condition or, if it is being deleted, try to finalize it."""
         obj = self.informer(SERVICE_CIDRS).get(key)
         if obj is None:
             return None

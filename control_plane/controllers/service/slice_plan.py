@@ -20,6 +20,8 @@ DesiredEndpoints = Mapping[EndpointPorts, Mapping[str, JsonObject]]
 
 @dataclass
 class SlicePlan:
+    """The EndpointSlices to create, update and delete for one Service."""
+
     to_create: list[JsonObject] = field(default_factory=list)
     """The new slices, with only addressType, endpoints and ports set."""
     to_update: list[JsonObject] = field(default_factory=list)
@@ -37,6 +39,7 @@ class _Draft:
 
 
 def parse_ports(slice_: JsonObject) -> EndpointPorts:
+    """Return the ports of an EndpointSlice as a tuple, with defaults for missing fields."""
     return tuple(
         EndpointPort(
             str(item.get("name") or ""),
@@ -49,6 +52,7 @@ def parse_ports(slice_: JsonObject) -> EndpointPorts:
 
 
 def target_uid(endpoint: JsonObject) -> str:
+    """Return the UID of the pod or other object that an endpoint refers to, or "" if it has none."""
     return str((endpoint.get("targetRef") or {}).get("uid", ""))
 
 

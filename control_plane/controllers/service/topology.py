@@ -60,6 +60,7 @@ class HintEvent:
 
 
 def is_topology_mode_auto(service: JsonObject) -> bool:
+    """Return whether the Service's annotations turn on topology-aware routing."""
     annotations = meta.annotations(service)
     return annotations.get(DEPRECATED_HINTS_ANNOTATION, annotations.get(TOPOLOGY_MODE_ANNOTATION)) in ("Auto", "auto")
 
@@ -158,6 +159,7 @@ class TopologyHintTracker:
         return found + [key for (key, _), endpoints in self._waiting.items() if _fits(ratios, endpoints)]
 
     def forget(self, key: str) -> None:
+        """Drop the topology hint state of the Service with this key."""
         for family in IP_FAMILIES:
             self._hinted.pop((key, family), None)
             self._waiting.pop((key, family), None)

@@ -44,6 +44,7 @@ class TriggerTimeTracker:
         return min(changed, default="")
 
     def forget(self, key: str) -> None:
+        """Drop the change times that were recorded for the Service with this key."""
         self._seen.pop(key, None)
 
 

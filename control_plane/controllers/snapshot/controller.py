@@ -98,6 +98,11 @@ class SnapshotController(Controller):
             self.queue.add(SNAPSHOT_KEY_PREFIX + meta.key(snapshot))
 
     async def reconcile(self, key: str) -> float | None:
+        """Sync the VolumeSnapshot, VolumeSnapshotContent or PVC that `key` names.
+
+        While an upstream snapshot controller holds its Lease, only local-path objects are synced, and the rest are
+        requeued.
+        """
         kind, _, name = key.partition(":")
         informer, sync = {
             SNAPSHOT_KEY_PREFIX: (self._snapshots, self._sync_snapshot),

@@ -36,6 +36,8 @@ from argosy.objects.types import JsonObject
 
 
 class StatefulSetController(Controller):
+    """The controller that manages each StatefulSet's numbered pods and their PVCs."""
+
     name = "statefulset-controller"
     watches = (STATEFUL_SETS, PODS, CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS)
     writes = (STATEFUL_SETS, PODS, CONTROLLER_REVISIONS, PERSISTENT_VOLUME_CLAIMS)
@@ -55,6 +57,7 @@ class StatefulSetController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of StatefulSets that are reconciled concurrently."""
         return self.config.concurrent_statefulset_syncs
 
     # Event handlers.
@@ -96,6 +99,9 @@ class StatefulSetController(Controller):
     # Reconciliation.
 
     async def reconcile(self, key: str) -> float | None:
+        """Create, update and delete a StatefulSet's pods and PVCs, write its status, and trim its revision
+        history.
+        """
         set_ = self._sets.get(key)
         if set_ is None or self.is_behind(key):
             return None

@@ -23,6 +23,8 @@ PvcGetter = Callable[[str], JsonObject | None]
 
 
 class PodAction(Enum):
+    """An operation that the StatefulSet controller can perform on one pod and its PVCs."""
+
     CREATE = "create"
     """Create the pod's PVCs and then the pod."""
     CLAIMS = "claims"
@@ -34,6 +36,8 @@ class PodAction(Enum):
 
 @dataclass(frozen=True)
 class PodStep:
+    """One planned operation of a StatefulSet sync, and the pod that it applies to."""
+
     action: PodAction
     pod: JsonObject
 
@@ -190,6 +194,7 @@ def _for_condemned(
 
 
 def max_unavailable(set_: JsonObject) -> int:
+    """Return how many of the StatefulSet's pods may be unavailable during a rolling update, which is at least 1."""
     rolling = (meta.spec(set_).get("updateStrategy") or {}).get("rollingUpdate") or {}
     value = rolling.get("maxUnavailable")
     return (

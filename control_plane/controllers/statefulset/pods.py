@@ -36,6 +36,7 @@ def pod_ordinal(pod: JsonObject) -> int:
 
 
 def is_member(set_: JsonObject, pod: JsonObject) -> bool:
+    """Return whether the pod's name is the StatefulSet's name followed by an ordinal."""
     return parent_and_ordinal(meta.name(pod))[0] == meta.name(set_)
 
 
@@ -44,19 +45,25 @@ def start_ordinal(set_: JsonObject) -> int:
 
 
 def is_ordinal_in_range(set_: JsonObject, pod: JsonObject) -> bool:
+    """Return whether the pod's ordinal is among those that the StatefulSet's start ordinal and replica count call
+    for.
+    """
     start = start_ordinal(set_)
     return start <= pod_ordinal(pod) < start + desired_replicas(set_)
 
 
 def pod_revision(pod: JsonObject) -> str:
+    """Return the name of the ControllerRevision in the pod's revision label, or "" if it has none."""
     return meta.labels(pod).get(REVISION_LABEL, "")
 
 
 def is_parallel(set_: JsonObject) -> bool:
+    """Return whether the StatefulSet's `podManagementPolicy` is Parallel."""
     return meta.spec(set_).get("podManagementPolicy") == "Parallel"
 
 
 def is_ready(pod: JsonObject) -> bool:
+    """Return whether the pod is both Running and Ready."""
     return meta.status(pod).get("phase") == "Running" and pod_status.is_ready(pod)
 
 
@@ -72,6 +79,7 @@ def is_available(set_: JsonObject, pod: JsonObject, now: float) -> bool:
 
 
 def pvc_name(set_: JsonObject, template: JsonObject, ordinal: int) -> str:
+    """Return the name of the PVC that a volume claim template yields for the StatefulSet's pod with this ordinal."""
     return f"{meta.name(template)}-{meta.name(set_)}-{ordinal}"
 
 
@@ -80,6 +88,7 @@ def pvc_templates(set_: JsonObject) -> Sequence[JsonObject]:
 
 
 def pvc_names(set_: JsonObject, pod: JsonObject) -> list[str]:
+    """Return the names of the pod's PVCs, one for each of the StatefulSet's volume claim templates."""
     return [pvc_name(set_, template, pod_ordinal(pod)) for template in pvc_templates(set_)]
 
 
@@ -161,6 +170,7 @@ def is_stale_pvc(set_: JsonObject, pod_name: str, claim: JsonObject) -> bool:
 
 
 def identity_labels(name: str, ordinal: int) -> dict[str, str]:
+    """Return the labels that record a StatefulSet pod's name and ordinal."""
     return {POD_NAME_LABEL: name, INDEX_LABEL: str(ordinal)}
 
 
@@ -202,12 +212,14 @@ def volumes_with_pvcs(set_: JsonObject, pod: JsonObject) -> list[JsonObject]:
 
 
 def identity_matches(set_: JsonObject, pod: JsonObject) -> bool:
+    """Return whether the pod's name belongs to the StatefulSet and its pod name and index labels are correct."""
     labels = meta.labels(pod)
     expected = identity_labels(meta.name(pod), pod_ordinal(pod))
     return is_member(set_, pod) and all(labels.get(key) == value for key, value in expected.items())
 
 
 def storage_matches(set_: JsonObject, pod: JsonObject) -> bool:
+    """Return whether the pod has a volume with the right PVC for each of the StatefulSet's volume claim templates."""
     found = {
         each.get("name"): (each.get("persistentVolumeClaim") or {}).get("claimName")
         for each in meta.spec(pod).get("volumes") or ()

@@ -40,6 +40,7 @@ def index_unbound_pvcs_by_class(claim: JsonObject) -> tuple[str, ...]:
 
 
 def index_by_volume_name(claim: JsonObject) -> tuple[str, ...]:
+    """Return the informer index keys for a PVC: its `spec.volumeName`, or none if that is unset."""
     name = meta.spec(claim).get("volumeName")
     return (str(name),) if name else ()
 
@@ -61,6 +62,9 @@ class AssumeCache:
         self._written[meta.key(obj)] = obj
 
     def get(self, key: str) -> JsonObject | None:
+        """Return the newest known version of an object: the controller's own last write, until the informer catches
+        up.
+        """
         cached, written = self.informer.get(key), self._written.get(key)
         if written is None:
             return cached

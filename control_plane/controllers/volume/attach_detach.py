@@ -81,6 +81,10 @@ class _NodeSync:
 
 
 class AttachDetachController(Controller):
+    """The controller that creates and deletes VolumeAttachments, so that CSI volumes are attached where pods need
+    them.
+    """
+
     name = "persistentvolume-attach-detach-controller"
     event_source = "attachdetach-controller"
     watches = (PODS, NODES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES, CSI_DRIVERS, VOLUME_ATTACHMENTS)
@@ -120,9 +124,11 @@ class AttachDetachController(Controller):
 
     @property
     def workers(self) -> int:
+        """The number of nodes that are reconciled concurrently."""
         return WORKERS
 
     def metrics(self) -> Iterator[MetricLines]:
+        """Yield the Prometheus metric families for volume attachment and detachment."""
         return self._metrics.metric_families()
 
     # Event handlers.
@@ -162,6 +168,9 @@ class AttachDetachController(Controller):
     # Reconciling a node's volumes.
 
     async def reconcile(self, key: str) -> float | None:
+        """Attach the volumes that the pods on the node `key` need, detach the others, and update the node's
+        `volumesAttached`.
+        """
         node = self.informer(NODES).get(key) or self._gone.get(key) or {}
         sync = _NodeSync(key, node, self.host.clock.monotonic())
         progress = self._progress.setdefault(key, {})

@@ -20,6 +20,10 @@ def _plugin(driver: str) -> str:
 
 
 class AttachMetrics:
+    """The Prometheus metrics of the attach/detach controller: volume counts, forced detaches and operation
+    durations.
+    """
+
     def __init__(self, state: AttachmentIndex, attachments: Informer) -> None:
         self._state = state
         self._attachments = attachments
@@ -32,6 +36,7 @@ class AttachMetrics:
         self._durations.observe(seconds, operation, _plugin(driver_from_unique_name(unique)))
 
     def metric_families(self) -> Iterator[MetricLines]:
+        """Yield each attach and detach metric family in the Prometheus text format."""
         in_use: Counter[tuple[str, str]] = Counter()
         totals: Counter[tuple[str, str]] = Counter()
         for node in self._state.nodes_with_pvcs():

@@ -50,6 +50,9 @@ class NodeShape:
 
     @staticmethod
     def from_node(node: JsonObject, daemons: Iterable[JsonObject]) -> NodeShape:
+        """Summarize a node's labels and resources, including what is left free once the DaemonSet pods in `daemons`
+        run.
+        """
         allocatable = resources.node_allocatable(node)
         free = Counter(allocatable)
         for pod in daemons:
@@ -60,6 +63,10 @@ class NodeShape:
 
 
 def are_shapes_similar(one: NodeShape, other: NodeShape, settings: NodeAutoscalerConfig) -> bool:
+    """Return whether two nodes are alike enough, in labels and resources, for scale-ups to be balanced between their
+    groups.
+    """
+
     def share(label: str) -> bool:
         return label in one.labels and one.labels[label] == other.labels.get(label)
 

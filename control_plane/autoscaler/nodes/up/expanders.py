@@ -37,6 +37,7 @@ EXPANDER_COST_FUNCTIONS: Final[dict[str, Callable[[ExpansionOption], float]]] = 
 
 
 def lowest_cost_options(costs: Sequence[tuple[ExpansionOption, float]]) -> list[ExpansionOption]:
+    """Return the scale-up options that tie for the lowest cost, given (option, cost) pairs."""
     least = min(cost for _, cost in costs)
     return [option for option, cost in costs if cost - least < 1e-9]
 

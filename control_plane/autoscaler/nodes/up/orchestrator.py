@@ -30,6 +30,8 @@ from argosy.objects.types import JsonObject
 
 
 class ScaleUpOrchestrator:
+    """Chooses the node groups to grow for unschedulable pods, and requests the new nodes from the provider."""
+
     def __init__(self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry) -> None:
         """Use the informers, writers and event recorder of the `owner` controller."""
         self._owner = owner

@@ -61,6 +61,8 @@ class ExpansionOption:
 
 @dataclass
 class ScaleUpPlan:
+    """The node group expansions that would help pending pods, and the reasons why the other pods cannot be helped."""
+
     options: list[ExpansionOption] = field(default_factory=list)
     reasons: dict[str, Counter[str]] = field(default_factory=dict)
     """For each pod that no group helps, by UID: the reasons, each with the number of groups that it applies to."""
