@@ -34,7 +34,10 @@ log = logs.get("aggregated.identity")
 
 @dataclass(frozen=True)
 class Published:
-    """The settings in the extension-apiserver-authentication ConfigMap."""
+    """The CAs and header names with which an aggregated server authenticates requests.
+
+    The API server publishes them in the extension-apiserver-authentication ConfigMap.
+    """
 
     proxy_ca: str = ""
     client_ca: str = ""
@@ -88,14 +91,20 @@ class Trust:
         self._signed: OrderedDict[tuple[bytes, str], bool] = OrderedDict()
 
     async def load(self) -> Published:
-        """Read the settings from the ConfigMap. Raises ApiError on failure, and ValueError if they are malformed."""
+        """Read and return the authentication settings in the extension-apiserver-authentication ConfigMap.
+
+        Raises ApiError if it cannot be read, and ValueError if the settings are malformed.
+        """
         found = await self._maps.get(NAME, namespace=NAMESPACE)
         self.published = published(found.get("data") or {})
         self._loaded_at = self._clock.monotonic()
         return self.published
 
     async def refresh(self) -> Published:
-        """Return the settings, reloaded if they are over a minute old. If reloading fails, the old ones are kept."""
+        """Return the authentication settings, rereading their ConfigMap if they are over a minute old.
+
+        If that fails, the old settings are kept.
+        """
         if self._clock.monotonic() - self._loaded_at >= REFRESH_S:
             self._loaded_at = self._clock.monotonic()
             try:

@@ -102,6 +102,7 @@ class ApiServer:
 
     @property
     def grpc_addresses(self) -> list[str]:
+        """The addresses on which this API server's gRPC listeners are bound."""
         return [server.address for server in self._servers]
 
     def grpc_methods(self) -> Methods:
@@ -109,10 +110,12 @@ class ApiServer:
         return self._grpc.methods()
 
     def stop(self) -> None:
+        """Ask the API server to shut down, without waiting for it to finish."""
         self._stopping.set()
 
     @background.owns_essential_tasks
     async def run(self) -> None:
+        """Load the watch caches, create the default objects, and serve requests until `stop` is called."""
         encryption = self.components.encryption
         await encryption.wait_for_kms()
         tasks = [

@@ -81,7 +81,9 @@ class CrdController:
             await asyncio.wait_for(self._idle.wait(), CATCH_UP_TIMEOUT_S)
 
     async def wait_synced(self) -> None:
-        """Wait until all cached CRDs are processed. The server does this before it accepts requests."""
+        """Wait until this controller has processed every CRD in the watch cache. The API server waits for this at
+        startup.
+        """
         await self._idle.wait()
 
     def served_versions(self) -> list[CrdVersion]:

@@ -39,7 +39,10 @@ class CrdFinalizer:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def start_cleanup(self, name: str, served: ServedResource | None) -> None:
-        """Start the cleanup of a CRD unless it is running. `served` is None if the CRD was never established."""
+        """Start deleting the custom resources of the named CRD in the background, unless that is already in progress.
+
+        `served` is the CRD's resource, or None if the CRD was never established.
+        """
         task = self._tasks.get(name)
         if task is None or task.done():
             self._tasks[name] = background.spawn_restarting(
@@ -61,7 +64,7 @@ class CrdFinalizer:
         await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _run(self, name: str, served: ServedResource | None) -> None:
-        """Retry the cleanup with backoff until the CRD or its finalizer is gone."""
+        """Keep trying to delete a CRD's custom resources, with backoff, until the CRD or its finalizer is gone."""
         backoff_s = INITIAL_RETRY_DELAY_S
         while True:
             crd = self._terminating_crd(name)

@@ -20,7 +20,7 @@ class CrdStatusWriter:
         self._pipeline = pipeline
 
     async def write(self, crd: JsonObject, status: JsonObject) -> None:
-        """Write the status unless the CRD has changed since it was read. Raises ApiError on other failures."""
+        """Write a CRD's status, unless the CRD has changed since it was read. Raises ApiError on other failures."""
         await self._update({**crd, "status": status})
 
     async def set_terminating_condition(

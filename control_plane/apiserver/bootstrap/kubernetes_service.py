@@ -70,7 +70,10 @@ def should_publish_endpoint(config: Config) -> bool:
 
 
 class EndpointReconciler:
-    """The reconciler that renews this server's lease and updates the endpoints when the live servers change."""
+    """Keeps the endpoints of the `kubernetes` Service equal to the addresses of the running API servers.
+
+    Each server shows that it is running by renewing a lease key in etcd.
+    """
 
     def __init__(self, parts: ServerComponents, config: Config, host: Host) -> None:
         self._parts = parts
@@ -84,8 +87,9 @@ class EndpointReconciler:
         self._left = False
 
     async def run(self) -> None:
-        """Renew the lease and reconcile the endpoints until `remove_own_endpoint` is called, then wait to be
-        cancelled.
+        """Periodically renew this API server's lease key in etcd and update the `kubernetes` Service's endpoints.
+
+        After `remove_own_endpoint` is called, this only waits to be cancelled.
         """
         while not self._left:
             delay_s = self._config.endpoint_lease_s * LEASE_RENEWAL_FRACTION
@@ -99,7 +103,10 @@ class EndpointReconciler:
         await asyncio.Event().wait()
 
     async def remove_own_endpoint(self) -> None:
-        """Remove this server from the endpoints during a graceful shutdown. Raises ApiError on failure."""
+        """Remove this API server from the `kubernetes` Service's endpoints, during a graceful shutdown.
+
+        Raises ApiError on failure.
+        """
         self._left = True
         stored = await self._parts.store.read(self._key)
         if stored is not None:

@@ -60,7 +60,7 @@ class CustomResourceConverter(Protocol):
 
 @dataclass(frozen=True)
 class ServedResource:
-    """One resource in one group and version."""
+    """An API resource as served in one group and version, with its kind, version conversion and watch cache."""
 
     kind: Kind
     group: str
@@ -76,6 +76,7 @@ class ServedResource:
 
     @cached_property
     def api_version(self) -> str:
+        """The `apiVersion` of this resource's objects: `GROUP/VERSION`, or only the version for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
     @cached_property
@@ -88,6 +89,7 @@ class ServedResource:
 
     @cached_property
     def plural(self) -> str:
+        """The resource's plural name as used in URLs, such as `pods`."""
         return self.kind.plural
 
     @property

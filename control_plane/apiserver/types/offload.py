@@ -73,7 +73,10 @@ class FairExecutor:
         return future
 
     def _serve(self) -> None:
-        """Run jobs until none can start. A job queued behind its caller's running job is picked up when that ends."""
+        """Run queued jobs in this thread until none is ready to start.
+
+        Each user runs one job at a time, so a user's next job is picked up when the previous one ends.
+        """
         while (turn := self._take()) is not None:
             caller, (_, _, future, work) = turn
             if future.set_running_or_notify_cancel():

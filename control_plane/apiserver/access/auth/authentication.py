@@ -15,6 +15,11 @@ if TYPE_CHECKING:
 
 
 class Authenticator:
+    """Identifies the user of a request from its client certificate or bearer token.
+
+    It accepts static tokens, bootstrap tokens and ServiceAccount tokens.
+    """
+
     def __init__(
         self,
         tokens: ServiceAccountTokens | None,

@@ -55,6 +55,7 @@ class BoundObject:
 def service_account_user(
     namespace: str, name: str, uid: str = "", extra: dict[str, tuple[str, ...]] | None = None
 ) -> User:
+    """Return the user that a ServiceAccount authenticates as, with its standard name and groups."""
     groups = ("system:serviceaccounts", f"system:serviceaccounts:{namespace}", AUTHENTICATED_GROUP)
     return User(f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}", groups, uid, extra or {})
 

@@ -86,7 +86,7 @@ class QueueSet:
         return True
 
     def dequeue(self) -> QueuedRequest:
-        """Remove and return the next waiter in round-robin order. At least one must be queued."""
+        """Remove and return the next waiting request, taking the queues in round-robin order. One must be waiting."""
         number = next(iter(self._filled))
         queue = self._filled.pop(number)
         waiter = queue.popleft()

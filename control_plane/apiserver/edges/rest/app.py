@@ -61,6 +61,8 @@ StreamingHandler = Callable[[web.BaseRequest, api_paths.ApiPath, User], Awaitabl
 
 
 class RestServer:
+    """The HTTPS server of the Kubernetes REST API, which authenticates, audits and dispatches each request."""
+
     def __init__(
         self,
         parts: ServerComponents,
@@ -110,6 +112,7 @@ class RestServer:
         self._http2.start_liveness_checks()
 
     async def stop(self) -> None:
+        """Stop accepting connections, and give open requests up to SHUTDOWN_TIMEOUT_S to finish."""
         for server in self._listening:
             server.close()
         self._http1.pre_shutdown()

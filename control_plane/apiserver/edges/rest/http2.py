@@ -234,6 +234,7 @@ class RestStream(Http2Stream):
 
     @property
     def is_finished(self) -> bool:
+        """Whether this request is over, so that no more of its response can be sent."""
         return self._answered
 
     def start(self, ended: bool) -> None:

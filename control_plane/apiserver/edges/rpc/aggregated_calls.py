@@ -164,7 +164,7 @@ class GrpcToRestProxy:
 
     @contextlib.asynccontextmanager
     async def _seat(self, action: AuthzAttributes) -> AsyncIterator[None]:
-        """Hold a priority and fairness seat. Raises ApiError 429 if the request gets none."""
+        """Hold an API Priority and Fairness seat during the `with` block. Raises ApiError 429 if none is granted."""
         flow = self._flows.classify(action)
         await self._flows.acquire_seat(flow)
         try:

@@ -124,6 +124,7 @@ class GrpcApi:
         self._raw: RawRequests | None = None
 
     def methods(self) -> Methods:
+        """Return the table of gRPC methods and their handlers, which are audited if auditing is enabled."""
         unary: dict[str, UnaryHandler] = {
             "Get": self._get,
             "GetRaw": self._get_raw,

@@ -88,6 +88,7 @@ class Callers:
         )
 
     def has_valid_credentials(self, call: Call) -> bool:
+        """Return whether the call authenticates as a user other than the anonymous one."""
         try:
             return self.authenticate(call) is not ANONYMOUS
         except errors.ApiError:

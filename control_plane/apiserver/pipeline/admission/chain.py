@@ -33,7 +33,7 @@ class AdmissionOperation(Enum):
 
 @dataclass
 class PluginReinvocationState:
-    """The reinvocation state of the mutating webhooks, or of the mutating policies, for one request."""
+    """Tracks which mutating webhooks, or which mutating policies, must be called a second time for one request."""
 
     eligible: dict[tuple[str, str], None] = field(default_factory=dict)
     """The webhooks or policies that have been called and allow reinvocation."""

@@ -64,7 +64,10 @@ def _untyped_environment() -> Environment:
 
 
 def compile_rules(node: SchemaNode) -> tuple[CelRule, ...]:
-    """Compile one node's rules for evaluation, once the CRD is validated. Raises CelError if one is invalid."""
+    """Compile the CEL validation rules of one node of an already validated CRD schema, ready for evaluation.
+
+    Raises CelError if a rule is invalid.
+    """
     return tuple(_rule(given, _untyped_environment()) for given in node.rules if str(given.get("rule") or "").strip())
 
 

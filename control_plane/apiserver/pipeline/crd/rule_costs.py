@@ -77,7 +77,7 @@ class SchemaCostTracker:
 
 
 class NodeCostChecker:
-    """The cost checker for the rules of one schema node."""
+    """Checks the estimated cost of the CEL rules on one node of a CRD schema against the per-rule limit."""
 
     def __init__(self, costs: SchemaCostTracker, estimator: CostEstimator, cardinality: int) -> None:
         self._costs = costs

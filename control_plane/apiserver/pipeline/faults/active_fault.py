@@ -93,18 +93,18 @@ class ActiveFault:
 
     @property
     def remaining_s(self) -> float:
-        """The time until the fault ends. It is 0 if it has, and infinite if no end is known."""
+        """The seconds until the ApiFault ends: 0 if it has already ended, and infinity if no end is known."""
         end_s = trigger.end_time(self.spec, self.status)
         return 0.0 if self.ended.is_set() or not self.exists else max(0.0, end_s - self.context.host.clock.now())
 
     @property
     def can_fire(self) -> bool:
-        """Whether the fault has not ended and has not yet fired as often as its trigger allows."""
+        """Whether the ApiFault may inject another failure: it has not ended or reached its trigger's count."""
         return bool(self.remaining_s) and not trigger.is_exhausted(self.spec, self.status)
 
     @property
     def is_in_effect(self) -> bool:
-        """Whether the fault has fired and has not ended."""
+        """Whether the ApiFault has been triggered at least once and has not ended."""
         return bool(self.status.get("fired") and self.remaining_s)
 
     async def fires(self, request: ApiRequest, namespace: str, name: str, event: str = "") -> bool:
@@ -152,9 +152,10 @@ class ActiveFault:
             await self.update_status(lambda status: {"message": shorten(message), **status})
 
     async def update_status(self, change: StatusChange) -> bool:
-        """Store a change to the status. Return False if the fault is deleted or etcd is unavailable.
+        """Apply the function `change` to the ApiFault's status and store the result in etcd.
 
-        `change` is called again if another API server wrote first.
+        `change` is called again if another API server wrote first. Return False if the ApiFault is deleted or etcd is
+        unavailable.
         """
         return await run_as_server(self._update_status(change))
 

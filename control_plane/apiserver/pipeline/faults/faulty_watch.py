@@ -68,7 +68,10 @@ class FaultyWatch:
         return bool(self._queue or self._interruptions)
 
     async def add(self, fault: ActiveFault, *, is_new_watch: bool) -> None:
-        """Apply a fault that selects this watch. Adding it again has no effect."""
+        """Apply an ApiFault that selects this watch. Adding the same one again has no effect.
+
+        `is_new_watch` is true if the watch has just been opened.
+        """
         if fault.uid in self._faults:
             return
         self._faults = {uid: other for uid, other in self._faults.items() if other.remaining_s} | {fault.uid: fault}

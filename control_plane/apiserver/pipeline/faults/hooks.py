@@ -33,7 +33,9 @@ class Interceptor(Protocol):
     """The interface through which the request pipeline lets ApiFaults affect requests and watches."""
 
     async def handle(self, request: ApiRequest, run: Handler) -> Result:
-        """Handle an authorized request, which `run` would serve if there were no faults."""
+        """Serve an authorized request, injecting any ApiFaults that match it. `run` is the request's normal
+        handler.
+        """
 
     async def watch_opened(self, watcher: CacheWatcher) -> None:
         """Apply faults to a watch that has just been registered and has not sent anything."""

@@ -75,7 +75,7 @@ class FaultInjector:
         await servers.unregister(self._context.store, self._server)
 
     async def run(self) -> None:
-        """Follow the ApiFault objects until cancelled."""
+        """Watch the ApiFault objects and apply each new one on this API server, until cancelled."""
         try:
             while True:
                 watcher = CacheWatcher(None)
@@ -139,7 +139,7 @@ class FaultInjector:
             self._context.faults.interceptor = None
 
     async def _confirm(self, fault: ActiveFault) -> None:
-        """Add this server to the fault's status, and mark the fault as ready once all servers have done so."""
+        """Record in an ApiFault's status that this API server applies it, and mark it Ready once all servers do."""
         clock, store = self._context.host.clock, self._context.store
         deadline_s = clock.monotonic() + CONFIRM_TIMEOUT_S
         while fault.exists:
@@ -196,7 +196,7 @@ class FaultInjector:
             self._part.add(encode_line(line))
 
     async def handle(self, request: ApiRequest, run: Handler) -> Result:
-        """Run a request through the faults that select it, oldest first."""
+        """Serve a request with its normal handler `run`, injecting the ApiFaults that select it, oldest first."""
         if request.resource.group == GROUP:
             return await self._handle_fault_request(request, run)
         faults = [fault for fault in self._faults.values() if fault.selector.selects_client(request)]

@@ -68,7 +68,10 @@ async def _sent_metadata(request: ApiRequest) -> JsonObject:
 
 
 async def fail(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Respond with the fault's error status instead of running the request."""
+    """Raise the ApiFault's error status if the fault fires on this request, and otherwise serve it with `run`.
+
+    `name` is the name of the object that the request is about.
+    """
     code, served = fault.options["code"], request.resource
     if code == 409:
         return await _conflict(fault, name, run, request)
@@ -122,7 +125,10 @@ async def delay(fault: ActiveFault, name: str, run: Handler, request: ApiRequest
 
 
 async def lose_response(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Run a write and drop the connection once it has committed."""
+    """Serve a write with `run`, and if the ApiFault fires, drop the connection so that the client gets no response.
+
+    `name` is the name of the object that the request is about.
+    """
     result = await run(request)
     if _changes_state(request) and await fault.fires(request, request.namespace, name):
         raise ConnectionDropped(fault.name, result)

@@ -18,7 +18,9 @@ SERVICE_ACCOUNT_PREFIX: Final = "system:serviceaccount:"
 
 
 class FaultSelector:
-    """A fault's `spec.match`, parsed once."""
+    """The parsed `spec.match` of an ApiFault, which selects the clients, requests and watch events that it
+    affects.
+    """
 
     def __init__(self, spec: JsonObject) -> None:
         match = spec.get("match") or {}

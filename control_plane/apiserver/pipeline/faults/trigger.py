@@ -20,12 +20,12 @@ def duration_of(options: JsonObject) -> float:
 
 
 def is_exhausted(spec: JsonObject, status: JsonObject) -> bool:
-    """Return whether the fault has fired as often as it may."""
+    """Return whether an ApiFault has fired as many times as its `trigger.count` allows."""
     return bool(status.get("fired", 0) >= ((spec.get("trigger") or {}).get("count") or math.inf))
 
 
 def end_time(spec: JsonObject, status: JsonObject) -> float:
-    """Return the Unix time at which the fault and its effects end, or infinity if that is not known yet."""
+    """Return the Unix time at which an ApiFault and its effects end, or infinity if that is not known yet."""
     if status.get("phase") == "Finished":
         return 0.0
     effect, options = rules.effect_of(spec)

@@ -15,7 +15,10 @@ STREAMING_SUBRESOURCES = ("log", "exec", "attach", "portforward", "proxy")
 
 
 class SubresourceDispatcher:
-    """Handlers by (group, plural, subresource). A group and plural of `*` match any resource with the subresource."""
+    """Routes each subresource request to the handler registered for its (group, plural, subresource).
+
+    A handler registered with `*` as group and plural serves that subresource for any resource.
+    """
 
     def __init__(self, handlers: Mapping[tuple[str, str, str], SubresourceHandler]) -> None:
         self._handlers = dict(handlers)

@@ -22,7 +22,10 @@ from argosy.objects.types import JsonObject
 
 
 async def server_side_apply(context: HandlerContext, request: ApiRequest) -> ObjectResult:
-    """Merge the configuration into the object, or create it if it is missing. Raises ApiError on failure."""
+    """Serve a server-side apply: merge the request's configuration into the object, or create it if it is missing.
+
+    Raises ApiError on failure.
+    """
     served = request.resource
     compiled = context.schemas.for_kind(served.group, served.version, served.kind.kind)
     applied = await offload.run_offloaded(

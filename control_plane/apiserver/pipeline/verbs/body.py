@@ -41,6 +41,7 @@ class ExpectedKind:
 
     @cached_property
     def api_version(self) -> str:
+        """The expected `apiVersion`: `GROUP/VERSION`, or only the version for the core group."""
         return f"{self.group}/{self.version}" if self.group else self.version
 
 

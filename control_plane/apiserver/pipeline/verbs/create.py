@@ -137,7 +137,7 @@ def _is_version(given: object) -> bool:
 
 
 def _prepare(context: HandlerContext, request: ApiRequest, obj: JsonObject, record_managed_fields: bool) -> None:
-    """Set the metadata, defaults and managedFields in place, before admission."""
+    """Fill in a new object's server-owned metadata, defaults and managedFields in place, before admission."""
     kind = request.resource.kind
     metadata.prepare_create(obj, kind, request.namespace, context.host)
     repeated = metadata.dedup_owner_references(obj, patched=False)
@@ -149,7 +149,10 @@ def _prepare(context: HandlerContext, request: ApiRequest, obj: JsonObject, reco
 
 
 def _complete(request: ApiRequest, obj: JsonObject) -> list[FieldError]:
-    """Apply the kind's create strategy in place after mutating admission, and return the validation errors."""
+    """Finish a new object in place with its kind's `prepare_create` hook, and return its validation errors.
+
+    This runs after mutating admission.
+    """
     kind = request.resource.kind
     kind.prepare_create(obj)
     drop_disabled_fields(kind, obj)

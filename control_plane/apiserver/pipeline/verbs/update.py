@@ -169,7 +169,7 @@ def _showing_resource_version(new: JsonObject, old: CacheEntry) -> Iterator[None
 def _prepare(
     context: HandlerContext, request: ApiRequest, new: JsonObject, old: JsonObject, record_managed_fields: bool
 ) -> None:
-    """Set the metadata, defaults and managedFields in place, before admission."""
+    """Fill in an updated object's server-owned metadata, defaults and managedFields in place, before admission."""
     kind = request.resource.kind
     new["metadata"].pop("resourceVersion", None)
     metadata.prepare_update(new, old)
@@ -193,7 +193,10 @@ SELF_VALIDATING_SUBRESOURCES: Final = ("approval", "ephemeralcontainers", "final
 
 
 def _reset_all_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
-    """Reset `new` to the old object, keeping only its status and the metadata that the kind's strategy allows."""
+    """Undo the changes in `new` that a status update may not make, by copying those fields from `old`.
+
+    Only the status and the metadata that the kind lets a status update change are kept.
+    """
     written = {key: new[key] for key in ("metadata", "status") if key in new}
     rest = {key: value for key, value in old.items() if key not in ("metadata", "status")}
     new.clear()
@@ -206,7 +209,10 @@ def _reset_all_but_status(new: JsonObject, old: JsonObject, kind: Kind) -> None:
 
 
 def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Apply the kind's update strategy in place after mutating admission, and return the validation errors."""
+    """Finish an updated object in place with its kind's `prepare_update` hook, and return its validation errors.
+
+    This runs after mutating admission. The hook is skipped for subresources.
+    """
     kind = request.resource.kind
     if not request.subresource:
         kind.prepare_update(new, old)

@@ -12,6 +12,7 @@ from argosy.objects.types import JsonObject
 
 
 def build_user_info(user: User) -> JsonObject:
+    """Convert a user to an authentication.k8s.io UserInfo, omitting empty fields."""
     info: JsonObject = {"username": user.name}
     if user.uid:
         info["uid"] = user.uid
@@ -23,11 +24,14 @@ def build_user_info(user: User) -> JsonObject:
 
 
 class IdentityReviewHandler:
+    """Answers TokenReviews and SelfSubjectReviews, which report the user behind a token or a request."""
+
     def __init__(self, host: Host, authentication: Authenticator) -> None:
         self._host = host
         self._authentication = authentication
 
     async def review_self_subject(self, request: ApiRequest, review: JsonObject) -> JsonObject:
+        """Return the SelfSubjectReview with the caller's own user information in its status."""
         metadata = {"creationTimestamp": rfc3339(self._host.clock.now())}
         return {**review, "metadata": metadata, "status": {"userInfo": build_user_info(request.user)}}
 

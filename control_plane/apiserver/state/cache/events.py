@@ -48,7 +48,10 @@ class ObjectChange:
 
 
 class CachedEvent:
-    """An event for one watcher. `change` is the change that caused it, or None for the initial state."""
+    """A watch event for one watcher, with its type and the cached object.
+
+    `change` is the object change that caused it, or None if the event is part of the watch's initial list.
+    """
 
     __slots__ = ("change", "entry", "type")
 

@@ -60,7 +60,9 @@ log = logs.get("apiserver.state.cache.feeder")
 
 
 class KeySet:
-    """The key names under one prefix, without values. Allocators use it to see which IPs and ports are taken."""
+    """The names of the etcd keys under one prefix, without their values. It shows which Service IPs or ports are
+    taken.
+    """
 
     def __init__(self, prefix: str) -> None:
         self.prefix = prefix
@@ -177,9 +179,9 @@ class CacheFeeder:
         cache.reset((), self.revision)
 
     def remember_write(self, key: str, entry: CacheEntry) -> None:
-        """Remember a write by this server, so that its watch event need not be decoded.
+        """Remember an object that this server has just written, so that its etcd watch event need not be decoded.
 
-        Does nothing if the event arrived before etcd's response to the write.
+        This does nothing if the event arrived before etcd's response to the write.
         """
         if entry.revision <= self.revision:
             return
@@ -195,7 +197,10 @@ class CacheFeeder:
         return entry
 
     async def wait_until_consistent(self) -> int:
-        """Wait until the caches hold every write made before this call, and return their revision."""
+        """Wait until the watch caches reflect every etcd write made before this call, and return their revision.
+
+        Raises ApiError 504 if they do not catch up within five seconds.
+        """
         revision = await self._store.current_revision()
         if revision > self._known:
             if self._known <= self.revision:
@@ -270,7 +275,7 @@ class CacheFeeder:
             await self._store.client.txn(request)
 
     async def run(self) -> None:
-        """Load the caches and keep them up to date until cancelled."""
+        """Load the watch caches from etcd and keep them up to date, until cancelled."""
         while True:
             try:
                 self._progress_is_reliable = await self._store.client.has_reliable_progress()
@@ -432,7 +437,7 @@ class CacheFeeder:
             self._requests = None
 
     def _abandon_watch(self) -> None:
-        """Cancel the current watch, so that it is restarted on another endpoint."""
+        """Cancel the current etcd watch, so that it is restarted on another etcd endpoint."""
         if self._stream is not None and self._stream.cancel():
             self._watch_abandoned = True
 

@@ -62,7 +62,7 @@ class ChangeHistory:
         return newer
 
     def clear(self, revision: int) -> None:
-        """Forget everything: no watch can resume from before `revision`."""
+        """Discard all recorded changes, so that no watch can resume from before `revision`."""
         self._changes.clear()
         self.size_bytes = 0
         self.oldest_revision = revision

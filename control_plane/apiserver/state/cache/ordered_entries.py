@@ -35,7 +35,10 @@ class OrderedEntries:
             del self._entries[at], self._keys[at]
 
     def iter_entries(self, namespace: str = "", start: str = "") -> Iterator[CacheEntry]:
-        """Iterate over a namespace, or over all entries, from key `start`. Finish before the next change."""
+        """Iterate in key order over the entries of one namespace, or of all, beginning at key `start`.
+
+        Consume the iterator before the collection is next modified.
+        """
         return map(self._entries.__getitem__, self._span(namespace, start))
 
     def count(self, namespace: str = "", start: str = "") -> int:

@@ -36,7 +36,10 @@ class ResourceVersionTooOld(Exception):
 
 
 class ResourceCache:
-    """One resource's cache. `prefix` is its etcd key prefix (`/registry/pods/`), and `indexed` its indexed fields."""
+    """The watch cache of one resource, which holds its objects, recent changes and watchers.
+
+    `prefix` is the resource's etcd key prefix, such as `/registry/pods/`, and `indexed` holds the fields to index.
+    """
 
     def __init__(
         self,

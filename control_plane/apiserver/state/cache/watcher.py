@@ -37,7 +37,7 @@ class WatchTap(Protocol):
 
     @property
     def is_holding(self) -> bool:
-        """Whether events may be held back, in which case a bookmark would skip them."""
+        """Whether fault injection may be holding back events. A bookmark sent now could make the client skip them."""
 
     async def next_events(self, timeout_s: float) -> list[CachedEvent]:
         """Wait up to `timeout_s` for watch events, and return those that are ready."""
@@ -78,7 +78,10 @@ class CacheWatcher:
         return self._match is None or self._match(entry.obj)
 
     def push_initial(self, entries: list[CacheEntry]) -> None:
-        """Queue the initial state. It does not count against the buffer, since the cache's size bounds it."""
+        """Queue the existing objects with which the watch starts.
+
+        They do not count against the event buffer's limit, because the size of the cache already bounds them.
+        """
         self._initial = entries
         self._capacity += len(entries)
 
@@ -107,7 +110,7 @@ class CacheWatcher:
         self._notify()
 
     def wake(self) -> None:
-        """Wake `next_events` even without events, because its caller has other work to do."""
+        """Make a waiting `next_events` call return even without events, so that its caller can do other work."""
         self._notify()
 
     @property

@@ -20,7 +20,7 @@ log = logs.get("apiserver.state.storage.compactor")
 
 
 async def run(client: EtcdClient, period_s: float = COMPACTION_INTERVAL_S) -> None:
-    """Compact once per period until cancelled."""
+    """Compact etcd's revision history every `period_s` seconds, until cancelled."""
     version, revision = 0, 0
     while True:
         await asyncio.sleep(period_s)

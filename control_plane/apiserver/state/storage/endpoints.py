@@ -36,7 +36,9 @@ class EtcdEndpoints:
         """Set whenever an endpoint fails."""
 
     def dial(self, address: str) -> EtcdEndpoint:
-        """Create an endpoint without adding it to the set."""
+        """Open a gRPC channel to an etcd address and return it as an endpoint, without adding it to this client's
+        endpoints.
+        """
         return EtcdEndpoint(address, self._network.dial(address, self._tls))
 
     def report_failure(self, endpoint: EtcdEndpoint) -> None:
@@ -46,7 +48,7 @@ class EtcdEndpoints:
             self.current = self.all[(self.all.index(endpoint) + 1) % len(self.all)]
 
     def replace(self, endpoints: Sequence[EtcdEndpoint], current: EtcdEndpoint) -> None:
-        """Replace the set, and make `current`, which has just responded, the current endpoint.
+        """Replace the client's etcd endpoints, and send further calls to `current`, which has just responded.
 
         The caller closes the removed endpoints, so that calls in flight on them fail and are retried.
         """

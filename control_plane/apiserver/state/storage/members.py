@@ -37,10 +37,13 @@ log = logs.get("apiserver.state.storage.members")
 
 
 class EtcdMemberSyncer:
-    """Syncs a client's endpoints with etcd's member list while `run` runs."""
+    """Keeps an etcd client's endpoints in line with etcd's member list, as members are added and removed."""
 
     def __init__(self, endpoints: EtcdEndpoints, file: EndpointsFile | None = None, *, enabled: bool = True) -> None:
-        """Set up syncing. `file` saves the endpoints for the next start. If not `enabled`, they never change."""
+        """Create a syncer for an etcd client's `endpoints`.
+
+        `file` saves the endpoints for the API server's next start. If `enabled` is false, the endpoints never change.
+        """
         self._follows = enabled
         self._endpoints = endpoints
         self._file = file
@@ -57,7 +60,9 @@ class EtcdMemberSyncer:
         self._rounds = 0
 
     async def run(self) -> None:
-        """Sync periodically, and after every endpoint failure, until cancelled."""
+        """Update the client's endpoints from etcd's member list periodically and after each endpoint failure, until
+        cancelled.
+        """
         troubled = self._endpoints.failure_event
         while True:
             troubled.clear()

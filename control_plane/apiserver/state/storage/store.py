@@ -149,7 +149,7 @@ class EtcdStorage:
         return self._transformer.is_stale(key)
 
     def forget_key(self, key: str) -> None:
-        """Drop the encryption state of a deleted key."""
+        """Forget which encryption key the value of a deleted etcd key used."""
         self._transformer.forget_key(key)
 
     async def create(self, key: str, value: bytes, allocations: Allocations = NO_ALLOCATIONS) -> int:

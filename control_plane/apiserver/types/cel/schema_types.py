@@ -71,7 +71,11 @@ def _properties(node: SchemaNode, is_resource: bool) -> dict[str, SchemaNode]:
 
 
 class CelTypeBuilder:
-    """Builds protobuf messages for schemas in `pool`. Call `cel_type_name` for each node, and then `finalize`."""
+    """Turns a schema's object types into protobuf messages, against which the CEL library can type-check rules.
+
+    Call `cel_type_name` for each schema node, and then `finalize`, which adds the messages to the descriptor pool
+    `pool`.
+    """
 
     def __init__(self) -> None:
         from google.protobuf import (
@@ -97,7 +101,11 @@ class CelTypeBuilder:
             yield f"{PROTO_PACKAGE}.{name}", node, is_resource
 
     def finalize(self) -> None:
-        """Add the messages to the pool, so that expressions can be compiled. No types can be added afterwards."""
+        """Add the generated protobuf messages to the descriptor pool, so that CEL expressions can be compiled against
+        them.
+
+        No types can be added afterwards.
+        """
         self.pool.AddSerializedFile(self._file.SerializeToString())
 
     def cel_type_name(self, node: SchemaNode, is_resource: bool = False) -> str:

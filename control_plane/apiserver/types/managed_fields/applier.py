@@ -176,7 +176,10 @@ class ServerSideApply:
         return self._finish(merged, managed)
 
     def _managers(self) -> ManagedFields:
-        """Return the live object's managers. If it has none, assign its fields to "before-first-apply"."""
+        """Return the live object's decoded managedFields.
+
+        If it has no field managers, its fields are assigned to the manager "before-first-apply".
+        """
         managed = decode_managed_fields(meta.metadata(self._given).get("managedFields")) or ManagedFields()
         if managed.owners or not self._live:
             return managed

@@ -33,7 +33,10 @@ def is_member(node: FieldSetNode) -> bool:
 
 
 def make_node(member: bool, children: FieldSetNode) -> FieldSetNode | None:
-    """Return the node for a path with these children, or None if it is not a member and has no children."""
+    """Return a FieldsV1 node with these children. `member` says whether the node's own path is in the field set.
+
+    Return None if it is not a member and has no children.
+    """
     if not member:
         return children or None
     return {**_SELF_NODE, **children} if children else LEAF_NODE

@@ -164,7 +164,10 @@ def _remove_from_map(value: dict[str, Any], fields: FieldSetNode, owner: SchemaT
 
 
 def with_parent_fields(fields: FieldSetNode, owner: SchemaType) -> FieldSetNode:
-    """Return `fields` with every struct field on the path to a member added as a member itself."""
+    """Return the field set `fields` with the struct fields that enclose its members added too.
+
+    For example, a set with `.spec.replicas` gains `.spec`. `owner` is the schema type at the root of the set.
+    """
     result: FieldSetNode = {}
     for element, node in fields.items():
         if element == "." or not node:

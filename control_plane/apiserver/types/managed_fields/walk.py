@@ -78,7 +78,10 @@ def _default_key(list_type: SchemaType, name: str) -> object:
 
 
 def child_type(owner: SchemaType, key: str) -> tuple[SchemaType, bool]:
-    """Return the type under a struct's or map's key, and whether it is owned as a single value."""
+    """Return (schema type, is_leaf) for the value under `key` in a struct or map of type `owner`.
+
+    `is_leaf` is true if managedFields tracks the value as a whole instead of by its parts.
+    """
     if owner.shape is TypeKind.STRUCT:
         found: StructField | None = owner.fields.get(key)
         if found is not None:

@@ -33,8 +33,9 @@ class OpenApiDocuments:
     """The OpenAPI documents for a fixed set of kinds."""
 
     def __init__(self, kinds: Sequence[Kind], catalog: DefinitionCatalog, extra_hash_input: bytes = b"") -> None:
-        """Prepare the documents. `extra_hash_input` is any extra input that the hashes must cover, such as CRD
-        schemas.
+        """Index the kinds by group version. The OpenAPI documents themselves are built on first request.
+
+        `extra_hash_input` is additional data, such as CRD schemas, whose changes must change the documents' hashes.
         """
         self._kinds = kinds
         self._catalog = catalog

@@ -36,7 +36,10 @@ PATCH_TYPES = (JSON_PATCH, MERGE_PATCH, STRATEGIC_MERGE_PATCH, APPLY_PATCH)
 
 @dataclass(slots=True)
 class Patch:
-    """A parsed patch. `apply` returns a private, unchecked object, on which `CompiledSchema.check` must be run."""
+    """A parsed JSON, merge or strategic merge patch.
+
+    Its `apply` returns a patched copy of an object, which the caller must then check with `CompiledSchema.check`.
+    """
 
     apply: Callable[[JsonObject], JsonObject]
     """Returns a patched copy of an object. Raises ApiError 400, 422 or 500 if the patch does not apply."""

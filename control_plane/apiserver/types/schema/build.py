@@ -106,7 +106,7 @@ _INTEGERS = {"int32": ScalarType.INT32, "int64": ScalarType.INT64}
 
 
 class TypeBuilder:
-    """Builds and caches the types of one set of definitions."""
+    """Converts a set of OpenAPI definitions to `SchemaType` objects on demand, and caches them."""
 
     def __init__(self, definitions: Mapping[str, JsonObject]) -> None:
         self._definitions = definitions

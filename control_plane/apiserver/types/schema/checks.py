@@ -79,14 +79,16 @@ class ValueCheck:
 
 
 class CheckCompiler:
-    """Compiles and caches the check function of each type."""
+    """Builds and caches, for each schema type, a function that checks and normalizes JSON values of that type."""
 
     def __init__(self) -> None:
         self._structs: dict[int, CheckFunction] = {}
         self._pinned_types: list[SchemaType] = []
 
     def struct_check(self, built: SchemaType) -> CheckFunction:
-        """Return the check for a STRUCT type. The check assumes that its argument is a dict."""
+        """Return the function that checks and normalizes JSON objects of a struct type. It must be called with a
+        dict.
+        """
         checker = self._structs.get(id(built))
         if checker is not None:
             return checker

@@ -49,10 +49,14 @@ def _text(value: object, wanted: str = "string") -> str:
 
 
 def normalize_time(value: object) -> str | None:
+    """Normalize a metav1.Time to whole seconds in UTC, or return None for Go's zero time. Raises ValueError if
+    invalid.
+    """
     return go_times.normalize_time(_text(value))
 
 
 def normalize_micro_time(value: object) -> str | None:
+    """Normalize a metav1.MicroTime to UTC, or return None for Go's zero time. Raises ValueError if it is invalid."""
     return go_times.normalize_micro_time(_text(value))
 
 

@@ -22,7 +22,9 @@ _SET: Final[JsonObject] = {_LIST_TYPE: "set"}
 
 
 def _keyed(*keys: str) -> JsonObject:
-    """Return the markers of a list that server-side apply merges by these keys and a patch replaces."""
+    """Return the OpenAPI extensions of a list that server-side apply merges by `keys`, but that a patch replaces
+    whole.
+    """
     return {"x-kubernetes-list-map-keys": list(keys), _LIST_TYPE: "map"}
 
 
@@ -112,7 +114,7 @@ _FIELD_ROWS: Final[dict[str, tuple[tuple[str, JsonObject], ...]]] = {
 
 
 def _union(discriminator: str, *members: str) -> JsonObject:
-    """Return the markers of a struct in which only one of `members` may be set."""
+    """Return the `x-kubernetes-unions` extension of a struct in which only one of `members` may be set."""
     union: JsonObject = {"discriminator": discriminator} if discriminator else {}
     union["fields-to-discriminateBy"] = {name: name[0].upper() + name[1:] for name in members}
     return {"x-kubernetes-unions": [union]}

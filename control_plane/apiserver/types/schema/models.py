@@ -68,11 +68,13 @@ class ModelReader:
         return self._read("__init__").split('"')[1]
 
     def names(self, module: str) -> list[str]:
-        """Return the names of a module's models."""
+        """Return the names of the API types that one module of lightkube-models defines."""
         return list(self._classes(module))
 
     def get(self, module: str, name: str) -> Model:
-        """Return a model. Raise KeyError if the module has none of that name."""
+        """Return the API type `name` from a module of lightkube-models. Raises KeyError if the module has no such
+        type.
+        """
         docstring, _, body = self._classes(module)[name].rpartition(_DOCSTRING_END)
         summary, texts = _parse_docstring(docstring) if self._descriptions else ("", {})
         fields = [

@@ -78,7 +78,7 @@ class SchemaType:
 
 @dataclass(frozen=True, slots=True)
 class StructField:
-    """One property of a struct."""
+    """One field of a struct in the API's schema, with its type and its rules for merging and serialization."""
 
     name: str
     type: SchemaType

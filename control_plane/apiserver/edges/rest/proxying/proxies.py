@@ -77,7 +77,10 @@ class ProxySubresourceHandler:
             upstream.close()
 
     async def _target(self, location: ProxyBackend) -> Target:
-        """Resolve a location to a dial target. Raises ApiError 400 if its address must not be proxied to."""
+        """Return the IP address, port and TLS settings with which to connect to a proxy backend.
+
+        Raises ApiError 400 if its address must not be proxied to.
+        """
         host = await _resolve(location.host)
         if location.node is not None:
             return self._dialer.dial_target(location.node, host, location.port)

@@ -174,7 +174,10 @@ def check_privileged(pod: PodToCheck) -> Violation | None:
 
 
 def check_proc_mount_strict(pod: PodToCheck) -> Violation | None:
-    """Check procMount without exempting pods in a user namespace, as the restricted standard requires."""
+    """Return a violation if a container sets a non-default procMount.
+
+    Pods in a user namespace are not exempt, as the restricted Pod Security level requires.
+    """
 
     def faults(container: JsonObject) -> list[str]:
         kind = security_context(container).get("procMount")

@@ -51,9 +51,11 @@ class PolicyParamResolver:
     async def collect_params(
         self, served: ServedResource | None, reference: JsonObject | None, namespace: str
     ) -> list[JsonObject | None]:
-        """Return the parameters for a request in `namespace`, one per evaluation, or [None] if none are used.
+        """Return the parameter objects that a policy binding's paramRef, `reference`, selects for a request in
+        `namespace`.
 
-        Raises PolicyConfigError if the paramRef cannot be resolved, and ApiError if reading or converting fails.
+        The policy is evaluated once per item, so the result is [None] if it uses no parameters. Raises
+        PolicyConfigError if the paramRef cannot be resolved, and ApiError if reading or converting fails.
         """
         if served is None or reference is None:
             return [None]

@@ -44,7 +44,10 @@ class PolicyInvocation:
 
 
 class PolicyPlugin(AdmissionPlugin):
-    """The base class of both policy plugins. `plurals` names the policy resource and the binding resource."""
+    """The base class of the ValidatingAdmissionPolicy and MutatingAdmissionPolicy plugins.
+
+    `plurals` holds the resource names of the policies and of their bindings.
+    """
 
     plurals = ("", "")
 
@@ -64,15 +67,16 @@ class PolicyPlugin(AdmissionPlugin):
         self._parameters = PolicyParamResolver(resources, store)
 
     def candidate_policies(self, attributes: AdmissionAttributes) -> list[AdmissionPolicy]:
-        """Return the bound policies that might match the request. Usually there are none."""
+        """Return the admission policies that have a binding and might match the request. Usually there are none."""
         return self._policies.candidate_policies(attributes)
 
     async def iter_invocations(
         self, policies: list[AdmissionPolicy], attributes: AdmissionAttributes
     ) -> AsyncIterator[PolicyInvocation]:
-        """Yield the invocations for a request, ordered by policy name and then by binding name.
+        """Yield each combination of policy, binding and parameter object that must be evaluated for a request.
 
-        Raises ApiError if the namespace or the parameters cannot be read.
+        They are ordered by policy name and then by binding name. Raises ApiError if the namespace or the parameters
+        cannot be read.
         """
         namespace = await self._namespaces.namespace_labels(attributes)
         for policy in policies:
@@ -101,7 +105,11 @@ class PolicyPlugin(AdmissionPlugin):
                     yield PolicyInvocation(policy, binding, served, params)
 
     async def cel_variables(self, attributes: AdmissionAttributes, served: ServedResource) -> dict[str, Any]:
-        """Return all CEL variables except `params`. Raises ApiError if a conversion or the namespace lookup fails."""
+        """Return the values of the CEL variables, except `params`, with which a policy evaluates this request.
+
+        Objects are converted to the API version of `served`. Raises ApiError if a conversion or the namespace lookup
+        fails.
+        """
         obj = await self.converter.to_version(attributes, served, attributes.obj)
         old = await self.converter.to_version(attributes, served, attributes.old)
         request = reviews.build_admission_review(attributes, served, obj, old, "", "v1")["request"]

@@ -36,7 +36,7 @@ CONSTANT_EQUALITY_TYPES: Final = ("quantity", "semver", "ip", "cidr")
 
 @dataclass(frozen=True, slots=True)
 class Operand:
-    """The type and size of a call's target or argument."""
+    """The type and size of a CEL function call's target or argument, for estimating the call's cost."""
 
     kind: str
     size: CostRange | None = None

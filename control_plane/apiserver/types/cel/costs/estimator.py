@@ -53,7 +53,7 @@ class _EntrySizes(NamedTuple):
 
 
 class _MacroVariable(NamedTuple):
-    """A variable that is bound by a macro."""
+    """A CEL variable that a macro such as `all` binds, with what cost estimation knows about its type and size."""
 
     path: ValuePath
     type: SizedType
@@ -78,9 +78,10 @@ class CostEstimator:
         return _Estimate(self._root, self._messages, checked.type_map, (variable,)).cost(checked.expr)
 
     def estimate_rule(self, checked: pb.CheckedExpr, *, optional_old: bool = False) -> CostRange:
-        """Estimate a rule over `self` and `oldSelf`.
+        """Return the estimated cost range of a CEL validation rule whose variables are `self` and `oldSelf`.
 
-        With `optional_old`, the rule is wrapped in an expression that binds oldSelf, and the wrapper is not counted.
+        If `optional_old` is set, `checked` is the rule inside a wrapper expression that binds oldSelf. The wrapper's
+        cost is not counted.
         """
         values = ("self",) if optional_old else ("self", "oldSelf")
         expr = checked.expr.comprehension_expr.result if optional_old else checked.expr
@@ -88,7 +89,9 @@ class CostEstimator:
 
 
 class _Estimate:
-    """The state of one estimate. Sizes and paths are keyed by subexpression ID."""
+    """The working state for estimating one CEL expression's cost: the sizes and paths of its subexpressions, by
+    ID.
+    """
 
     def __init__(
         self,
