@@ -61,6 +61,7 @@ class FieldError:
 
     @property
     def message(self) -> str:
+        """The error's text without the field path, built on first use if it was given as a callable."""
         if not isinstance(self._message, str):
             self._message = self._message()
         return self._message
@@ -117,19 +118,24 @@ def _format_value(value: object) -> str:
 
 
 def required(field: str, detail: str = "") -> FieldError:
+    """Return a "Required value" validation error for the field path `field`."""
     return FieldError(CauseType.REQUIRED, field, "Required value" + (f": {detail}" if detail else ""))
 
 
 def invalid_value(field: str, value: object, detail: str) -> FieldError:
+    """Return an "Invalid value" validation error for the field path `field`. `detail` says what is wrong."""
     why = f": {detail}" if detail else ""
     return FieldError(CauseType.INVALID, field, lambda: f"Invalid value: {_format_value(value)}{why}")
 
 
 def duplicate(field: str, value: object) -> FieldError:
+    """Return a "Duplicate value" validation error for the field path `field`."""
     return FieldError(CauseType.DUPLICATE, field, lambda: f"Duplicate value: {_format_value(value)}")
 
 
 def not_supported(field: str, value: object, supported: Sequence[str]) -> FieldError:
+    """Return an "Unsupported value" validation error that lists the supported values."""
+
     def message() -> str:
         values = ", ".join(_format_value(item) for item in supported)
         return f"Unsupported value: {_format_value(value)}: supported values: {values}"
@@ -138,10 +144,12 @@ def not_supported(field: str, value: object, supported: Sequence[str]) -> FieldE
 
 
 def forbidden_field(field: str, detail: str) -> FieldError:
+    """Return a "Forbidden" validation error for the field path `field`. `detail` says why."""
     return FieldError(CauseType.FORBIDDEN, field, f"Forbidden: {detail}")
 
 
 def field_not_found(field: str, value: object) -> FieldError:
+    """Return a "Not found" validation error for a field whose value refers to something that does not exist."""
     return FieldError(CauseType.NOT_FOUND, field, lambda: f"Not found: {_format_value(value)}")
 
 
@@ -151,15 +159,18 @@ def internal_field(field: str, detail: str) -> FieldError:
 
 
 def too_long(field: str, maximum: int) -> FieldError:
+    """Return a "Too long" validation error for a field that exceeds `maximum` bytes."""
     return FieldError(CauseType.TOO_LONG, field, f"Too long: may not be more than {maximum} bytes")
 
 
 def too_many(field: str, actual: int, maximum: int) -> FieldError:
+    """Return a "Too many" validation error for a field that has `actual` items but may have only `maximum`."""
     items = "item" if maximum == 1 else "items"
     return FieldError(CauseType.TOO_MANY, field, f"Too many: {actual}: must have at most {maximum} {items}")
 
 
 def type_invalid(field: str, value: object, detail: str) -> FieldError:
+    """Return a validation error for a field whose value has the wrong type."""
     return FieldError(CauseType.TYPE_INVALID, field, lambda: f"Invalid value: {_format_value(value)}: {detail}")
 
 
@@ -201,6 +212,7 @@ class ApiError(UserError):
 
 
 def status_error(code: int, reason: str, message: str, details: JsonObject | None = None) -> ApiError:
+    """Return an ApiError whose Status object has this HTTP code, reason, message and details."""
     status: JsonObject = {
         "kind": "Status",
         "apiVersion": "v1",
@@ -230,16 +242,19 @@ def _details(group: str, resource: str, name: str) -> JsonObject:
 
 
 def not_found(group: str, resource: str, name: str) -> ApiError:
+    """Return a 404 NotFound error for the named object."""
     message = f'{_qualify(group, resource)} "{name}" not found'
     return status_error(404, "NotFound", message, _details(group, resource, name))
 
 
 def already_exists(group: str, resource: str, name: str) -> ApiError:
+    """Return a 409 AlreadyExists error for the named object."""
     message = f'{_qualify(group, resource)} "{name}" already exists'
     return status_error(409, "AlreadyExists", message, _details(group, resource, name))
 
 
 def conflict(group: str, resource: str, name: str, detail: str = "") -> ApiError:
+    """Return a 409 Conflict error for the named object. By default it says that the object has been modified."""
     detail = detail or ("the object has been modified; please apply your changes to the latest version and try again")
     message = f'Operation cannot be fulfilled on {_qualify(group, resource)} "{name}": {detail}'
     return status_error(409, "Conflict", message, _details(group, resource, name))
@@ -268,14 +283,17 @@ def invalid(group: str, kind: str, name: str, errors: Sequence[FieldError]) -> A
 
 
 def bad_request(message: str) -> ApiError:
+    """Return a 400 BadRequest error."""
     return status_error(400, "BadRequest", message)
 
 
 def unauthorized() -> ApiError:
+    """Return a 401 Unauthorized error."""
     return status_error(401, "Unauthorized", "Unauthorized")
 
 
 def forbidden(group: str, resource: str, name: str, detail: str) -> ApiError:
+    """Return a 403 Forbidden error for the named object, or for the whole resource if `name` is empty."""
     message = f'{_qualify(group, resource)} "{name}" is forbidden: {detail}'
     if not name:
         message = f"{_qualify(group, resource)} is forbidden: {detail}"
@@ -293,14 +311,17 @@ def too_large(message: str) -> ApiError:
 
 
 def too_many_requests(message: str, retry_after_s: int, details: JsonObject | None = None) -> ApiError:
+    """Return a 429 TooManyRequests error that tells the client when to retry."""
     return status_error(429, "TooManyRequests", message, {**(details or {}), "retryAfterSeconds": retry_after_s})
 
 
 def internal(message: str) -> ApiError:
+    """Return a 500 InternalError error."""
     return status_error(500, "InternalError", f"Internal error occurred: {message}")
 
 
 def unavailable(message: str) -> ApiError:
+    """Return a 503 ServiceUnavailable error."""
     return status_error(503, "ServiceUnavailable", message)
 
 
@@ -311,4 +332,5 @@ def retry_after_s(error: ApiError) -> float:
 
 
 def timeout(message: str, retry_after_s: int = 1) -> ApiError:
+    """Return a 504 Timeout error that tells the client when to retry."""
     return status_error(504, "Timeout", message, {"retryAfterSeconds": retry_after_s})

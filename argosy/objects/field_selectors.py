@@ -21,6 +21,8 @@ class FieldSelectorError(ValueError):
 
 @dataclass(frozen=True)
 class FieldRequirement:
+    """One term of a field selector: `field=value`, or `field!=value` if `negated`."""
+
     field: str
     value: str
     negated: bool = False
@@ -31,6 +33,8 @@ class FieldRequirement:
 
 @dataclass(frozen=True)
 class FieldSelector:
+    """A parsed field selector, which matches the objects that satisfy all of its terms."""
+
     terms: tuple[FieldRequirement, ...] = ()
 
     def required_value(self, field: str) -> str | None:
@@ -63,6 +67,7 @@ COMMON_FIELD_GETTERS: Mapping[str, FieldGetter] = {"metadata.name": meta.name, "
 
 
 def escape_value(value: str) -> str:
+    """Escape the backslashes, commas and equals signs in a field selector value."""
     return value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
 
 

@@ -15,6 +15,7 @@ MAX_BASE_CHARS = 63 - SUFFIX_CHARS
 
 
 def random_suffix(rng: Rng, length: int = SUFFIX_CHARS) -> str:
+    """Return random characters for the end of a generated name, from an alphabet that cannot spell words."""
     return "".join([SAFE_ALPHABET[rng.randrange(len(SAFE_ALPHABET))] for _ in range(length)])
 
 
@@ -30,7 +31,7 @@ def name_with_hash(base: str, hash_: str) -> str:
 
 
 def safe_encode(text: str) -> str:
-    """Map each character of `text` into ALPHABET."""
+    """Map each character of `text` to one from an alphabet that cannot spell words, for use in a generated name."""
     return "".join(SAFE_ALPHABET[ord(char) % len(SAFE_ALPHABET)] for char in text)
 
 

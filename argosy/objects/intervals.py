@@ -67,6 +67,7 @@ def parse(text: str, completions: int) -> Intervals:
 
 
 def format_intervals(intervals: Intervals) -> str:
+    """Format a set of Job indexes in the API's compressed form, such as `0-2,5`."""
     parts = []
     for first, last in intervals:
         if last == first:
@@ -77,6 +78,7 @@ def format_intervals(intervals: Intervals) -> str:
 
 
 def union(left: Intervals, right: Iterable[tuple[int, int]]) -> Intervals:
+    """Return the union of two sets of Job indexes, as sorted and merged (first, last) ranges."""
     result: list[tuple[int, int]] = []
     for first, last in sorted([*left, *right]):
         if result and first <= result[-1][1] + 1:
@@ -87,14 +89,17 @@ def union(left: Intervals, right: Iterable[tuple[int, int]]) -> Intervals:
 
 
 def with_indexes(intervals: Intervals, indexes: Iterable[int]) -> Intervals:
+    """Return a set of Job indexes with the given indexes added."""
     return union(intervals, [(index, index) for index in indexes])
 
 
 def count_indexes(intervals: Intervals) -> int:
+    """Return how many Job indexes the (first, last) ranges contain."""
     return sum(last - first + 1 for first, last in intervals)
 
 
 def has_index(intervals: Intervals, index: int) -> bool:
+    """Return whether one of the (first, last) ranges contains this Job index."""
     place = bisect_left(intervals, index, key=lambda interval: interval[1])
     return place < len(intervals) and intervals[place][0] <= index
 

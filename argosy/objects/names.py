@@ -197,6 +197,7 @@ def check_qualified_name(text: str) -> list[str]:
 
 
 def check_label_value(text: str) -> list[str]:
+    """Validate a label value, and return the error messages, or an empty list if it is valid."""
     problems = []
     if len(text) > MAX_LABEL_LENGTH:
         problems.append(_max_length(MAX_LABEL_LENGTH, "bytes"))
@@ -263,10 +264,12 @@ def check_port_name(text: str) -> list[str]:
 
 
 def check_port(number: object) -> list[str]:
+    """Validate that a port is an integer from 1 to 65535, and return the error messages, if any."""
     return [] if isinstance(number, int) and 1 <= number <= 65535 else [PORT_MESSAGE]
 
 
 def check_http_header(text: str) -> list[str]:
+    """Validate an HTTP header name, and return the error messages, or an empty list if it is valid."""
     return [] if _http_header.fullmatch(text) else [HTTP_HEADER_MESSAGE]
 
 

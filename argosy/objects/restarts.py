@@ -27,6 +27,10 @@ def matching_rule_action(container: JsonObject, exit_code: int) -> str:
 
 
 def should_restart(spec: JsonObject, container: JsonObject, exit_code: int) -> bool:
+    """Return whether a container that exited with this code restarts. `spec` is the pod's spec.
+
+    A matching restart rule takes precedence over the restart policy.
+    """
     action = matching_rule_action(container, exit_code)
     if action:
         return action in (RESTART_ACTION, RESTART_ALL_ACTION)

@@ -22,6 +22,8 @@ class SelectorError(ValueError):
 
 
 class Operator(Enum):
+    """The operator of a label selector requirement, such as `=`, `in` or `exists`."""
+
     EXISTS = "exists"
     NOT_EXISTS = "!"
     EQUALS = "="
@@ -34,6 +36,8 @@ class Operator(Enum):
 
 @dataclass(frozen=True)
 class Requirement:
+    """One condition of a label selector: a label key, an operator and the values to compare with."""
+
     key: str
     operator: Operator
     values: frozenset[str] = frozenset()
@@ -97,6 +101,7 @@ class Selector:
 
     @property
     def matches_everything(self) -> bool:
+        """Whether the selector matches every set of labels."""
         return not self.requirements and not self.matches_nothing
 
     @property

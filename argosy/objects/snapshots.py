@@ -92,7 +92,9 @@ def is_bound_to(content: JsonObject, snapshot: JsonObject) -> bool:
 
 
 def is_released(content: JsonObject) -> bool:
-    """Return whether a VolumeSnapshotContent is being deleted and no snapshot holds it, so its data can go."""
+    """Return whether a VolumeSnapshotContent is being deleted and no snapshot holds it, so its data can be
+    deleted.
+    """
     return meta.is_deleting(content) and (
         BEING_DELETED_ANNOTATION in meta.annotations(content) or not snapshot_ref(content).get("uid")
     )

@@ -74,6 +74,7 @@ def volume_source_names(spec: JsonObject) -> list[str]:
 
 
 def abbreviate_access_modes(modes: Iterable[str] | None) -> str:
+    """Format volume access modes as kubectl shows them, such as `RWO,ROX`."""
     given = set(modes or ())
     return ",".join(short for mode, short in ACCESS_MODES.items() if mode in given)
 
@@ -99,6 +100,7 @@ def pvc_class_name_or_none(pvc: JsonObject) -> str | None:
 
 
 def is_default_class(storage_class: JsonObject) -> bool:
+    """Return whether a StorageClass is annotated as the cluster's default."""
     annotations = meta.annotations(storage_class)
     return (
         annotations.get(DEFAULT_CLASS_ANNOTATION) == "true"
@@ -114,6 +116,7 @@ def default_class(classes: Iterable[JsonObject]) -> JsonObject | None:
 
 
 def waits_for_first_consumer(storage_class: JsonObject) -> bool:
+    """Return whether a StorageClass's volumeBindingMode is WaitForFirstConsumer."""
     return storage_class.get("volumeBindingMode") == WAIT_FOR_FIRST_CONSUMER
 
 
@@ -158,7 +161,7 @@ def attributes_class_names(pvc: JsonObject) -> set[str]:
 
 
 def is_bound(pvc: JsonObject) -> bool:
-    """Return whether the binder has finished binding a PVC. Its phase may be updated a moment later."""
+    """Return whether the PV controller has finished binding a PVC. The PVC's phase may be updated a moment later."""
     return bool(meta.spec(pvc).get("volumeName")) and BIND_COMPLETED_ANNOTATION in meta.annotations(pvc)
 
 
@@ -205,6 +208,7 @@ def needs_attachment(driver: JsonObject | None) -> bool:
 
 
 def ephemeral_pvc_name(pod: JsonObject, volume: JsonObject) -> str:
+    """Return the name of the PVC for a pod's generic ephemeral volume, which is `POD-VOLUME`."""
     return f"{meta.name(pod)}-{volume.get('name', '')}"
 
 

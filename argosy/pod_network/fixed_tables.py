@@ -69,7 +69,7 @@ class StaticNftTable:
 
     @property
     def replace_script(self) -> str:
-        """The input for `nft -f` that replaces the table in one transaction."""
+        """The input for `nft -f` that replaces this nftables table in one transaction."""
         return f"add table {self.name}\ndelete table {self.name}\n{self.definition}\n"
 
     def is_intact(self) -> bool:
@@ -81,7 +81,7 @@ class StaticNftTable:
         return False
 
     def write(self) -> None:
-        """Replace the table. Raises KernelError."""
+        """Replace the kernel's nftables table with this one's content. Raises KernelError on failure."""
         run_command(["nft", "-f", "-"], [self.replace_script])
 
     def ensure(self) -> bool:

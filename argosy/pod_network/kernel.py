@@ -64,7 +64,9 @@ def query_json(tool: str, *commands: str) -> list[list[IpJson]]:
 
 
 class NetworkSnapshot:
-    """A snapshot of the links and routes. Creating it raises KernelError if they cannot be read."""
+    """A snapshot of the kernel's network interfaces and routes. Creating it raises KernelError if they cannot be
+    read.
+    """
 
     def __init__(self) -> None:
         links, routes = query_json("ip", "addr show", "route show table all")
@@ -101,6 +103,7 @@ class NetworkSnapshot:
 
 
 def link_addresses(link: IpJson) -> set[IpAddress]:
+    """Return a network interface's IP addresses from its `ip -json` entry, except for those with link scope."""
     return {ipaddress.ip_address(item["local"]) for item in link["addr_info"] if item.get("scope") != "link"}
 
 

@@ -31,6 +31,7 @@ class Peer:
     pod_cidrs: tuple[IpNetwork, ...] = ()
 
     def address(self, version: int) -> IpAddress | None:
+        """Return the peer machine's first address of this IP version (4 or 6), or None if it has none."""
         return next((item for item in self.addresses if item.version == version), None)
 
 
@@ -64,6 +65,7 @@ def build_peer(addresses: Iterable[str], pod_cidrs: Iterable[str] = ()) -> Peer:
 
 
 def peer_from_node(node: JsonObject) -> Peer:
+    """Build a Peer from a Node's InternalIP addresses and pod CIDRs."""
     spec, addresses = meta.spec(node), meta.status(node).get("addresses") or ()
     return build_peer(
         (str(item.get("address")) for item in addresses if item.get("type") == "InternalIP"),

@@ -27,7 +27,9 @@ RouteKey = tuple[str, IpNetwork]
 
 
 class PodRoutes:
-    """Maintains a node's routes until `run` is cancelled. The routes stay in place after that."""
+    """Maintains a node's routes to other machines' pods until `run` is cancelled. The routes stay in place after
+    that.
+    """
 
     def __init__(self, local_addresses: Sequence[str], *, always_tunnel: bool = False) -> None:
         """Set up route maintenance for a machine with the IPs `local_addresses`, of which the first is the primary
@@ -105,6 +107,9 @@ class ControlPlaneRoutes(PodRoutes):
     """
 
     def sync_routes(self, peers: Collection[Peer]) -> None:
+        """Sync the routes to other machines' pods, unless this machine has a pod bridge and is therefore also a
+        node.
+        """
         if not tunnel.has_link(POD_BRIDGE):
             super().sync_routes(peers)
 

@@ -70,10 +70,12 @@ _REPLY_RULE: Final = (
 
 
 def tunnel_exists() -> bool:
+    """Return whether the VXLAN device for pod traffic exists in this network namespace."""
     return has_link(VXLAN_DEVICE)
 
 
 def has_link(name: str) -> bool:
+    """Return whether a network interface with this name exists."""
     try:
         socket.if_nametoindex(name)
     except OSError:

@@ -90,6 +90,7 @@ def node_matches_pod(pod: JsonObject, labels: Mapping[str, str], name: str) -> b
 
 
 def preferred_terms(pod: JsonObject) -> list[JsonObject]:
+    """Return the weighted terms of a pod's preferred node affinity."""
     affinity = ((pod.get("spec") or {}).get("affinity") or {}).get("nodeAffinity") or {}
     return affinity.get(PREFERRED_FIELD) or []
 

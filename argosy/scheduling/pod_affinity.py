@@ -34,6 +34,9 @@ class PodGroup:
         return hash((self.selector, self.namespaces, self.namespace_selector))
 
     def matches(self, pod: JsonObject, namespace_labels: Mapping[str, Mapping[str, str]]) -> bool:
+        """Return whether the pod's namespace and labels match. `namespace_labels` maps each namespace to its
+        labels.
+        """
         space = meta.namespace(pod)
         if space not in self.namespaces and (
             self.namespace_selector.matches_nothing
@@ -45,6 +48,8 @@ class PodGroup:
 
 @dataclass(frozen=True)
 class AffinityTerm:
+    """A parsed pod affinity or anti-affinity term: the pods that it refers to, its topology key and its weight."""
+
     group: PodGroup
     topology_key: str
     weight: int = 0
@@ -92,6 +97,7 @@ class AffinityTerms:
 
     @property
     def is_empty(self) -> bool:
+        """Whether the pod has no inter-pod affinity or anti-affinity terms."""
         return not (self.required or self.required_anti or self.preferred or self.preferred_anti)
 
 

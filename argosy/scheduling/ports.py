@@ -11,6 +11,8 @@ ANY_ADDRESS = "0.0.0.0"  # noqa: S104  # the field's own word for "every address
 
 
 class HostPort(NamedTuple):
+    """A container's hostPort, with the protocol and host IP on which it is reserved."""
+
     protocol: str
     port: int
     address: str
@@ -31,11 +33,13 @@ def host_ports(pod: JsonObject) -> tuple[HostPort, ...]:
 
 
 def ports_conflict(one: HostPort, other: HostPort) -> bool:
+    """Return whether two host ports have the same protocol and number, and the same or a wildcard address."""
     return (one.protocol, one.port) == (other.protocol, other.port) and (
         one.address == other.address or ANY_ADDRESS in (one.address, other.address)
     )
 
 
 def has_port_conflict(wanted: Iterable[HostPort], used: Iterable[HostPort]) -> bool:
+    """Return whether any wanted host port conflicts with one that is in use."""
     held = list(used)
     return any(ports_conflict(one, other) for one in wanted for other in held)

@@ -312,6 +312,7 @@ def hard_limits(quota: JsonObject) -> Usage:
 
 
 def used_amounts(quota: JsonObject) -> Usage:
+    """Return a ResourceQuota's `status.used` as parsed quantities, by resource name."""
     return _amounts(meta.status(quota).get("used") or {})
 
 

@@ -33,6 +33,7 @@ def parse_amount(name: str, text: object) -> int:
 
 
 def parse_amounts(listed: Mapping[str, object] | None) -> ResourceAmounts:
+    """Convert a resource list's quantities to integers: millicores for cpu, and whole units for the rest."""
     return {name: parse_amount(name, text) for name, text in (listed or {}).items()}
 
 

@@ -26,6 +26,7 @@ class NodeTopology:
 
 
 def claim_reference(volume: JsonObject) -> JsonObject | None:
+    """Return a PV's `spec.claimRef`, or None if it has none."""
     found = meta.spec(volume).get("claimRef")
     return found if isinstance(found, dict) else None
 
@@ -66,6 +67,7 @@ def matches_node_affinity(volume: JsonObject, node: NodeTopology) -> bool:
 
 
 def has_access_modes(volume: JsonObject, claim: JsonObject) -> bool:
+    """Return whether a PV offers every access mode that a PVC requests."""
     offered = meta.spec(volume).get("accessModes") or ()
     return all(mode in offered for mode in meta.spec(claim).get("accessModes") or ())
 

@@ -168,6 +168,7 @@ class Response:
         return b"".join(parts)[:MAX_ERROR_BYTES].decode("utf-8", "replace")
 
     def close(self) -> None:
+        """Release the connection for reuse if the request and response both completed, or else close it."""
         sent = self._sending is None or _has_succeeded(self._sending)
         if sent and self._release and self._finished and "close" not in self.header("connection").lower():
             self._release(self._connection)

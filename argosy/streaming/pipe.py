@@ -15,6 +15,8 @@ CHUNK_BYTES: Final = 64 << 10
 
 
 class Pipe(Protocol):
+    """A bidirectional asynchronous byte stream, such as a socket or a tunnel over WebSocket messages."""
+
     async def read(self) -> bytes:
         """Return up to CHUNK_BYTES of data, or empty bytes at EOF. Raises OSError if the connection fails."""
 
@@ -35,16 +37,19 @@ class StreamPipe:
         self._reader, self._writer, self._buffered = reader, writer, buffered
 
     async def read(self) -> bytes:
+        """Return the next chunk of received data, or empty bytes at EOF."""
         if self._buffered:
             data, self._buffered = self._buffered, b""
             return data
         return await self._reader.read(CHUNK_BYTES)
 
     async def write(self, data: bytes) -> None:
+        """Write data and wait until there is room for more."""
         self._writer.write(data)
         await self._writer.drain()
 
     async def close_write(self) -> None:
+        """Send EOF after the buffered data, or close the whole connection if it does not support half-close."""
         await self._writer.drain()
         if self._writer.can_write_eof():
             self._writer.write_eof()

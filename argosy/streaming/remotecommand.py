@@ -59,7 +59,9 @@ class ExecOptions:
     tty: bool = False
 
     def channels(self) -> tuple[int, ...]:
-        """Return the channels in use, in the order in which their streams are opened."""
+        """Return the numbers of the channels (such as stdin and stdout) in use, in the order in which they are
+        opened.
+        """
         result = [ERROR_CHANNEL]
         result += [STDIN] if self.stdin else []
         result += [STDOUT] if self.stdout else []
@@ -123,6 +125,7 @@ def split_protocols(values: Sequence[str]) -> list[str]:
 
 
 def success_status() -> JsonObject:
+    """Return the Status object that reports that an exec or attach command succeeded."""
     return {"metadata": {}, "status": "Success"}
 
 

@@ -59,6 +59,9 @@ class Stream:
         """Whether this side has finished writing."""
 
     async def read(self) -> bytes:
+        """Return the stream's next chunk of data, or empty bytes at EOF. Raises StreamClosed if the stream was
+        lost.
+        """
         while not self._chunks:
             if self._reset:
                 raise StreamClosed(f"stream {self.number} was reset")
@@ -106,6 +109,7 @@ class Stream:
             self._session.remove_if_complete(self)
 
     async def reset(self) -> None:
+        """Abort the SPDY stream with RST_STREAM unless it has already ended, and remove it from its session."""
         if not self._reset and not (self._finished and self.write_closed):
             self.mark_lost()
             await self._session.send(spdy.RstStream(self.number))
@@ -152,6 +156,7 @@ class Stream:
 
     @property
     def is_lost(self) -> bool:
+        """Whether the stream was aborted, because this side reset it or the connection dropped."""
         return self._reset
 
     @property
@@ -287,6 +292,7 @@ class SpdySession:
                 raise StreamClosed(describe_error(error)) from None
 
     def remove_stream(self, stream: Stream) -> None:
+        """Remove a stream from the session's open streams, without notifying the peer."""
         self._streams.pop(stream.number, None)
 
     def remove_if_complete(self, stream: Stream) -> None:
@@ -295,6 +301,7 @@ class SpdySession:
             self.remove_stream(stream)
 
     def reset_in_background(self, stream: Stream) -> None:
+        """Start a task that aborts a stream with RST_STREAM, unless the stream or the session has already ended."""
         if self.closed.is_set() or stream.is_lost or stream.is_complete:
             return
 

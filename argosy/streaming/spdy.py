@@ -59,6 +59,8 @@ class SpdyError(Exception):
 
 @dataclass(frozen=True)
 class SynStream:
+    """A SPDY SYN_STREAM frame, which opens a stream."""
+
     stream: int
     headers: Headers = field(default_factory=dict)
     fin: bool = False
@@ -68,6 +70,8 @@ class SynStream:
 
 @dataclass(frozen=True)
 class SynReply:
+    """A SPDY SYN_REPLY frame, which accepts a stream that the peer opened."""
+
     stream: int
     headers: Headers = field(default_factory=dict)
     fin: bool = False
@@ -75,6 +79,8 @@ class SynReply:
 
 @dataclass(frozen=True)
 class RstStream:
+    """A SPDY RST_STREAM frame, which aborts a stream."""
+
     stream: int
     reason: int = CANCEL
 
@@ -86,17 +92,23 @@ class Settings:
 
 @dataclass(frozen=True)
 class Ping:
+    """A SPDY PING frame, which the receiver echoes."""
+
     id: int
 
 
 @dataclass(frozen=True)
 class GoAway:
+    """A SPDY GOAWAY frame, which announces that the sender is ending the session."""
+
     last_stream: int
     reason: int = 0
 
 
 @dataclass(frozen=True)
 class HeadersFrame:
+    """A SPDY HEADERS frame, which carries further headers for an open stream."""
+
     stream: int
     headers: Headers = field(default_factory=dict)
     fin: bool = False
@@ -112,6 +124,8 @@ class WindowUpdate:
 
 @dataclass(frozen=True)
 class DataFrame:
+    """A SPDY data frame. `fin` marks the sender's last frame on the stream."""
+
     stream: int
     data: bytes = b""
     fin: bool = False
@@ -121,7 +135,9 @@ Frame = SynStream | SynReply | RstStream | Settings | Ping | GoAway | HeadersFra
 
 
 class Codec:
-    """The codec for one side of a connection. Header compression is stateful, so frame order matters."""
+    """The SPDY frame encoder and decoder for one side of a connection. Compression is stateful, so frame order
+    matters.
+    """
 
     def __init__(self) -> None:
         self._buffer = bytearray()
@@ -203,6 +219,7 @@ class Codec:
         return headers
 
     def encode(self, frame: Frame) -> bytes:
+        """Serialize a SPDY frame. Raises ValueError if a data frame is too large."""
         match frame:
             case DataFrame(stream, data, fin):
                 if len(data) > MAX_DATA_BYTES:

@@ -50,6 +50,7 @@ class DelayedQueue:
         return len(self._queue)
 
     def clear(self) -> None:
+        """Discard all undelivered messages and cancel the delivery timer."""
         self._queue.clear()
         if self._timer is not None:
             self._timer.cancel()

@@ -121,6 +121,7 @@ class GrpcChannel:
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
     ) -> bytes:
+        """Make a unary gRPC call and return its response. Raises RpcError if the call fails."""
         self._renew()
         call = self._unary.get(method)
         if call is None:
@@ -158,6 +159,7 @@ class GrpcChannel:
     async def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncIterator[bytes]:
+        """Make a streaming gRPC call and yield its responses. Raises RpcError if the call fails."""
         self._renew()
         pairs = _pairs(metadata) or None
         sender: _Sender | None = None

@@ -15,16 +15,21 @@ MAX_REQUEST_BYTES: Final = 4 << 10
 
 
 class HealthService:
-    """Reports SERVING for `services` and for the whole server, whose name is empty, until `stopping` is set."""
+    """The standard gRPC health service.
+
+    It reports SERVING for each of `services` and for the whole server (the empty name) until `stopping` is set.
+    """
 
     def __init__(self, services: Collection[str] = (), stopping: asyncio.Event | None = None) -> None:
         self._names = {"", *services}
         self._stopping = stopping or asyncio.Event()
 
     def methods(self) -> Methods:
+        """Return the handlers of the Check and Watch methods, to register with a gRPC server."""
         return Methods({_CHECK: self.check}, {_WATCH: self.watch}, dict.fromkeys((_CHECK, _WATCH), MAX_REQUEST_BYTES))
 
     async def check(self, data: bytes, call: Call) -> bytes:
+        """Answer a gRPC health check with the current serving status, or with NOT_FOUND for an unknown service."""
         if parse_message(pb.HealthCheckRequest, data).service not in self._names:
             raise RpcError(Code.NOT_FOUND, "unknown service")
         return self._status()

@@ -17,17 +17,23 @@ MAX_REQUEST_BYTES: Final = 4 << 10
 
 
 class ReflectionService:
-    """Describes the services of `files`, the health service and itself."""
+    """The gRPC server reflection service. It describes the services in the proto `files`, the health service and
+    itself.
+    """
 
     def __init__(self, *files: FileDescriptor) -> None:
         served = (*files, health_pb2.DESCRIPTOR, pb.DESCRIPTOR)
         self._services = sorted(service.full_name for file in served for service in file.services_by_name.values())
 
     def methods(self) -> Methods:
+        """Return the handlers of the server reflection methods, to register with a gRPC server."""
         handlers = dict.fromkeys(_METHODS, self.server_reflection_info)
         return Methods({}, handlers, dict.fromkeys(_METHODS, MAX_REQUEST_BYTES))
 
     async def server_reflection_info(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
+        """Yield a response to each gRPC reflection request. A request for an unknown name gets a NOT_FOUND
+        response.
+        """
         async for data in requests:
             request = parse_message(pb.ServerReflectionRequest, data)
             try:

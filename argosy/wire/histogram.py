@@ -19,7 +19,9 @@ DEFAULT_BUCKETS_S: Final = (0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1.0, 2.5, 
 
 
 class Histogram:
-    """A histogram with one row for each set of label values, so callers must keep those sets bounded."""
+    """A metrics histogram with one series (a row) for each set of label values. Callers must keep those sets
+    bounded.
+    """
 
     def __init__(self, bounds: Sequence[float] = DEFAULT_BUCKETS_S, labels: Sequence[str] = ()) -> None:
         self.bounds = tuple(bounds)
@@ -28,6 +30,7 @@ class Histogram:
         """By label values: each bucket's own count, then the count above the last bound, then the sum."""
 
     def observe(self, value: float, *labels: str) -> None:
+        """Record one value in the histogram series that has these label values."""
         row = self._rows.get(labels)
         if row is None:
             row = self._rows[labels] = [0.0] * (len(self.bounds) + 2)
@@ -53,4 +56,5 @@ class Histogram:
         return {labels: counts[-1] for labels, counts, _ in self.rows()}
 
     def remove_row(self, *labels: str) -> None:
+        """Delete the histogram series that has these label values, if it exists."""
         self._rows.pop(labels, None)

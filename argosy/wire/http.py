@@ -41,6 +41,8 @@ class HttpTimeout(HttpError):
 
 @dataclass(frozen=True)
 class Request:
+    """An outgoing HTTP request: its method, URL, headers and body."""
+
     method: str
     url: str
     """An http:// or https:// URL whose host is an IP address or a resolvable name."""
@@ -52,6 +54,8 @@ class Request:
 
 @dataclass(frozen=True)
 class Response:
+    """A received HTTP response: its status code, headers and body."""
+
     status: int
     headers: Mapping[str, str]
     """The headers by lower-case name. A repeated header keeps its last value."""
@@ -147,6 +151,10 @@ class StreamHttpClient:
         server_name: str = "",
         into: BodySink | None = None,
     ) -> Response:
+        """Send an HTTP request on a new connection and return the response. Raises HttpError on failure.
+
+        The body is cut at `max_body_bytes`, or streamed to the function `into` if that is given.
+        """
         body = _Body(max_body_bytes, into)
         failure: HttpError
         try:
@@ -306,9 +314,11 @@ class MemoryHttpClient:
         self._handlers: dict[str, Handler] = {}
 
     def serve(self, address: str, handler: Handler) -> None:
+        """Register `handler` to answer the requests that this client sends to `address` (`host:port`)."""
         self._handlers[address] = handler
 
     def remove_handler(self, address: str) -> None:
+        """Unregister the handler at `host:port`, so that requests to it fail with "connection refused"."""
         self._handlers.pop(address, None)
 
     async def send(
@@ -321,6 +331,10 @@ class MemoryHttpClient:
         server_name: str = "",
         into: BodySink | None = None,
     ) -> Response:
+        """Pass a request to the handler registered for its host and port, and return the response.
+
+        Raises DialError if there is no handler, and HttpTimeout if it does not answer in time.
+        """
         parts = urlsplit(request.url)
         port = parts.port or (443 if parts.scheme == "https" else 80)
         handler = self._handlers.get(f"{parts.hostname}:{port}")

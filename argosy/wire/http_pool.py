@@ -148,6 +148,7 @@ class PooledHttpClient:
         return await exchange(await http1.connect(target))
 
     async def close(self) -> None:
+        """Close all idle connections in the pool."""
         tasks = [idle.watch for pooled in self._idle.values() for idle in pooled]
         for task in tasks:
             task.cancel()

@@ -32,6 +32,7 @@ class Inbox:
         self._outstanding += 1
 
     def push(self, message: bytes) -> None:
+        """Queue a message and wake the reader, unless the stream has ended."""
         if not self._ended:
             self._items.append(message)
             self._wake()
@@ -79,10 +80,12 @@ class CallbackInbox(Inbox):
         self._on_end = on_end
 
     def push(self, message: bytes) -> None:
+        """Pass a message to the message callback, unless the stream has ended."""
         if not self._ended:
             self._on_message(message)
 
     def end(self, error: RpcError | None = None) -> None:
+        """End the stream and call the end-of-stream callback. Later calls are ignored."""
         if not self._ended:
             super().end(error)
             self._on_end()

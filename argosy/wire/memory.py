@@ -32,7 +32,9 @@ log = logs.get("argosy.wire.memory")
 
 
 class MemoryNetwork:
-    """A LAN of named hosts. Call its methods only on the event loop that the calls run on."""
+    """A simulated in-memory LAN of named hosts for gRPC calls. Use it only from the event loop that runs those
+    calls.
+    """
 
     def __init__(
         self,
@@ -114,10 +116,12 @@ class MemoryNetwork:
                 exchange.crash(name, delay)
 
     def allocate_port(self) -> int:
+        """Return the next port number for a simulated server that asks for port 0."""
         self._next_port += 1
         return self._next_port
 
     def next_call_number(self) -> int:
+        """Return a new sequence number that identifies a simulated gRPC call."""
         self._next_call += 1
         return self._next_call
 
@@ -142,7 +146,7 @@ class MemoryNetwork:
 
 
 class MemoryHost:
-    """`argosy.wire.rpc.Network` as one host sees it."""
+    """One host of the simulated in-memory network, through which its code serves and dials gRPC."""
 
     def __init__(self, network: MemoryNetwork, name: str) -> None:
         self.network = network
@@ -150,6 +154,9 @@ class MemoryHost:
         self.dead = False
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> MemoryServer:
+        """Start a simulated gRPC server on this host. Raises OSError if the address is unusable or the host has
+        crashed.
+        """
         if self.dead:
             raise OSError(f"host {self.name} has crashed")
         if not address.startswith("unix:"):
@@ -166,6 +173,7 @@ class MemoryHost:
         return server
 
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
+        """Return a simulated gRPC channel from this host to `address`."""
         return MemoryChannel(self, self._key(address), tls)
 
     def open_callback_stream(
@@ -208,13 +216,16 @@ class MemoryServer:
 
     @property
     def address(self) -> str:
+        """The address on which the simulated server listens, with port 0 resolved to an allocated port."""
         return self._address
 
     def running_calls(self) -> list[MemoryCall]:
+        """Return this server's unfinished calls that have a handler task."""
         calls = self._network.active_calls.values()
         return [one for one in calls if one.server is self and one.task is not None and not one.is_finished]
 
     async def stop(self, grace_s: float) -> None:
+        """Refuse new calls, let running ones finish for `grace_s`, and then break their connections."""
         if self.closed:
             return
         self.closed = True
@@ -252,6 +263,7 @@ class MemoryChannel:
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
     ) -> bytes:
+        """Make a simulated unary gRPC call and return its response. Raises RpcError if the call fails."""
         _check_size(request)
         exchange = self.start_call(method, metadata, timeout_s, request)
         try:
@@ -265,6 +277,7 @@ class MemoryChannel:
     async def stream(
         self, method: str, requests: bytes | AsyncIterator[bytes], *, metadata: Metadata | None = None
     ) -> AsyncIterator[bytes]:
+        """Make a simulated streaming gRPC call and yield its responses. Raises RpcError if the call fails."""
         whole = requests if isinstance(requests, bytes) else None
         if whole is not None:
             _check_size(whole)
@@ -281,6 +294,7 @@ class MemoryChannel:
             self._end(exchange)
 
     async def close(self) -> None:
+        """Close the channel, and fail its running calls with CANCELLED."""
         self._closed = True
         for exchange in list(self._calls.values()):
             exchange.responses.end(RpcError(Code.CANCELLED, "channel closed"))
@@ -382,6 +396,7 @@ class MemoryCall:
             observer(source, target, self.method, message)
 
     def half_close(self) -> None:
+        """Tell the server that the client will send no more requests on this call."""
         self._up.send(self.requests.end)
 
     def close_client_side(self) -> None:
@@ -414,6 +429,7 @@ class MemoryCall:
         asyncio.get_running_loop().call_later(delay_s, self.break_connection, "connection reset by peer")
 
     def resume_delivery(self) -> None:
+        """Resume delivering the call's messages in both directions, after a network partition has healed."""
         self._up.resume()
         self._down.resume()
 
@@ -520,7 +536,7 @@ class MemoryCall:
         self._ended()
 
     def set_exception(self, error: RpcError) -> None:
-        """Fail a call that a `Direct` handler accepted."""
+        """Send an error status for a unary call whose handler runs without an asyncio task."""
         self.finish(error)
 
     def _deliver_response(self, message: bytes) -> None:

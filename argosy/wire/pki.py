@@ -74,6 +74,7 @@ class CertificateAuthority:
 
     @property
     def certificate(self) -> bytes:
+        """The CA's own certificate, in PEM."""
         return self.key_pair.certificate
 
     def issue(

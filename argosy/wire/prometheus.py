@@ -60,6 +60,7 @@ class Sample:
 
     @property
     def is_finite(self) -> bool:
+        """Whether the sample's value is neither NaN nor infinite."""
         return math.isfinite(self.value)
 
 

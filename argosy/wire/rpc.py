@@ -55,6 +55,7 @@ class Code(enum.IntEnum):
 
     @property
     def go_name(self) -> str:
+        """The status code's name as grpc-go spells it, such as `DeadlineExceeded`."""
         return {Code.OK: "OK", Code.CANCELLED: "Canceled"}.get(self) or self.name.title().replace("_", "")
 
 
@@ -115,8 +116,13 @@ class Responder(Protocol):
     Its methods have the names of a Future's, so the two are interchangeable.
     """
 
-    def set_result(self, message: bytes, /) -> None: ...
-    def set_exception(self, error: RpcError, /) -> None: ...
+    def set_result(self, message: bytes, /) -> None:
+        """Answer the call with this serialized response message."""
+        ...
+
+    def set_exception(self, error: RpcError, /) -> None:
+        """Answer the call with this error's gRPC status."""
+        ...
 
 
 Direct = Callable[[bytes, Metadata, Responder], bool]
@@ -139,6 +145,9 @@ class Methods:
     """The `unary` methods whose responses may be megabytes. A client may have only a few in flight."""
 
     def merge(self, other: Methods) -> Methods:
+        """Return the handlers and settings of both sets of gRPC methods combined. `other` wins if both have a
+        method.
+        """
         return Methods(
             {**self.unary, **other.unary},
             {**self.stream, **other.stream},
@@ -181,7 +190,7 @@ def _read(path: str) -> bytes:
 
 
 class Channel(Protocol):
-    """A connection to one server; calls share it. It reconnects by itself."""
+    """A gRPC client's connection to one server, which all calls share. It reconnects by itself."""
 
     async def unary(
         self, method: str, request: bytes, *, timeout_s: float | None = None, metadata: Metadata | None = None
@@ -201,6 +210,8 @@ class Channel(Protocol):
 
 
 class Server(Protocol):
+    """A running gRPC server, which has an address and can be stopped gracefully."""
+
     @property
     def address(self) -> str:
         """The bound `host:port`, with port 0 resolved to the actual port."""

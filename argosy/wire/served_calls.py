@@ -22,7 +22,7 @@ _QUICK_S: Final = LATENCY_BUCKETS_S[0]
 
 
 class MethodStats:
-    """The call counters of one method."""
+    """The call counters of one gRPC method on a server."""
 
     __slots__ = ("_codes", "_slow", "quick", "received", "received_bytes", "sent", "sent_bytes", "started", "sum_s")
 

@@ -55,6 +55,9 @@ class ServerContext(ReloadingTlsContext):
         server_hostname: str | bytes | None = None,
         session: ssl.SSLSession | None = None,
     ) -> ssl.SSLObject:
+        """Create a new connection's TLS session, giving it the `outgoing` buffer so that it can reply to plain
+        HTTP.
+        """
         handshake = super().wrap_bio(incoming, outgoing, server_side, server_hostname, session)
         assert isinstance(handshake, _Session)
         handshake.outgoing = outgoing

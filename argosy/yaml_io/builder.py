@@ -95,11 +95,15 @@ class ValueBuilder:
         self._nodes = self._aliased_nodes = self._aliased_chars = 0
 
     def start_collection(self, value: dict[str, Any] | list[Any], anchor: str | None, line: int) -> None:
+        """Begin a YAML mapping or sequence whose items go into `value`. Raises YamlError if it is nested too
+        deeply.
+        """
         if len(self._stack) >= MAX_DEPTH:
             raise YamlError(TOO_DEEP_MESSAGE)
         self._stack.append(_Frame(value, anchor, Position(line, {} if self._with_positions else None)))
 
     def end_collection(self) -> None:
+        """Finish the innermost open mapping or sequence, and add it to its parent or make it the document's root."""
         frame = self._stack.pop()
         value = frame.value
         if self._sort_keys and isinstance(value, dict):
@@ -107,6 +111,7 @@ class ValueBuilder:
         self._add(_Node(value, frame.position, frame.nodes, frame.chars, frame.depth + 1), frame.anchor)
 
     def add_scalar(self, text: str, tag: str | None, is_plain: bool, anchor: str | None, line: int) -> None:
+        """Convert a YAML scalar to a value and add it to the document. `is_plain` means that it was unquoted."""
         value: Any = text
         if text == "<<" and (is_plain if tag is None else tag == f"{scalars.TAG_PREFIX}merge"):
             value = _MERGE_KEY
@@ -119,6 +124,9 @@ class ValueBuilder:
         self._add(_Node(value, Position(line, None, text), 1, len(text)), anchor)
 
     def add_alias(self, anchor: str, line: int) -> None:
+        """Add a copy of an anchor's value. Raises YamlError if the anchor is unknown or a size or depth limit is
+        exceeded.
+        """
         node = self._anchors.get(anchor)
         if node is None:
             raise YamlError(f"unknown anchor '{anchor}' referenced")
@@ -135,6 +143,7 @@ class ValueBuilder:
         self._add(node._replace(value=_copy(node.value), position=node.position._replace(line=line)), None)
 
     def end_document(self) -> ParsedDocument:
+        """Return the finished document, and forget its anchors and duplicate keys before the next one."""
         parsed = ParsedDocument(self._root.value, self._duplicates, self._root.position)
         self._anchors, self._duplicates = {}, []
         return parsed

@@ -34,6 +34,7 @@ class FilterTable:
 
     @property
     def is_legacy(self) -> bool:
+        """Whether the table belongs to the iptables-legacy backend rather than iptables-nft."""
         return not self.tool.endswith("-nft")
 
 

@@ -28,6 +28,7 @@ class NetworkAttachment:
 
     @property
     def version(self) -> int:
+        """The IP version of the machine's address, 4 or 6."""
         return 6 if ":" in self.address else 4
 
 
@@ -47,7 +48,7 @@ class TrafficFlow:
 
 @dataclass(frozen=True)
 class BlockedFlow:
-    """A kind of cluster traffic that a firewall is certain to drop."""
+    """A kind of cluster traffic that the host's firewall is certain to drop."""
 
     flow: TrafficFlow
     table: FirewallTable

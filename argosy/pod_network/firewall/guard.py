@@ -59,6 +59,9 @@ class FirewallGuard:
             self._check_needed.set()
 
     async def run(self) -> None:
+        """Restore and check the firewall rules until cancelled: at startup, after each change, and while problems
+        remain.
+        """
         while True:
             self._check_needed.clear()
             checking = asyncio.ensure_future(asyncio.to_thread(self.restore_and_check))

@@ -35,7 +35,9 @@ class MatchCondition:
     is_negated: bool = False
 
     def matches(self, packet: PacketFields) -> bool | None:
-        """Return whether the packet matches, or None if that depends on something unknown."""
+        """Return whether a packet meets this firewall rule condition, or None if that depends on something
+        unknown.
+        """
         if self.field not in packet:
             return None
         results = {self._contains(value) for value in packet[self.field]}
@@ -67,7 +69,7 @@ class Rule:
 
 @dataclass(frozen=True)
 class BaseChain:
-    """A chain that the kernel passes packets to."""
+    """A firewall chain that is attached to a netfilter hook, so that the kernel passes packets to it directly."""
 
     name: str
     """The netfilter hook: `input`, `forward` or `output`."""

@@ -65,7 +65,7 @@ UNKNOWN_CHANGE: Final = RulesetChange("", "")
 
 
 class RulesetWatch:
-    """Calls its handlers for every change that another program makes, until `run` is cancelled."""
+    """A watch on the packet filter rules, which calls its subscribers whenever another program changes them."""
 
     def __init__(self, own_pids: Container[int] = ()) -> None:
         """Create a watch that ignores rule changes made by the processes in `own_pids`.
@@ -78,9 +78,13 @@ class RulesetWatch:
         self._handlers: list[Callable[[RulesetChange], None]] = []
 
     def subscribe(self, handler: Callable[[RulesetChange], None]) -> None:
+        """Register a function to be called for each change to the packet filter rules."""
         self._handlers.append(handler)
 
     async def run(self) -> None:
+        """Listen for nftables changes and poll iptables-legacy until cancelled, reporting changes to the
+        subscribers.
+        """
         loop = asyncio.get_running_loop()
         with contextlib.ExitStack() as stack:
             try:

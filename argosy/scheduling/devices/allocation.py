@@ -122,5 +122,6 @@ def binding_failure_message(claim: JsonObject) -> str:
 
 
 def allocation_time(claim: JsonObject) -> float | None:
+    """Return the Unix time at which a ResourceClaim was allocated, or None if that is not recorded."""
     stamp = (claims.allocation(claim) or {}).get("allocationTimestamp")
     return parse_rfc3339(stamp) if stamp else None

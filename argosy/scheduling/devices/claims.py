@@ -52,6 +52,7 @@ def extended_resource_mappings(pod: JsonObject) -> list[JsonObject]:
 
 
 def has_claims(pod: JsonObject) -> bool:
+    """Return whether the pod uses ResourceClaims, including one generated for its extended resources."""
     return bool(meta.spec(pod).get("resourceClaims") or extended_resource_claim_name(pod))
 
 
@@ -84,6 +85,7 @@ def pod_owner_references(pod: JsonObject) -> list[JsonObject]:
 
 
 def allocation(claim: JsonObject) -> JsonObject | None:
+    """Return a ResourceClaim's `status.allocation`, or None if it is not allocated."""
     return meta.status(claim).get("allocation")
 
 
@@ -98,6 +100,7 @@ def consumers(claim: JsonObject) -> list[JsonObject]:
 
 
 def is_reserved_for(claim: JsonObject, pod: JsonObject) -> bool:
+    """Return whether a ResourceClaim's `status.reservedFor` lists the pod's UID."""
     return any(item.get("uid") == meta.uid(pod) for item in consumers(claim))
 
 

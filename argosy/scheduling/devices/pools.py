@@ -33,11 +33,13 @@ class NodeScope(NamedTuple):
 
     @staticmethod
     def from_spec(item: JsonObject) -> NodeScope:
+        """Build a NodeScope from the nodeName and nodeSelector of a ResourceSlice's spec or of a device."""
         selector = item.get("nodeSelector")
         return NodeScope(item.get("nodeName") or "", json.dumps(selector, sort_keys=True) if selector else "")
 
     @property
     def selector(self) -> JsonObject:
+        """The NodeSelector for the nodes that can access the device, or an empty dict if there is none."""
         return json.loads(self.selector_json) if self.selector_json else {}
 
 
@@ -61,6 +63,7 @@ class Device:
 
     @property
     def is_shareable(self) -> bool:
+        """Whether the device can be allocated several times at once (`allowMultipleAllocations`)."""
         return bool(self.spec.get("allowMultipleAllocations"))
 
     def attribute(self, name: str) -> tuple[str, object] | None:
@@ -112,7 +115,7 @@ class ParsedSlice:
 
 @dataclass(frozen=True)
 class Pool:
-    """A resource pool as seen from one node."""
+    """A pool of DRA devices, built from its ResourceSlices, as seen from one node."""
 
     id: PoolId
     devices: Sequence[Device] = ()

@@ -34,10 +34,18 @@ EMPTY_LOOKUPS: Final = ObjectLookups(lambda _name: None, lambda _key: None, lamb
 
 
 def is_device_quota_name(name: str) -> bool:
+    """Return whether a ResourceQuota entry can count devices: it names a DeviceClass or an extended resource
+    request.
+    """
     return name.endswith(DEVICE_CLASS_QUOTA_SUFFIX) or (name.startswith("requests.") and "/" in name)
 
 
 def claim_quota_usage(claim: JsonObject, lookups: ObjectLookups) -> dict[str, int]:
+    """Return the most devices that a ResourceClaim could get, keyed by ResourceQuota resource name.
+
+    Devices count both under their DeviceClass and under its extended resources, unless the pod is already charged for
+    those.
+    """
     by_class: Counter[str] = Counter()
     for options in requests.request_options(claim):
         most: Counter[str] = Counter()

@@ -29,7 +29,7 @@ class AllocationError(Exception):
 
 @dataclass(frozen=True)
 class AllocationContext:
-    """The cluster-wide inputs to allocation, besides the node's pools."""
+    """The cluster-wide inputs to DRA device allocation, besides the device pools of the node being tried."""
 
     get_device_class: Callable[[str], JsonObject | None]
     usage: DeviceUsage
@@ -37,7 +37,7 @@ class AllocationContext:
 
 
 class RequestOption(NamedTuple):
-    """An exact request, or one subrequest from a request's `firstAvailable` list."""
+    """One way to satisfy a ResourceClaim's device request: an exact request, or a `firstAvailable` subrequest."""
 
     name: str
     """The name as `request` or `request/subrequest`."""
@@ -47,14 +47,17 @@ class RequestOption(NamedTuple):
 
     @property
     def class_name(self) -> str:
+        """The name of the DeviceClass from which devices are requested."""
         return str(self.spec.get("deviceClassName") or "")
 
     @property
     def wants_all_devices(self) -> bool:
+        """Whether the request asks for all matching devices (`allocationMode: All`) rather than a count."""
         return self.spec.get("allocationMode") == "All"
 
     @property
     def has_admin_access(self) -> bool:
+        """Whether the device request sets `adminAccess`."""
         return bool(self.spec.get("adminAccess"))
 
     def is_covered_by(self, names: Sequence[str] | None) -> bool:
@@ -75,6 +78,7 @@ class CandidateDevice(NamedTuple):
 
 
 def devices_spec(claim: JsonObject) -> JsonObject:
+    """Return a ResourceClaim's `spec.devices`, or an empty dict."""
     return meta.spec(claim).get("devices") or {}
 
 

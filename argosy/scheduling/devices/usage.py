@@ -50,6 +50,7 @@ class DeviceUsage:
                 del self._consumed[device]
 
     def is_used(self, device: DeviceId) -> bool:
+        """Return whether any ResourceClaim has been allocated this device, exclusively or as a share."""
         return device in self.exclusive_counts or device in self.share_counts
 
     def consumed_capacity(self, device: DeviceId) -> Mapping[str, int]:

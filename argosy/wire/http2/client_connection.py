@@ -102,10 +102,12 @@ class ClientCall(Http2Stream):
         connection.flush_if_batch_full()
 
     def send_headers(self, headers: bytes) -> None:
+        """Send the call's HPACK-encoded request headers, leaving the stream open for messages."""
         connection = self._connection
         connection.write(frames.encode_header_block(self.id, 0, headers, connection.max_frame_bytes))
 
     def send_message(self, message: bytes) -> None:
+        """Queue one request message with gRPC's length prefix, unless the call can no longer send."""
         if not self._answered:
             self.queue_data(b"\0" + len(message).to_bytes(4, "big") + message)
 
@@ -120,12 +122,17 @@ class ClientCall(Http2Stream):
     # Receiving
 
     def receive(self, data: bytes, end: bool) -> None:
+        """Handle a DATA frame's payload from the server. Raises Http2Error if it exceeds the flow control window."""
         self.receive_window -= len(data)
         if self.receive_window < 0:
             raise Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
         self.consume_data(data, end)
 
     def consume_data(self, data: bytes, end: bool) -> None:
+        """Split received bytes into gRPC response messages, and queue them for the caller.
+
+        The call fails if a message is compressed or too large, or if the response ends without a status.
+        """
         self._ended = end
         content: bytes | bytearray = data
         if self._partial:
@@ -198,6 +205,7 @@ class ClientCall(Http2Stream):
             self.fail(Code.CANCELLED, "the channel is closed")
 
     def fail(self, code: Code, text: str) -> None:
+        """End the call with an RpcError that has this gRPC status code and message."""
         self.end_call(RpcError(code, text))
 
     def end_call(self, error: RpcError | None) -> None:
@@ -241,15 +249,18 @@ class ClientConnection(Connection):
         self._probing = False
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Send the HTTP/2 client preface and settings when asyncio reports that the connection is open."""
         self.write(frames.PREFACE)
         super().connection_made(transport)
 
     def connection_lost(self, error: Exception | None) -> None:
+        """Fail the running calls and wake those waiting for a free stream, because the connection has closed."""
         super().connection_lost(error)
         self._wake_waiting_calls(len(self._waiting_calls))
 
     @property
     def accepts_calls(self) -> bool:
+        """Whether new calls may use this connection: it is not closing and has stream IDs left."""
         return not self._closing and self._last_stream_id < MAX_STREAM_ID - 2
 
     @property
@@ -276,6 +287,7 @@ class ClientConnection(Connection):
             self._flush()
 
     def remove_stream(self, stream: Http2Stream) -> None:
+        """Forget a finished stream and wake one waiting call. A closing connection closes after its last stream."""
         super().remove_stream(stream)
         if self._waiting_calls:
             self._wake_waiting_calls(1)
@@ -296,6 +308,9 @@ class ClientConnection(Connection):
 
     @property
     def ping_after_idle_s(self) -> float:
+        """The seconds for which the server may be silent before it is pinged, which are more if pings to it must be
+        rare.
+        """
         return RARE_PING_INTERVAL_S if self._pings.are_rare else super().ping_after_idle_s
 
     def probe_after_timeout(self, since_s: float) -> None:

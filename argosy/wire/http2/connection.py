@@ -121,6 +121,9 @@ class Connection(asyncio.Protocol):
     # Lifecycle
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        """Register a new connection with its owner and send the HTTP/2 settings, or abort it if the owner is
+        stopping.
+        """
         self._transport = transport  # type: ignore[assignment]  # uvloop's transports are of their own class
         if self._service.stopping:
             # The connection was accepted during shutdown, too late for `stop` to see it.
@@ -146,6 +149,7 @@ class Connection(asyncio.Protocol):
         self.write(frames.encode_settings({frames.MAX_CONCURRENT_STREAMS: count}))
 
     def connection_lost(self, error: Exception | None) -> None:
+        """Abandon all open streams and unregister from the owner, because the connection has closed."""
         self._closing = True
         streams, self._streams = list(self._streams.values()), {}
         self._blocked.clear()
@@ -157,9 +161,11 @@ class Connection(asyncio.Protocol):
         self._service.notify_closed()
 
     def pause_writing(self) -> None:
+        """Record that the transport's write buffer is full, so that streams wait before they send more."""
         self.paused = True
 
     def resume_writing(self) -> None:
+        """Wake the streams that are waiting to send, because the transport's write buffer has drained."""
         self.paused = False
         self._control_frames = 0
         waiting, self._waiting = self._waiting, {}
@@ -168,6 +174,7 @@ class Connection(asyncio.Protocol):
 
     @property
     def is_idle(self) -> bool:
+        """Whether the connection has no open streams and no running request handlers."""
         return not self._streams and not self.tasks
 
     @property
@@ -180,6 +187,7 @@ class Connection(asyncio.Protocol):
         return self._certificate
 
     def transport_info(self, name: str) -> Any:
+        """Return the asyncio transport's `get_extra_info(name)`, or None if there is no transport."""
         return self._transport.get_extra_info(name) if self._transport is not None else None
 
     def send_goaway(self) -> None:
@@ -200,6 +208,7 @@ class Connection(asyncio.Protocol):
             self._transport.close()
 
     def abort(self) -> None:
+        """Close the connection immediately, discarding any unsent data."""
         if self._transport is not None:
             self._transport.abort()
 
@@ -233,6 +242,10 @@ class Connection(asyncio.Protocol):
     # Incoming frames
 
     def data_received(self, data: bytes) -> None:
+        """Handle the complete HTTP/2 frames in the received bytes, and keep an incomplete one for the next call.
+
+        A protocol error fails the connection.
+        """
         if self._broken:
             return
         self._last_received_s = self.loop.time()
@@ -517,6 +530,7 @@ class Connection(asyncio.Protocol):
         self._waiting[stream] = None
 
     def remove_stream(self, stream: Http2Stream) -> None:
+        """Forget a stream that has ended, and release its permission to receive a large request, if it has one."""
         self._streams.pop(stream.id, None)
         self._blocked.pop(stream, None)
         if self._large_requests:

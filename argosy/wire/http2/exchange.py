@@ -120,9 +120,11 @@ class Http2Stream(ABC):
     # Sending
 
     def pending_bytes(self) -> int:
+        """The number of bytes that are queued on this stream but not yet sent."""
         return sum(map(len, self._pending))
 
     def queue_data(self, data: bytes) -> None:
+        """Queue data on this stream, and send as much of it as flow control allows."""
         self._pending.append(memoryview(data))
         self.send_pending()
 

@@ -60,6 +60,7 @@ class Http2Error(Exception):
 
 
 def encode_frame(kind: int, flags: int, stream_id: int, payload: bytes | memoryview = b"") -> bytes:
+    """Return one HTTP/2 frame of type `kind`: its nine-byte header followed by the payload."""
     return b"".join((len(payload).to_bytes(3, "big"), bytes((kind, flags)), stream_id.to_bytes(4, "big"), payload))
 
 
@@ -87,6 +88,7 @@ def encode_header_block(stream_id: int, flags: int, block: bytes, max_bytes: int
 
 
 def encode_settings(values: dict[int, int]) -> bytes:
+    """Return an HTTP/2 SETTINGS frame. `values` maps setting IDs to their values."""
     return encode_frame(SETTINGS, 0, 0, b"".join(_SETTING.pack(key, value) for key, value in values.items()))
 
 
@@ -98,14 +100,17 @@ def parse_settings(payload: bytes) -> list[tuple[int, int]]:
 
 
 def encode_window_update(stream_id: int, size: int) -> bytes:
+    """Return an HTTP/2 WINDOW_UPDATE frame that extends a flow control window by `size` bytes."""
     return encode_frame(WINDOW_UPDATE, 0, stream_id, size.to_bytes(4, "big"))
 
 
 def encode_rst_stream(stream_id: int, code: int) -> bytes:
+    """Return an HTTP/2 RST_STREAM frame with this error code."""
     return encode_frame(RST_STREAM, 0, stream_id, code.to_bytes(4, "big"))
 
 
 def encode_goaway(last_stream_id: int, code: int, reason: str = "") -> bytes:
+    """Return an HTTP/2 GOAWAY frame with this error code, and with `reason` as its debug data."""
     payload = last_stream_id.to_bytes(4, "big") + code.to_bytes(4, "big") + reason.encode()
     return encode_frame(GOAWAY, 0, 0, payload)
 

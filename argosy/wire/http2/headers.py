@@ -61,7 +61,7 @@ class HeadersTooLarge(Exception):
 
 
 class RequestHeaders(NamedTuple):
-    """A request's headers."""
+    """The parsed headers of a gRPC request."""
 
     path: str
     metadata: Mapping[str, str | bytes]
@@ -263,6 +263,7 @@ class ResponseHeaders:
 
 
 def parse_response_headers(fields: HeaderFields) -> ResponseHeaders:
+    """Parse a gRPC response's header fields into its HTTP status, gRPC status code, message and metadata."""
     status, code, message = b"", None, ""
     metadata: dict[str, str | bytes] = {}
     for name, value in fields:

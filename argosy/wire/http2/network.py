@@ -15,9 +15,11 @@ class Http2Network:
     """An `argosy.wire.rpc.Network` on Argosy's own HTTP/2 stack, with mutual TLS if `tls` is given."""
 
     async def serve(self, address: str, methods: Methods, tls: Tls | None = None) -> Server:
+        """Start a gRPC server for `methods` that listens on `address`, and return it."""
         server = Http2Server(methods)
         await server.start(address, tls)
         return server
 
     def dial(self, address: str, tls: Tls | None = None) -> Channel:
+        """Return a gRPC channel to `address`, which connects on its first call."""
         return Http2Channel(address, tls)

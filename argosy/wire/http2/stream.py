@@ -95,6 +95,9 @@ class ServerStream(Http2Stream):
     # Receiving
 
     def consume_data(self, data: bytes, end: bool) -> None:
+        """Buffer bytes from the client, and pass the gRPC request messages that are complete to the call's
+        handler.
+        """
         if not self._buffer:
             self._buffer = data
         else:
@@ -198,6 +201,9 @@ class ServerStream(Http2Stream):
         return bool(size + _PREFIX_BYTES - len(self._buffer) <= self.receive_window)
 
     def check_timeouts(self, now_s: float) -> None:
+        """End the call if the client is not reading a unary response, or is too slow to send its first request
+        message.
+        """
         if self._unary is not None and self.is_response_stalled(now_s):
             log.info(
                 "aborted a response that the client is not reading",
@@ -219,6 +225,7 @@ class ServerStream(Http2Stream):
             self._cancel()
 
     def abandon(self) -> None:
+        """Cancel the handler and discard the unsent response, because the client reset the stream or disconnected."""
         self._answered = True
         self._pending.clear()
         self._cancel()
@@ -239,11 +246,12 @@ class ServerStream(Http2Stream):
         return False
 
     def set_result(self, message: bytes, /) -> None:
-        """Send the response of a call that a `Direct` handler accepted."""
+        """Send the response to a unary call whose handler runs without an asyncio task."""
         self._connection.task_done()
         self._send_unary_response(message)
 
     def set_exception(self, error: RpcError, /) -> None:
+        """Send an error status for a unary call whose handler runs without an asyncio task."""
         self._connection.task_done()
         self.fail(error)
 
@@ -322,6 +330,7 @@ class ServerStream(Http2Stream):
         self.stop()
 
     def stop(self) -> None:
+        """Cancel the call and its handler, because the server is stopping."""
         self._cancel()
         if self._task is None:
             self._fail_as_cancelled()
@@ -393,6 +402,7 @@ class ServerStream(Http2Stream):
         )
 
     def finish(self) -> None:
+        """Cancel the call's deadline timer and close the stream, once the response has been written."""
         self._stop_timer()
         super().finish()
 
