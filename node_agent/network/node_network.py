@@ -19,12 +19,17 @@ log = logs.get("node_agent.network.node_network")
 
 
 class CniNetwork:
+    """Manages a real node's pod network: it writes the CNI configuration and frees leaked pod IP addresses."""
+
     def __init__(self, config: Config) -> None:
         self._config = config
         self._pod_cidrs: Sequence[str] = ()
         self._had_tunnel = False
 
     def configure(self, pod_cidrs: Sequence[str]) -> None:
+        """Write the CNI configuration for the node's pod CIDRs, and remove stale gateway addresses if it changed.
+        Raises OSError on failure.
+        """
         has_tunnel = self._has_tunnel()
         mtu = self._config.pod_mtu or self._mtu(pod_cidrs, has_tunnel=has_tunnel)
         try:
@@ -58,6 +63,7 @@ class CniNetwork:
         return cni.read_ip_leases(self._config.cni_data_dir)
 
     def release(self, addresses: Iterable[str]) -> None:
+        """Free these leaked pod IP addresses by deleting their leases in the host-local IPAM plugin's directory."""
         for address in addresses:
             cni.release_ip_lease(self._config.cni_data_dir, address)
             log.info("released leaked pod IP", address=address)

@@ -62,6 +62,7 @@ class NodeRoutes:
             self._informers.append(api)
 
     async def run(self) -> None:
+        """Run the informers, and keep the routes to other nodes' pods up to date until cancelled."""
         async with asyncio.TaskGroup() as group:
             for informer in self._informers:
                 group.create_task(informer.run())

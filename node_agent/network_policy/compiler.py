@@ -57,6 +57,10 @@ class DesiredRules:
 
 
 class PolicyCompiler:
+    """Compiles NetworkPolicies, pods and namespaces into the packet filter rules for one node's pods, recomputing
+    only what changed.
+    """
+
     def __init__(self, node: str) -> None:
         self._node = node
         self._pods: dict[str, dict[str, Pod]] = {}
@@ -78,6 +82,7 @@ class PolicyCompiler:
         """Each set's combined elements. A changed set is dropped and rebuilt on demand."""
 
     def set_pod(self, key: str, pod: Pod | None) -> None:
+        """Record the current state of the pod whose `namespace/name` is `key`. None means that the pod is gone."""
         namespace = key.partition("/")[0]
         old = self._pods.get(namespace, {}).get(key)
         if pod == old:
@@ -91,6 +96,7 @@ class PolicyCompiler:
             self._enter(members, key, pod)
 
     def set_namespace(self, name: str, labels: Mapping[str, str] | None) -> None:
+        """Record a namespace's current labels. None means that the namespace is gone."""
         if labels is None:
             self._namespaces.pop(name, None)
         else:
@@ -119,11 +125,15 @@ class PolicyCompiler:
             self._stale.update(pods)
 
     def set_policy(self, key: str, policy: Policy | None) -> None:
+        """Record the NetworkPolicy whose `namespace/name` is `key`. None means that the policy is gone."""
         namespace = key.partition("/")[0]
         _put(self._policies, namespace, key, policy)
         self._stale.update(self._local.get(namespace, {}))
 
     def desired_rules(self) -> DesiredRules:
+        """Return the packet filter rules that enforce the NetworkPolicies on this node's pods, recompiling the pods
+        affected by changes.
+        """
         stale, self._stale = self._stale, {}
         for key, pod in stale.items():
             chains = self._chains_of(pod) if pod is not None else {}
@@ -280,11 +290,13 @@ def merge_port_ranges(ranges: Iterable[tuple[int, int]]) -> tuple[tuple[int, int
 
 
 def referenced_sets(chain: Chain) -> list[SetDefinition]:
+    """Return the sets of peer pods and of named ports that the chain's rules match against."""
     peers: list[SetDefinition] = [match.peer for match in chain if isinstance(match.peer, PodPeer)]
     return peers + [match.named_port for match in chain if match.named_port is not None]
 
 
 def short_hash(text: str) -> str:
+    """Return the first 16 hex digits of the text's SHA-256 hash."""
     return hashlib.sha256(text.encode()).hexdigest()[:16]
 
 

@@ -100,6 +100,9 @@ class PolicyEnforcer:
         self._compiler.set_built_in_peer(meta.name(obj), found)
 
     async def run(self) -> None:
+        """Enforce NetworkPolicies on this node's pods until cancelled. Pods and namespaces are watched only once a
+        policy exists.
+        """
         async with asyncio.TaskGroup() as group:
             group.create_task(self._policies.run())
             await self._policies.wait_synced()

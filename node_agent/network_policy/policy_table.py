@@ -61,6 +61,7 @@ def render_unknown_ip_rules() -> list[str]:
 
 
 def nft_set_name(members: SetDefinition, family: int) -> str:
+    """Return a stable nftables set name for a selection of peer pods or a named port, in the IP version `family`."""
     if isinstance(members, PodPeer):
         text = f"{members.namespace}|{members.pods}|{members.namespaces}|{members.namespaces is None}"
         return f"peer-{short_hash(text)}-{family}"

@@ -62,6 +62,9 @@ class CertificateRotator:
         """The number of failed renewals, keyed by `client` and `server`."""
 
     async def run(self) -> None:
+        """Wait for the Node to be registered, then renew the kubelet's client and serving certificates as they fall
+        due, until cancelled.
+        """
         if await self._usable(self._serving):
             self.has_serving_certificate.set()
         # The serving certificate is approved against the Node's addresses.

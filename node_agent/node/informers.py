@@ -25,11 +25,17 @@ class AnyInformer(Protocol):
     """An `argosy.informer.Informer` or a view of a shared one. It is kept up to date while `run` runs."""
 
     @property
-    def has_synced(self) -> bool: ...
+    def has_synced(self) -> bool:
+        """Whether the initial list of objects has been loaded."""
+        ...
 
-    def get(self, key: str) -> JsonObject | None: ...
+    def get(self, key: str) -> JsonObject | None:
+        """Return the cached object with this key (`namespace/name`, or the name if it has no namespace), or None."""
+        ...
 
-    def list(self) -> list[JsonObject]: ...
+    def list(self) -> list[JsonObject]:
+        """Return all cached objects."""
+        ...
 
     def add_handler(
         self,
@@ -37,11 +43,17 @@ class AnyInformer(Protocol):
         added: Callable[[JsonObject], None] | None = None,
         updated: Callable[[JsonObject, JsonObject], None] | None = None,
         deleted: Callable[[JsonObject], None] | None = None,
-    ) -> Handler: ...
+    ) -> Handler:
+        """Register callbacks for added, updated and deleted objects, and return the handler that holds them."""
+        ...
 
-    async def wait_synced(self) -> None: ...
+    async def wait_synced(self) -> None:
+        """Wait until the initial list of objects has been loaded."""
+        ...
 
-    async def run(self) -> None: ...
+    async def run(self) -> None:
+        """Keep the cached objects up to date and notify the handlers, until cancelled."""
+        ...
 
 
 class InformerFactory(Protocol):
@@ -53,9 +65,13 @@ class InformerFactory(Protocol):
     def nodes(self, node: str) -> AnyInformer:
         """Return an informer for the Node itself."""
 
-    def services(self) -> AnyInformer: ...
+    def services(self) -> AnyInformer:
+        """Return an informer for all Services."""
+        ...
 
-    def pod_faults(self) -> AnyInformer: ...
+    def pod_faults(self) -> AnyInformer:
+        """Return an informer for all PodFaults."""
+        ...
 
     def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
         """Return an informer for one ConfigMap, Secret or PVC."""
@@ -69,18 +85,25 @@ class DedicatedInformers:
         self._host = host
 
     def pods(self, node: str) -> AnyInformer:
+        """Return a new informer for the pods bound to `node`."""
         return Informer(self._client.pods, self._host, fields=f"spec.nodeName={node}")
 
     def nodes(self, node: str) -> AnyInformer:
+        """Return a new informer for only the Node named `node`."""
         return Informer(self._client.nodes, self._host, fields=f"metadata.name={node}")
 
     def services(self) -> AnyInformer:
+        """Return a new informer for all Services, which caches them in a stripped-down form."""
         return Informer(self._client.services, self._host, transform=strip_service)
 
     def pod_faults(self) -> AnyInformer:
+        """Return a new informer for PodFaults."""
         return build_pod_fault_informer(self._client, self._host)
 
     def single_object(self, plural: str, namespace: str, name: str) -> AnyInformer:
+        """Return a new informer that watches one named object of the core API resource `plural`, such as
+        `secrets`.
+        """
         source = self._client.resource("", "v1", plural)
         return Informer(source, self._host, namespace=namespace, fields=f"metadata.name={name}")
 

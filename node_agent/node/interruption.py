@@ -24,6 +24,8 @@ POLL_INTERVAL_S: Final = 2.0
 
 
 class SpotInterruptionHandler:
+    """Cordons and drains a spot instance's node when its cloud announces that the instance will be reclaimed."""
+
     def __init__(
         self,
         node: str,

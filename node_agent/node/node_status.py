@@ -58,6 +58,8 @@ class PressureDebouncer:
 
 @dataclass(frozen=True)
 class SystemInfo:
+    """The machine's IDs, kernel, OS image and architecture, as reported in the Node's `status.nodeInfo`."""
+
     machine_id: str = ""
     system_uuid: str = ""
     boot_id: str = ""
@@ -76,6 +78,8 @@ class SignalLevel:
 
 @dataclass(frozen=True)
 class Capacity:
+    """A machine's total CPUs, memory, storage and huge pages."""
+
     cpus: float
     memory_bytes: int
     storage_bytes: int
@@ -86,14 +90,20 @@ class Capacity:
 class MachineInfoProvider(Protocol):
     """A source of facts about the machine."""
 
-    def capacity(self) -> Capacity: ...
+    def capacity(self) -> Capacity:
+        """Return the machine's total CPUs, memory, storage and huge pages."""
+        ...
 
     def eviction_signals(self) -> Mapping[str, SignalLevel]:
         """Return the current levels by eviction signal (pressure.py). Raises OSError if they cannot be read."""
 
-    def system_info(self) -> SystemInfo: ...
+    def system_info(self) -> SystemInfo:
+        """Return the machine's IDs, kernel, OS image and architecture, for the Node's `status.nodeInfo`."""
+        ...
 
-    def has_apparmor(self) -> bool: ...
+    def has_apparmor(self) -> bool:
+        """Return whether AppArmor is enabled on the machine."""
+        ...
 
     def masked_paths(self) -> Sequence[str]:
         """Return the machine-specific paths to hide from containers."""
@@ -290,6 +300,8 @@ def _pressure(
 
 
 def is_equal_ignoring_heartbeats(left: JsonObject, right: JsonObject) -> bool:
+    """Return whether two Node statuses are equal apart from their conditions' `lastHeartbeatTime`."""
+
     def bare(status: JsonObject) -> JsonObject:
         shown = [
             {key: value for key, value in item.items() if key != "lastHeartbeatTime"}
@@ -301,5 +313,6 @@ def is_equal_ignoring_heartbeats(left: JsonObject, right: JsonObject) -> bool:
 
 
 def pod_cidrs(node: JsonObject) -> list[str]:
+    """Return the Node's `spec.podCIDRs`, falling back to `spec.podCIDR`, or an empty list if it has neither."""
     spec = meta.spec(node)
     return [str(cidr) for cidr in spec.get("podCIDRs") or ([spec["podCIDR"]] if spec.get("podCIDR") else [])]

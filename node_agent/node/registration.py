@@ -125,6 +125,7 @@ class NodeStatusManager:
         """Called when the Node is found to be deleted, before it is recreated."""
 
     def cached_node(self) -> JsonObject | None:
+        """This node's Node object from the informer's cache, or None if it is not there."""
         return self._informer.get(self._config.node_name)
 
     async def fetch_node(self) -> JsonObject | None:

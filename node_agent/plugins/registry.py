@@ -37,6 +37,10 @@ class _Socket:
 
 
 class PluginRegistry:
+    """Discovers kubelet plugins by their sockets in the `plugins_registry` directory, and registers each with the
+    handler for its type.
+    """
+
     def __init__(self, root_dir: str, network: Network) -> None:
         self.network = network
         """The network that handlers use to dial their plugins at `unix:PATH`."""

@@ -78,6 +78,9 @@ def _hash(name: str, image: str) -> str:
 
 
 def should_restart(pod: JsonObject, container: JsonObject, status: ContainerStatus | None) -> bool:
+    """Return whether a container must be started, given the status of its latest run (None if it never ran). A
+    running container never must. For one that has exited, the restart policy decides.
+    """
     if status is None:
         return True
     if status.state is ContainerState.RUNNING:

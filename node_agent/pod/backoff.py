@@ -18,6 +18,8 @@ class _Entry:
 
 
 class Backoff:
+    """Tracks an exponential backoff delay for each key, which doubles with every consecutive failure."""
+
     def __init__(self, initial_s: float = INITIAL_DELAY_S, max_s: float = MAX_DELAY_S) -> None:
         self._initial_s = initial_s
         self._max_s = max_s
@@ -49,6 +51,7 @@ class Backoff:
             self._entries[key] = _Entry(min(self._max_s, entry.delay_s * 2), at)
 
     def forget(self, key: str) -> None:
+        """Reset the key's backoff, as if it had never failed."""
         self._entries.pop(key, None)
 
     def _expired(self, entry: _Entry, at: float) -> bool:

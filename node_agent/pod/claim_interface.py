@@ -14,6 +14,10 @@ class ClaimError(Exception):
 
 @dataclass(frozen=True)
 class PreparedDevice:
+    """A device that a DRA driver has prepared for a ResourceClaim, with the CDI names that expose it to
+    containers.
+    """
+
     driver: str
     pool: str
     device: str
@@ -25,6 +29,8 @@ class PreparedDevice:
 
 @dataclass(frozen=True)
 class PreparedClaim:
+    """A ResourceClaim that is prepared on this node, with its devices."""
+
     name: str
     namespace: str
     devices: Sequence[PreparedDevice]

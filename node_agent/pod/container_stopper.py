@@ -42,6 +42,10 @@ class ContainerStateLost(RuntimeFailure):
 
 
 class ContainerStopper:
+    """Stops a pod's containers gracefully: the preStop hook, then SIGTERM, then SIGKILL after the grace period.
+    Sidecars stop last.
+    """
+
     def __init__(self, context: PodContext) -> None:
         self._context = context
         self._pre_stop_hooks: dict[str, asyncio.Task[None]] = {}
@@ -50,6 +54,7 @@ class ContainerStopper:
         """When the first attempt to stop something began, if all attempts since then have failed."""
 
     def forget(self, container_id: str) -> None:
+        """Cancel and discard the container's preStop hook task, if it has one."""
         if hook := self._pre_stop_hooks.pop(container_id, None):
             hook.cancel()
 

@@ -91,4 +91,5 @@ class LocalPod:
         return int(meta.spec(self.pod).get("terminationGracePeriodSeconds", DEFAULT_GRACE_S))
 
     def warn(self, reason: str, message: str) -> None:
+        """Record a Warning event on the pod."""
         self.context.recorder.event(self.pod, "Warning", reason, message)

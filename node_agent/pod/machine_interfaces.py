@@ -46,6 +46,7 @@ class VolumeError(Exception):
         """The reason with which the pod must fail, or "" if it should wait."""
 
     def event_message(self) -> str:
+        """The text of the pod's event for this error, which names the failed operation and the volume."""
         return f'{self.step} failed for volume "{self.volume}" : {self.message}'
 
 
@@ -62,6 +63,7 @@ class FilesystemStats:
 
     @classmethod
     def from_statvfs(cls, fs: os.statvfs_result) -> FilesystemStats:
+        """Build a filesystem's byte and inode counts from the result of `os.statvfs`."""
         free, whole = fs.f_bavail * fs.f_frsize, fs.f_blocks * fs.f_frsize
         used = (fs.f_blocks - fs.f_bfree) * fs.f_frsize
         return cls(free, whole, fs.f_files, fs.f_ffree, used, fs.f_files - fs.f_ffree)
@@ -146,7 +148,9 @@ class PodFiles(Protocol):
     ) -> list[Mount]:
         """Return the mounts for the hosts file and the termination log. Raises OSError if they cannot be created."""
 
-    def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str: ...
+    def termination_message(self, pod: JsonObject, container: JsonObject | None, status: ContainerStatus) -> str:
+        """Return the termination message of an exited container, or "" if it left none."""
+        ...
 
     def last_attempt(self, pod: JsonObject, container_name: str) -> int:
         """Return the container's highest attempt number that left a log, or -1 if there is none."""
@@ -186,6 +190,8 @@ class PodFiles(Protocol):
 
 
 class PodCgroups(Protocol):
+    """The interface through which the kubelet creates, measures and removes pods' cgroups."""
+
     def pod_cgroup_path(self, pod_uid: str, qos: str) -> str:
         """Return the pod's cgroup, which is the parent of its containers' cgroups."""
 

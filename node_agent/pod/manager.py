@@ -40,6 +40,10 @@ WORKER_STOP_TIMEOUT_S = 20.0
 
 
 class PodManager:
+    """Manages all pods of this node: it admits new ones, runs a worker for each, and cleans up after orphaned
+    ones.
+    """
+
     def __init__(
         self,
         context: PodContext,
@@ -74,6 +78,7 @@ class PodManager:
 
     @property
     def workers(self) -> Mapping[str, PodWorker]:
+        """The worker that syncs each pod, by pod UID."""
         return self._workers
 
     def wake(self, uid: str) -> None:
@@ -83,6 +88,7 @@ class PodManager:
             worker.wake()
 
     def wake_all(self) -> None:
+        """Trigger a sync of every pod on this node."""
         for worker in self._workers.values():
             worker.wake()
 

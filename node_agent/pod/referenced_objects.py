@@ -67,6 +67,8 @@ class _Watched:
 
 
 class ReferencedObjects:
+    """Provides the ConfigMaps, Secrets, PVCs and service account tokens that this node's pods refer to."""
+
     def __init__(
         self,
         client: Client,
@@ -98,6 +100,7 @@ class ReferencedObjects:
         self._held[uid] = wanted
 
     def unregister_pod(self, pod_uid: str) -> None:
+        """Release the pod's references to the ConfigMaps, Secrets and PVCs that are watched for it."""
         for key in self._held.pop(pod_uid, []):
             self._unuse(key, pod_uid)
 
@@ -110,6 +113,7 @@ class ReferencedObjects:
             self.unregister_pod(uid)
 
     async def close(self) -> None:
+        """Stop watching all objects that pods refer to."""
         tasks = [item.task for item in self._watched.values()]
         self._watched.clear()
         self._held.clear()
@@ -136,15 +140,19 @@ class ReferencedObjects:
             raise
 
     async def config_map(self, namespace: str, name: str) -> JsonObject | None:
+        """Return the ConfigMap, or None if it does not exist."""
         return await self.get(CONFIG_MAP_RESOURCE, namespace, name)
 
     async def secret(self, namespace: str, name: str) -> JsonObject | None:
+        """Return the Secret, or None if it does not exist."""
         return await self.get(SECRET_RESOURCE, namespace, name)
 
     async def pvc(self, namespace: str, name: str) -> JsonObject | None:
+        """Return the PVC, or None if it does not exist."""
         return await self.get(PVC_RESOURCE, namespace, name)
 
     async def persistent_volume(self, name: str) -> JsonObject | None:
+        """Fetch the PersistentVolume from the API server, or return None if it does not exist."""
         try:
             return await self._client.persistentvolumes.get(name)
         except ApiError as error:
@@ -153,9 +161,11 @@ class ReferencedObjects:
             raise
 
     def node_labels(self) -> Mapping[str, str]:
+        """Return this node's labels."""
         return self._labels()
 
     async def token(self, pod: JsonObject, audience: str, expiration_s: int) -> tuple[str, float]:
+        """Request a service account token bound to the pod, and return it with its expiry in Unix seconds."""
         account = str(meta.spec(pod).get("serviceAccountName") or "default")
         spec: JsonObject = {
             "expirationSeconds": expiration_s,

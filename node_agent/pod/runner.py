@@ -41,6 +41,8 @@ VOLUME_RETRIES_BEFORE_EVENT = 4
 
 
 class PodRunner:
+    """Reconciles one pod's sandbox and containers with its spec, like upstream's `SyncPod`."""
+
     def __init__(self, local: LocalPod, terminator: PodTerminator) -> None:
         self._local = local
         self._context = local.context

@@ -60,6 +60,9 @@ class StartError(Exception):
 
 
 def sandbox_labels(pod: JsonObject) -> dict[str, str]:
+    """Return the CRI labels for the pod's sandbox: the pod's own labels, plus its name, namespace, UID and whether it
+    is static.
+    """
     return {
         **meta.labels(pod),
         rt.POD_NAME_LABEL: meta.name(pod),
@@ -70,6 +73,10 @@ def sandbox_labels(pod: JsonObject) -> dict[str, str]:
 
 
 class ContainerStarter:
+    """Starts a pod's containers: it pulls the image, creates and starts the container, and runs its postStart
+    hook.
+    """
+
     def __init__(self, context: PodContext, stopper: ContainerStopper) -> None:
         self._context = context
         self._stopper = stopper

@@ -29,6 +29,10 @@ log = logs.get("node_agent.pod.terminator")
 
 
 class PodTerminator:
+    """Terminates one pod: it stops the containers, removes the pod's resources from the node, then has the Pod object
+    deleted.
+    """
+
     def __init__(self, local: LocalPod) -> None:
         self._local = local
         self._context = local.context

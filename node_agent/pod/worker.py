@@ -79,6 +79,8 @@ class RunningSync:
 
 
 class PodWorker:
+    """The task that manages one pod on this node. It syncs the pod, waits for a change, and repeats."""
+
     def __init__(
         self, context: PodContext, admitter: PodAdmitter, pod: JsonObject, *, has_object: bool = True
     ) -> None:
@@ -117,6 +119,7 @@ class PodWorker:
 
     @property
     def is_removed(self) -> bool:
+        """Whether the pod has reached the last stage of its life on this node, `PodStage.ENDED`."""
         return self._local.stage is PodStage.ENDED
 
     @property
@@ -136,11 +139,13 @@ class PodWorker:
 
     @property
     def grace_s(self) -> int:
+        """The grace period for terminating the pod, in seconds."""
         return self._local.grace_s
 
     # Notifications from other components
 
     def update(self, pod: JsonObject) -> None:
+        """Take in a new version of the Pod object from the API server, and trigger a sync."""
         self.reporter.observe(pod)
         self._changed()
 
@@ -199,6 +204,7 @@ class PodWorker:
         }
 
     def wake(self) -> None:
+        """Trigger a sync of the pod, and wake its termination if that is waiting."""
         self._wake.set()
         self._terminator.wake()
 

@@ -22,6 +22,7 @@ def is_sidecar(container: JsonObject) -> bool:
 
 
 def find_container(pod: JsonObject, name: str) -> JsonObject | None:
+    """Return the spec of the pod's init, regular or ephemeral container with this name, or None."""
     return next((item for item in containers_including_ephemeral(pod) if item["name"] == name), None)
 
 

@@ -109,6 +109,9 @@ def domain_name(pod: JsonObject, cluster_domain: str) -> str:
 
 
 def sandbox_hostname(pod: JsonObject, cluster_domain: str) -> str:
+    """Return the hostname for the pod's sandbox, which is fully qualified if the pod sets `setHostnameAsFQDN` and has
+    a domain.
+    """
     domain = domain_name(pod, cluster_domain)
     if meta.spec(pod).get("setHostnameAsFQDN") and domain:
         return f"{hostname(pod)}.{domain}"

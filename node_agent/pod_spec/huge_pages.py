@@ -26,6 +26,7 @@ def page_size_bytes(resource: str) -> int:
 
 
 def resource_name(size_bytes: int) -> str:
+    """Return the resource name for huge pages of this size, such as `hugepages-2Mi`."""
     return RESOURCE_PREFIX + quantity.format_bytes(size_bytes)
 
 
@@ -58,6 +59,7 @@ def container_limits(
 
 
 def is_huge_pages_medium(medium: str) -> bool:
+    """Return whether an emptyDir's `medium` is `HugePages` or `HugePages-SIZE`."""
     return medium == HUGE_PAGES_MEDIUM or medium.startswith(f"{HUGE_PAGES_MEDIUM}-")
 
 

@@ -67,6 +67,7 @@ def pod_total_nano(pod: JsonObject, resource: str, which: str = "requests") -> i
 
 
 def resource_names(pods: Iterable[JsonObject]) -> list[str]:
+    """Return the distinct names of the resources that these pods, or their containers, request or limit."""
     names: dict[str, None] = {}
     for pod in pods:
         for container in (*init_and_main_containers(pod), meta.spec(pod)):
@@ -77,6 +78,7 @@ def resource_names(pods: Iterable[JsonObject]) -> list[str]:
 
 
 def cpu_shares(milli: int) -> int:
+    """Convert millicores to cgroup CPU shares (1024 per core), clamped to the allowed range."""
     return min(MAX_CPU_SHARES, max(MIN_CPU_SHARES, milli * 1024 // 1000))
 
 

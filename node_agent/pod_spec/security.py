@@ -50,6 +50,7 @@ def namespace_modes(pod: JsonObject) -> tuple[NamespaceMode, NamespaceMode, Name
 
 
 def has_user_namespace(pod: JsonObject) -> bool:
+    """Return whether the pod runs in its own user namespace (`hostUsers: false`)."""
     return meta.spec(pod).get("hostUsers") is False
 
 

@@ -76,6 +76,7 @@ async def remove_other_mode_rules(others: list[RuleBackend]) -> None:
 
 
 def set_sysctls() -> None:
+    """Set the sysctls that the Service proxy needs (`REQUIRED_SYSCTLS`). A failure is only logged."""
     log = logs.get("node_agent.proxy")
     for name, value in REQUIRED_SYSCTLS.items():
         path = Path("/proc/sys") / name
@@ -112,6 +113,9 @@ def build_firewall_guard(config: Config) -> FirewallGuard:
 
 
 async def main(config: Config) -> None:
+    """Run the node's Service proxy and related network tasks, after removing the rules that other proxy modes left
+    behind.
+    """
     used, others = select_backends(config)
     await remove_other_mode_rules(others)
     if config.load_balancer_lease_s <= FENCING_MARGIN_S:

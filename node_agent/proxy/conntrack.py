@@ -93,6 +93,7 @@ class ConntrackCleaner:
         self._missing = False
 
     async def delete_entries(self, entries: Sequence[DeleteArgs]) -> None:
+        """Delete the matching conntrack entries with one `conntrack` command, or one at a time if that fails."""
         try:
             await run([*self._command, "--load-file", "-"], "".join(" ".join(each) + "\n" for each in entries))
         except CommandError:

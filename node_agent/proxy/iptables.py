@@ -52,6 +52,7 @@ class IptablesApplier:
         self._frame: Mapping[iptables_rules.Chain, iptables_rules.RuleLines] = {}
 
     async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
+        """Rewrite the iptables rules of all Services. Raises CommandError on failure."""
         wanted = {key: self._fragment(ports, node) for key, ports in services.items()}
         saved = await run(self._save)
         frame = iptables_rules.build_base_rules(self._family, node)
@@ -64,6 +65,7 @@ class IptablesApplier:
         self._applied = {key: piece for key, piece in wanted.items() if piece != iptables_rules.NO_RULES}
 
     async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
+        """Update the iptables rules of only the changed Services. Raises CommandError on failure."""
         wanted = {key: self._fragment(ports, node) for key, ports in changed.items()}
         text = iptables_restore.render_changes((self._applied.get(key), piece) for key, piece in wanted.items())
         if text:
@@ -118,9 +120,11 @@ class DualStackApplier:
         self._appliers = appliers
 
     async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
+        """Rewrite the proxy rules of all Services in each IP family."""
         await self._each(lambda applier: applier.sync_all(services, node))
 
     async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
+        """Update the proxy rules of the changed Services in each IP family."""
         await self._each(lambda applier: applier.sync(changed, node))
 
     async def _each(self, write: Callable[[RuleApplier], Awaitable[None]]) -> None:
@@ -134,6 +138,7 @@ class DualStackApplier:
             raise failures[0]
 
     async def is_intact(self) -> bool:
+        """Return whether the proxy's rules are still in the kernel for every IP family."""
         for applier in self._appliers:
             if not await applier.is_intact():
                 return False

@@ -75,6 +75,7 @@ def service_hash(port: ServicePort) -> str:
 
 
 def endpoint_chain(port: ServicePort, endpoint: Endpoint) -> str:
+    """Return the name of the `KUBE-SEP-` iptables chain for one endpoint of a Service port."""
     return "KUBE-SEP-" + _hash(port.name, port.protocol, endpoint.address)
 
 

@@ -175,6 +175,9 @@ class LoadBalancerAnnouncer:
         services.add_handler(added=self._changed, updated=self._updated, deleted=self._changed)
 
     async def run(self) -> None:
+        """Keep renewing this node's hold on LoadBalancer Service addresses until cancelled, then remove the addresses
+        from the node.
+        """
         await self._services.wait_synced()
         await self._nodes.wait_synced()
         period_s, failures, took_s = self._lease_s / RENEWALS_PER_LEASE, 0, 0.0

@@ -63,11 +63,15 @@ class NftablesApplier:
         return []
 
     async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
+        """Update the nftables rules of only the changed Services."""
         lines = self._held.diff_to({key: self._piece(ports, node) for key, ports in changed.items()})
         if lines:
             await self._apply(lines)
 
     async def is_intact(self) -> bool:
+        """Return whether the proxy's nftables table is still in place, judged by the jump in its `nat-prerouting`
+        chain.
+        """
         try:
             found = await run([*self._nft, "list", "chain", *self._table, "nat-prerouting"])
         except CommandError:
@@ -75,6 +79,7 @@ class NftablesApplier:
         return "jump find" in found
 
     async def remove(self) -> None:
+        """Delete the proxy's nftables table if it exists."""
         family, name = self._table
         await self._apply([f"add table {family} {name}", f"delete table {family} {name}"])
 

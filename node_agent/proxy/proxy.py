@@ -90,6 +90,7 @@ class Config:
 
     @property
     def node_ips(self) -> tuple[str, ...]:
+        """The node's IP addresses, split from the comma-separated `node_ip` setting."""
         return tuple(filter(None, self.node_ip.split(",")))
 
     @property
@@ -168,6 +169,7 @@ class ServiceProxy:
         """The number of successful syncs, for tests and logs."""
 
     async def run(self) -> None:
+        """Watch Services and EndpointSlices, and keep the kernel's proxy rules in line with them until cancelled."""
         for informer, handler in ((self._services, meta.key), (self._slices, service_key)):
             self._watch(informer, handler)
         changed = self.metrics.record_slice_change

@@ -23,6 +23,8 @@ IP_FAMILY_LABELS: Final = ("ip_family",)
 
 
 class ProxyMetrics:
+    """Measures how long the Service proxy takes to sync its rules, and whether it keeps up with changes."""
+
     def __init__(self, clock: Clock, families: tuple[str, ...]) -> None:
         """Create the metrics. The IP `families` are synced together, so all report the same durations."""
         self._clock = clock
@@ -52,6 +54,7 @@ class ProxyMetrics:
                 self._triggers[meta.key(item)] = at
 
     def record_pending_change(self) -> None:
+        """Note the time at which a change began waiting to be synced, unless an earlier change is already waiting."""
         if self.waiting_since_s is None:
             self.waiting_since_s = self._clock.monotonic()
 
@@ -77,6 +80,9 @@ class ProxyMetrics:
         self.waiting_since_s = None if is_caught_up else self._clock.monotonic()
 
     def metric_families(self) -> Iterator[MetricLines]:
+        """Yield the Service proxy's Prometheus metrics: sync duration, programming latency, rule counts and last sync
+        time.
+        """
         yield render_histogram("kubeproxy_sync_proxy_rules_duration_seconds", "SyncProxyRules latency", self._syncs)
         about = "In Cluster Network Programming Latency in seconds"
         yield render_histogram("kubeproxy_network_programming_duration_seconds", about, self._programming)

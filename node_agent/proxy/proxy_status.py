@@ -24,6 +24,8 @@ TO_BE_DELETED_TAINT: Final = "ToBeDeletedByClusterAutoscaler"
 
 
 class ProxyStatusEndpoints:
+    """The Service proxy's HTTP endpoints for health checks, metrics and the proxy mode."""
+
     def __init__(
         self,
         mode: str,
@@ -60,6 +62,7 @@ class ProxyStatusEndpoints:
         return StatusResponse(200 if is_healthy else 503, orjson.dumps(body), "application/json")
 
     async def serve_metrics(self, request: StatusRequest) -> StatusResponse:
+        """Answer a request on the proxy's metrics port, which serves `/metrics`, `/proxyMode` and `/healthz`."""
         match request.path:
             case "/metrics":
                 return StatusResponse(

@@ -72,6 +72,7 @@ class ServiceHealthServer:
             self._servers[key] = (port, server)
 
     async def close(self) -> None:
+        """Stop listening on all Services' health check node ports."""
         for _, server in self._servers.values():
             server.close()
         self._servers.clear()
@@ -88,6 +89,9 @@ class ServiceHealthServer:
             writer.close()
 
     def build_response(self, key: str) -> bytes:
+        """Return the raw HTTP response for the health check node port of the Service whose `namespace/name` is `key`.
+        The status is 200 if the Service has local endpoints and the proxy is healthy, and otherwise 503.
+        """
         local_endpoints, is_healthy = self._local.get(key, 0), self.is_proxy_healthy()
         namespace, _, name = key.partition("/")
         body = orjson.dumps(

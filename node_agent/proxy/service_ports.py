@@ -55,6 +55,7 @@ class ProxyNodeInfo:
         return [cidr for cidr in self.node_port_cidrs if ip_family(cidr) == family]
 
     def cluster_cidr(self, family: IpFamily) -> str:
+        """Return the cluster's pod CIDR in this IP family, or "" if there is none."""
         return next((cidr for cidr in self.cluster_cidrs if ip_family(cidr) == family), "")
 
     def local_cidr(self, family: IpFamily) -> str:
@@ -68,6 +69,8 @@ class ProxyNodeInfo:
 
 @dataclass(frozen=True, order=True)
 class Endpoint:
+    """One backend of a Service port: its IP address and port, and whether it is on this node."""
+
     ip: str
     port: int
     local: bool = False
@@ -75,6 +78,7 @@ class Endpoint:
 
     @property
     def address(self) -> str:
+        """The endpoint as `IP:PORT`, with an IPv6 address in brackets."""
         return join_host_port(self.ip, self.port)
 
 
@@ -112,10 +116,14 @@ class ServicePort:
 
     @property
     def internal_endpoints(self) -> tuple[Endpoint, ...]:
+        """The endpoints for traffic to the cluster IP: only this node's if `internalTrafficPolicy` is Local."""
         return self.local_endpoints if self.internal_policy_local else self.cluster_endpoints
 
     @property
     def external_endpoints(self) -> tuple[Endpoint, ...]:
+        """The endpoints for traffic from outside the cluster: only this node's if `externalTrafficPolicy` is
+        Local.
+        """
         return self.local_endpoints if self.external_policy_local else self.cluster_endpoints
 
     @property

@@ -37,6 +37,10 @@ DEVICE_WAIT_AFTER_REBOOT_S: Final = 30.0
 
 
 class ResourceManagers(ResourceAssigner):
+    """Assigns devices, exclusive CPUs and NUMA-pinned memory to a real node's pods, and checkpoints the
+    assignments.
+    """
+
     _node: KubeletCallbacks
 
     def __init__(
@@ -59,9 +63,13 @@ class ResourceManagers(ResourceAssigner):
         """When each pod began waiting for its devices after a reboot, by UID."""
 
     def set_callbacks(self, node: KubeletCallbacks) -> None:
+        """Store the callbacks through which the resource managers query and notify the kubelet."""
         self._node = node
 
     async def run(self) -> None:
+        """Serve device plugin registrations, and keep containers' cpusets up to date if CPUs are pinned, until
+        cancelled.
+        """
         self._changed()
         async with asyncio.TaskGroup() as tasks:
             tasks.create_task(
@@ -71,12 +79,18 @@ class ResourceManagers(ResourceAssigner):
                 tasks.create_task(self._pool.run(), name="shared CPUs")
 
     def on_node_reboot(self) -> None:
+        """Discard the device plugins' saved Allocate responses, so that the plugins are called again, and save the
+        checkpoints.
+        """
         self.devices.on_node_reboot()
         self._save()
 
     # The node
 
     def device_capacity(self, node_capacity: Mapping[str, str]) -> dict[str, tuple[int, int]]:
+        """Return (capacity, allocatable count) for each device plugin resource. `node_capacity` is the capacity that
+        the Node now reports.
+        """
         known = len(self.devices.plugins.resources)
         found = self.devices.device_capacity(node_capacity)
         if len(self.devices.plugins.resources) != known:
@@ -84,6 +98,9 @@ class ResourceManagers(ResourceAssigner):
         return found
 
     def allocatable_overrides(self) -> dict[str, str]:
+        """Return an effectively unlimited allocatable amount for each device plugin resource, so that the general fit
+        check rejects no pod over devices.
+        """
         # Report more than all pods can request, since a pod may hold withdrawn devices or those of a ResourceClaim.
         return dict.fromkeys(self.devices.plugins.resources, "1E")
 
@@ -96,6 +113,9 @@ class ResourceManagers(ResourceAssigner):
     # Pod admission and removal
 
     async def assign(self, pod: JsonObject) -> tuple[str, str] | None:
+        """Assign the pod its devices, exclusive CPUs and pinned memory. Return (reason, message) if the pod must be
+        rejected, and otherwise None.
+        """
         if not self.admission.needs_exclusive_resources(pod):
             await self.admission.admit(pod)
             return None
@@ -114,6 +134,7 @@ class ResourceManagers(ResourceAssigner):
         return None
 
     def release(self, pod_uid: str) -> None:
+        """Free the pod's devices, exclusive CPUs and pinned memory."""
         for held in (self.devices.pod_devices, *self._pinned()):
             held.pop(pod_uid, None)
         self._changed()
@@ -160,6 +181,9 @@ class ResourceManagers(ResourceAssigner):
             self._pool.request_sync()
 
     def infeasible_resize_reason(self, pod: JsonObject, granted: JsonObject) -> str:
+        """Return why the static CPU or memory policy forbids resizing a Guaranteed pod, or "" if neither does.
+        `granted` is the pod with its currently allocated resources.
+        """
         if qos_class(pod) != GUARANTEED:
             return ""
         pairs = list(
@@ -185,10 +209,12 @@ class ResourceManagers(ResourceAssigner):
         )
 
     def exclusive_cpus(self, pod_uid: str, container_name: str) -> frozenset[int]:
+        """Return the numbers of the CPUs assigned exclusively to the container, or an empty set if it has none."""
         cpus = self.policies.cpus
         return cpus.assignments.get(pod_uid, {}).get(container_name, frozenset()) if cpus is not None else frozenset()
 
     def adjust_pod_limits(self, pod_uid: str, limits: PodCgroupLimits) -> PodCgroupLimits:
+        """Return the pod's cgroup limits, with the CPU quota removed if the pod has exclusive CPUs."""
         cpus = self.policies.cpus
         return replace(limits, cpu_quota_us=0) if cpus is not None and pod_uid in cpus.assignments else limits
 
@@ -202,6 +228,9 @@ class ResourceManagers(ResourceAssigner):
         return resources
 
     async def prepare_container(self, pod: JsonObject, container: JsonObject) -> None:
+        """Get the container's assigned resources ready for its start: reallocate devices after a reboot, assign
+        whatever is missing, and call the device plugins' PreStartContainer. Raises AssignmentError on failure.
+        """
         uid, name = meta.uid(pod), container["name"]
         try:
             if self.devices.is_stale(uid, name):
@@ -232,6 +261,7 @@ class ResourceManagers(ResourceAssigner):
         self._changed()
 
     def device_environment(self, pod_uid: str, container_name: str) -> dict[str, str]:
+        """Return the environment variables that device plugins set for the container."""
         responses = self.devices.allocate_responses(pod_uid, container_name)
         if not responses:
             return {}
@@ -240,6 +270,7 @@ class ResourceManagers(ResourceAssigner):
         return plugin_client.device_environment(responses)
 
     def apply_to_config(self, pod_uid: str, config: ContainerConfig) -> ContainerConfig:
+        """Return the container config with its assigned devices, CPUs and NUMA memory nodes added."""
         if responses := self.devices.allocate_responses(pod_uid, config.name):
             from argosy.node_agent.devices import plugin_client
 
@@ -254,8 +285,12 @@ class ResourceManagers(ResourceAssigner):
         return replace(config, resources=resources)
 
     def on_container_started(self, container_id: str, config: ContainerConfig) -> None:
+        """Record the cpuset with which a container started, so that it can be updated when the shared CPU pool
+        changes.
+        """
         if self._pool is not None:
             self._pool.on_container_started(container_id, config.resources.cpuset_cpus)
 
     def device_health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
+        """Return the health of the pod's plugin devices as `allocatedResourcesStatus` entries, by container name."""
         return self.devices.device_health(pod_uid)

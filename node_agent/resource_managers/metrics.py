@@ -23,6 +23,7 @@ _BOUNDARIES: Final = (
 
 
 def metric_families(managers: ResourceManagers) -> Iterator[MetricLines]:
+    """Yield the Prometheus metrics of the device, CPU, memory and topology managers."""
     admission, devices, cpus = managers.admission, managers.devices, managers.policies.cpus
     name, about = "kubelet_device_plugin_registration_total", "Device plugin registrations."
     yield render_family("counter", name, about, devices.plugins.registrations, ("resource_name",))

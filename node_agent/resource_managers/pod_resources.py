@@ -16,6 +16,9 @@ from argosy.wire.rpc import Code, RpcError
 
 
 def build_list_response(managers: ResourceManagers, claims: ClaimPreparer, pods: Iterable[JsonObject]) -> bytes:
+    """Return the serialized response to the pod-resources API's List call, which lists the resources assigned to each
+    pod.
+    """
     found = [_pod(managers, claims, pod) for pod in pods]
     return pb.ListPodResourcesResponse(pod_resources=found).SerializeToString()
 
@@ -32,6 +35,9 @@ def build_get_response(
 
 
 def build_allocatable_response(managers: ResourceManagers) -> bytes:
+    """Return the serialized response to the pod-resources API's GetAllocatableResources call: the node's assignable
+    devices, CPUs and memory.
+    """
     cpus, memory = managers.policies.cpus, managers.policies.memory
     devices = {
         resource: {name: device.numa_nodes for name, device in source.usable_devices.items()}

@@ -22,6 +22,10 @@ METRIC_NAME_BY_METHOD: Final = {"List": "list", "Get": "get", "GetAllocatableRes
 
 
 class PodResourcesServer:
+    """Serves the kubelet's pod-resources gRPC API, which tells monitoring agents and CNI plugins what resources each
+    pod holds.
+    """
+
     def __init__(
         self, managers: ResourceManagers, claims: ClaimPreparer, active: Callable[[], Awaitable[Sequence[JsonObject]]]
     ) -> None:
@@ -66,6 +70,8 @@ class PodResourcesServer:
             raise
 
     def metric_families(self) -> Iterator[MetricLines]:
+        """Yield Prometheus counters of the requests to the pod-resources API and of their errors."""
+
         def counter(name: str, about: str, count: int) -> MetricLines:
             name = f"kubelet_pod_resources_endpoint_{name}"
             return render_family("counter", name, about, {("v1",): count} if count else {}, ("server_api_version",))

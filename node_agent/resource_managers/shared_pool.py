@@ -19,6 +19,8 @@ RETRY_MAX_S: Final = 10.0
 
 
 class CpusetReconciler:
+    """Updates running containers' cpusets as exclusive CPUs are assigned and released."""
+
     def __init__(self, runtime: Runtime, cpus_of: Callable[[str, str], str]) -> None:
         """Create the reconciler. `cpus_of` returns a container's cpuset, given its pod's UID and its name."""
         self._runtime = runtime
@@ -29,6 +31,7 @@ class CpusetReconciler:
         self._sync_needed.set()
 
     def request_sync(self) -> None:
+        """Schedule a check of the running containers' cpusets."""
         self._sync_needed.set()
 
     def on_container_started(self, container_id: str, cpus: str) -> None:

@@ -13,13 +13,19 @@ log = logs.get("node_agent.resource_managers.state_file")
 
 
 class Checkpointable(Protocol):
-    def to_checkpoint(self) -> JsonObject: ...
+    """A resource manager whose assignments can be saved as JSON and restored."""
+
+    def to_checkpoint(self) -> JsonObject:
+        """Return the resource manager's whole state as JSON that `restore` accepts."""
+        ...
 
     def restore(self, state: JsonObject) -> None:
         """Restore the whole state, or nothing if it is corrupt."""
 
 
 class StateFile:
+    """The checkpoint file that preserves one resource manager's assignments across kubelet restarts and reboots."""
+
     def __init__(self, path: str, manager: Checkpointable, *, always: bool = True) -> None:
         """Restore the manager from the file. Unless `always`, no file is written until the state first changes.
 

@@ -74,14 +74,19 @@ class KubeletMetrics:
         """The Unix times of the last graceful shutdown's start and end; 0 if that has not happened."""
 
     def record_rejection(self, reason: str) -> None:
+        """Count a pod admission rejection by reason. Unknown reasons are counted as `OutOfExtendedResources` or
+        `Other`.
+        """
         if reason not in KNOWN_REJECTION_REASONS:
             reason = "OutOfExtendedResources" if reason.startswith("OutOf") else "Other"
         self.rejections[(reason,)] += 1
 
     def record_runtime_call(self, operation: str, seconds: float, *, failed: bool) -> None:
+        """Record the duration of a call to the container runtime, and count it as an error if it failed."""
         self.runtime_calls.observe(seconds, operation)
         if failed:
             self.runtime_errors[(operation,)] = self.runtime_errors.get((operation,), 0) + 1
 
     def record_eviction(self, signal: str) -> None:
+        """Count a pod eviction under the eviction signal that caused it."""
         self.evictions[(signal,)] = self.evictions.get((signal,), 0) + 1

@@ -40,6 +40,8 @@ def snapshotter_name(usage: cri_pb2.ImageFsInfoResponse) -> str:
 
 
 class SnapshotsClient:
+    """A client for containerd's snapshot service, which exposes images' files for pods' `image` volumes."""
+
     def __init__(self, channel: Channel, snapshotter: str) -> None:
         self._channel = channel
         self._snapshotter = snapshotter

@@ -89,10 +89,14 @@ class CriRuntime:
             raise rt.RuntimeFailure(f"{method}: cannot decode the runtime's response: {error}") from None
 
     async def version(self) -> tuple[str, str]:
+        """Return the container runtime's name and version."""
         got = await self.call("Version", pb.VersionRequest(), pb.VersionResponse, timeout_s=READ_TIMEOUT_S)
         return got.runtime_name, got.runtime_version
 
     async def health(self) -> rt.RuntimeHealth:
+        """Return whether the container runtime and its network are ready, and the handlers and features that it
+        supports.
+        """
         got = await self.call("Status", pb.StatusRequest(), pb.StatusResponse, timeout_s=READ_TIMEOUT_S)
         conditions = {condition.type: condition for condition in got.status.conditions}
         broken = [
@@ -109,6 +113,7 @@ class CriRuntime:
         )
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
+        """Return the sandboxes of the pod with this UID, or of all pods if it is empty."""
         request = pb.ListPodSandboxRequest()
         if pod_uid:
             request.filter.label_selector[rt.POD_UID_LABEL] = pod_uid
@@ -116,12 +121,14 @@ class CriRuntime:
         return [sandbox_from_proto(item) for item in got.items]
 
     async def sandbox_status(self, sandbox_id: str) -> rt.Sandbox:
+        """Return the sandbox's current state, including its IP addresses."""
         request = pb.PodSandboxStatusRequest(pod_sandbox_id=sandbox_id)
         got = await self.call("PodSandboxStatus", request, pb.PodSandboxStatusResponse, timeout_s=READ_TIMEOUT_S)
         return sandbox_status_from_proto(got.status)
 
     @finish_despite_cancel
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
+        """Create and start a pod sandbox, and return its ID."""
         request = pb.RunPodSandboxRequest(config=sandbox_config_to_proto(config), runtime_handler=config.handler)
         got = await self.call("RunPodSandbox", request, pb.RunPodSandboxResponse, timeout_s=SANDBOX_TIMEOUT_S)
         await asyncio.to_thread(pod_link.fix_pod_interface, got.pod_sandbox_id)
@@ -129,6 +136,7 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def stop_sandbox(self, sandbox_id: str) -> None:
+        """Stop the sandbox. If corrupt cached CNI results make that fail, delete them and try again."""
         request = pb.StopPodSandboxRequest(pod_sandbox_id=sandbox_id)
         try:
             await self._call_with_retries("StopPodSandbox", request, pb.StopPodSandboxResponse, CALL_TIMEOUT_S)
@@ -145,6 +153,7 @@ class CriRuntime:
         await self._call_with_retries("RemovePodSandbox", request, pb.RemovePodSandboxResponse, CALL_TIMEOUT_S)
 
     async def list_containers(self, pod_uid: str = "") -> list[rt.Container]:
+        """Return the containers of the pod with this UID, or of all pods if it is empty."""
         request = pb.ListContainersRequest()
         if pod_uid:
             request.filter.label_selector[rt.POD_UID_LABEL] = pod_uid
@@ -158,6 +167,9 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def create_container(self, sandbox_id: str, config: rt.ContainerConfig, sandbox: rt.SandboxConfig) -> str:
+        """Create a container in the sandbox and return its ID. CDI devices are resolved here if the runtime cannot do
+        so.
+        """
         if config.cdi_devices and not cdi.has_native_support(*await self.version()):
             config = cdi.inject_devices(config)
         request = pb.CreateContainerRequest(
@@ -175,12 +187,14 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def update_container(self, container_id: str, resources: rt.Resources) -> None:
+        """Change a container's cgroup resource settings in place."""
         request = pb.UpdateContainerResourcesRequest(container_id=container_id, linux=resources_to_proto(resources))
         response_type = pb.UpdateContainerResourcesResponse
         await self.call("UpdateContainerResources", request, response_type, timeout_s=CALL_TIMEOUT_S)
 
     @continue_in_background
     async def stop_container(self, container_id: str, timeout_s: int) -> None:
+        """Stop the container, giving it `timeout_s` seconds to exit before it is killed."""
         request = pb.StopContainerRequest(container_id=container_id, timeout=timeout_s)
         await self._call_with_retries("StopContainer", request, pb.StopContainerResponse, timeout_s + CALL_TIMEOUT_S)
 
@@ -191,11 +205,13 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def reopen_log(self, container_id: str) -> None:
+        """Make the runtime reopen the container's log file, as is needed after rotation."""
         request = pb.ReopenContainerLogRequest(container_id=container_id)
         await self.call("ReopenContainerLog", request, pb.ReopenContainerLogResponse, timeout_s=READ_TIMEOUT_S)
 
     @continue_in_background
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> rt.ExecResult:
+        """Run a command in the container, wait for it to end, and return its exit code and output."""
         request = pb.ExecSyncRequest(container_id=container_id, cmd=list(command), timeout=max(1, int(timeout_s)))
         got = await self.call("ExecSync", request, pb.ExecSyncResponse, timeout_s=timeout_s + READ_TIMEOUT_S)
         return rt.ExecResult(got.exit_code, got.stdout, got.stderr)
@@ -221,6 +237,7 @@ class CriRuntime:
         return [stats_from_proto(item) for item in got.stats]
 
     async def image_status(self, image: str) -> rt.Image | None:
+        """Return the image with this reference or ID, or None if it is not on the node."""
         request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image))
         got = await self.call(
             "ImageStatus", request, pb.ImageStatusResponse, timeout_s=READ_TIMEOUT_S, service=IMAGE_SERVICE
@@ -244,6 +261,9 @@ class CriRuntime:
         sandbox: rt.SandboxConfig | None,
         on_no_progress: Callable[[float], None] = lambda _still_s: None,
     ) -> str:
+        """Pull an image and return the runtime's reference to it. While the pull is stalled, `on_no_progress` is
+        called with the seconds without progress.
+        """
         request = pb.PullImageRequest(image=pb.ImageSpec(image=image))
         if auth is not None:
             request.auth.username = auth.username
@@ -265,6 +285,7 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def prepare_image_volume(self, image_id: str, pod_uid: str, volume: str) -> rt.FilesystemMount:
+        """Create a read-only snapshot of an image for the pod's `image` volume, and return how to mount it."""
         request = pb.ImageStatusRequest(image=pb.ImageSpec(image=image_id), verbose=True)
         status = await self.call(
             "ImageStatus", request, pb.ImageStatusResponse, timeout_s=READ_TIMEOUT_S, service=IMAGE_SERVICE
@@ -277,6 +298,9 @@ class CriRuntime:
 
     @finish_despite_cancel
     async def release_image_volumes(self, pod_uid: str) -> None:
+        """Remove the snapshots behind the pod's `image` volumes. Does nothing if the runtime does not support
+        them.
+        """
         try:
             await (await self._snapshots()).remove_pod_views(pod_uid)
         except RpcError as error:
@@ -307,6 +331,9 @@ class CriRuntime:
         )
 
     async def events(self) -> AsyncIterator[str]:
+        """Yield the ID of each container or sandbox whose main process starts or exits, from containerd's event
+        stream.
+        """
         filters = ['topic=="/tasks/start"', 'topic=="/tasks/exit"']
         request = events_pb.SubscribeRequest(filters=filters)
         try:

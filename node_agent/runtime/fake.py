@@ -73,6 +73,10 @@ class _FakeContainer:
 
 
 class FakeRuntime:
+    """An in-memory container runtime for hollow (simulated) nodes. It runs no processes, and pod annotations control
+    how its containers behave.
+    """
+
     def __init__(
         self,
         host: Host,
@@ -159,10 +163,12 @@ class FakeRuntime:
     # The Runtime interface
 
     async def version(self) -> tuple[str, str]:
+        """Return the fake runtime's fixed name and version."""
         self._check()
         return "fake", "1.0.0"
 
     async def health(self) -> rt.RuntimeHealth:
+        """Report the fake runtime as ready, and its network as ready once it has a pod CIDR."""
         self._check()
         if not self._ranges:
             return rt.RuntimeHealth(
@@ -171,6 +177,7 @@ class FakeRuntime:
         return rt.RuntimeHealth(True, True, "", self.handlers, bool(self.handlers) or None)
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
+        """Return the fake sandboxes of the pod with this UID, or of all pods if it is empty."""
         self._check()
         return [row for row in self._sandbox_rows.values() if not pod_uid or row.uid == pod_uid]
 
@@ -180,6 +187,9 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
+        """Simulate starting a pod sandbox and return its ID. Unless it uses the host network, it gets an address from
+        each pod CIDR.
+        """
         self._check()
         host_network = config.security.network is rt.NamespaceMode.NODE
         ips: tuple[str, ...] = ()
@@ -207,12 +217,14 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def stop_sandbox(self, sandbox_id: str) -> None:
+        """Mark the sandbox as stopped and its containers as killed. An unknown ID is ignored."""
         self._check()
         if sandbox_id in self._sandboxes:
             self._end_sandbox(sandbox_id, SIGKILL_EXIT_CODE)
 
     @finish_despite_cancel
     async def remove_sandbox(self, sandbox_id: str) -> None:
+        """Stop and forget the sandbox and its containers. An unknown ID is ignored."""
         self._check()
         if sandbox_id not in self._sandboxes:
             return
@@ -222,6 +234,7 @@ class FakeRuntime:
         del self._sandboxes[sandbox_id], self._sandbox_rows[sandbox_id]
 
     async def list_containers(self, pod_uid: str = "") -> list[rt.Container]:
+        """Return the fake containers of the pod with this UID, or of all pods if it is empty."""
         self._check()
         return [item.row for item in self._containers.values() if not pod_uid or item.row.pod_uid == pod_uid]
 
@@ -231,6 +244,7 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def create_container(self, sandbox_id: str, config: rt.ContainerConfig, sandbox: rt.SandboxConfig) -> str:
+        """Simulate creating a container in the sandbox, and return its ID."""
         self._check()
         await self._work("create_container", self.times.create_s)
         _, sandbox_config = self._sandbox(sandbox_id)
@@ -264,6 +278,7 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def start_container(self, container_id: str) -> None:
+        """Mark a created container as running, and schedule its exit if it has a simulated lifetime."""
         self._check()
         container = self._container(container_id)
         try:
@@ -290,6 +305,7 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def update_container(self, container_id: str, resources: rt.Resources) -> None:
+        """Record a running container's new resource settings, leaving those that are zero or empty unchanged."""
         self._check()
         container = self._container(container_id)
         if self.update_error or container.row.state is not rt.ContainerState.RUNNING:
@@ -303,6 +319,9 @@ class FakeRuntime:
 
     @continue_in_background
     async def stop_container(self, container_id: str, timeout_s: int) -> None:
+        """Simulate stopping a container. It exits after its `stop-after-s` annotation's delay, or is killed after
+        `timeout_s` if that is sooner.
+        """
         self._check()
         container = self._containers.get(container_id)
         if container is None or container.row.state is rt.ContainerState.EXITED:
@@ -316,6 +335,7 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def remove_container(self, container_id: str) -> None:
+        """Mark the container as killed and forget it. An unknown ID is ignored."""
         self._check()
         container = self._containers.get(container_id)
         if container is not None:
@@ -324,17 +344,22 @@ class FakeRuntime:
 
     @finish_despite_cancel
     async def reopen_log(self, container_id: str) -> None:
+        """Only check that the container exists, since fake containers have no logs."""
         self._check()
         self._container(container_id)
 
     @continue_in_background
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> rt.ExecResult:
+        """Return the result preset for this command in `exec_results`, or else an empty success. Raises
+        RuntimeFailure if the container is not running.
+        """
         self._check()
         if self._container(container_id).row.state is not rt.ContainerState.RUNNING:
             raise rt.RuntimeFailure("container is not running")
         return self.exec_results.get(" ".join(command), rt.ExecResult(0, b"", b""))
 
     async def container_stats(self) -> list[rt.ContainerStats]:
+        """Return zero usage for each running container."""
         self._check()
         now = self._host.clock.now()
         result: list[rt.ContainerStats] = []
@@ -347,6 +372,7 @@ class FakeRuntime:
         return result
 
     async def image_status(self, image: str) -> rt.Image | None:
+        """Return the fake image with this reference or ID, or None if it is not present."""
         self._check()
         found = self._images.get(image)
         return found or next((item for item in self._images.values() if item.id == image), None)
@@ -362,6 +388,9 @@ class FakeRuntime:
         sandbox: rt.SandboxConfig | None,
         on_no_progress: Callable[[float], None] = lambda _still_s: None,
     ) -> str:
+        """Simulate an image pull and return the image's ID. The pull stalls or fails if a test or a pod annotation
+        has arranged that.
+        """
         self._check()
         if image in self.stalled_images:
             for still_s in itertools.count(STALLED_PULL_REPORT_INTERVAL_S, STALLED_PULL_REPORT_INTERVAL_S):
@@ -381,13 +410,16 @@ class FakeRuntime:
         self._images = {name: image for name, image in self._images.items() if image.id != image_id}
 
     async def prepare_image_volume(self, image_id: str, pod_uid: str, volume: str) -> rt.FilesystemMount:
+        """Return an empty mount description, since fake images have no files."""
         self._check()
         return rt.FilesystemMount("", "", ())
 
     async def release_image_volumes(self, pod_uid: str) -> None:
+        """Do nothing, since the fake runtime creates nothing for `image` volumes."""
         self._check()
 
     async def events(self) -> AsyncIterator[str]:
+        """Yield the ID of each fake container or sandbox that starts or exits."""
         queue: asyncio.Queue[str] = asyncio.Queue(MAX_EVENTS)
         self._listeners.append(queue)
         try:

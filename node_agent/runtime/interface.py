@@ -50,6 +50,8 @@ class NamespaceMode(Enum):
 
 
 class ContainerState(Enum):
+    """A container's lifecycle state, as the CRI defines it."""
+
     CREATED = 0
     RUNNING = 1
     EXITED = 2
@@ -57,12 +59,16 @@ class ContainerState(Enum):
 
 
 class ProfileType(Enum):
+    """The kind of a seccomp or AppArmor profile: the runtime's default, none, or one installed on the node."""
+
     RUNTIME_DEFAULT = 0
     UNCONFINED = 1
     LOCALHOST = 2
 
 
 class MountPropagation(Enum):
+    """The directions in which new mounts propagate between the host and a container's volume mount."""
+
     PRIVATE = 0
     HOST_TO_CONTAINER = 1
     BIDIRECTIONAL = 2
@@ -70,12 +76,16 @@ class MountPropagation(Enum):
 
 @dataclass(frozen=True)
 class SecurityProfile:
+    """A seccomp or AppArmor profile. `localhost_ref` names the profile if it is one installed on the node."""
+
     type: ProfileType = ProfileType.RUNTIME_DEFAULT
     localhost_ref: str = ""
 
 
 @dataclass(frozen=True)
 class PortMapping:
+    """A mapping from a port on the host to a container's port."""
+
     protocol: str
     """TCP, UDP or SCTP."""
     container_port: int
@@ -85,6 +95,8 @@ class PortMapping:
 
 @dataclass(frozen=True)
 class DnsConfig:
+    """The contents of a resolv.conf: name servers, search domains and options."""
+
     servers: Sequence[str] = ()
     searches: Sequence[str] = ()
     options: Sequence[str] = ()
@@ -92,6 +104,8 @@ class DnsConfig:
 
 @dataclass(frozen=True)
 class Mount:
+    """A host path to mount into a container."""
+
     container_path: str
     host_path: str
     readonly: bool = False
@@ -175,6 +189,8 @@ class SecurityContext:
 
 @dataclass(frozen=True)
 class SandboxConfig:
+    """The settings from which the container runtime creates a pod sandbox."""
+
     name: str
     namespace: str
     uid: str
@@ -194,6 +210,8 @@ class SandboxConfig:
 
 @dataclass(frozen=True)
 class ContainerConfig:
+    """The settings from which the container runtime creates a container."""
+
     name: str
     attempt: int
     image: str
@@ -221,6 +239,8 @@ class ContainerConfig:
 
 @dataclass(frozen=True)
 class Sandbox:
+    """A pod sandbox as the container runtime reports it. `name`, `namespace` and `uid` are the pod's."""
+
     id: str
     name: str
     namespace: str
@@ -249,6 +269,8 @@ class Container:
 
 @dataclass(frozen=True)
 class ContainerStatus:
+    """The detailed state of one run of a container, as the container runtime reports it."""
+
     id: str
     name: str
     attempt: int
@@ -271,6 +293,8 @@ class ContainerStatus:
 
 @dataclass(frozen=True)
 class Image:
+    """A container image that is present on the node."""
+
     id: str
     tags: Sequence[str]
     digests: Sequence[str]
@@ -299,6 +323,8 @@ def image_names(reference: str) -> tuple[str, ...]:
 
 @dataclass(frozen=True)
 class ExecResult:
+    """The exit code and output of a command that was run in a container."""
+
     exit_code: int
     stdout: bytes
     stderr: bytes
@@ -331,6 +357,8 @@ class RuntimeHealth:
 
 @dataclass(frozen=True)
 class ContainerStats:
+    """One container's CPU, memory and writable layer usage at one moment."""
+
     id: str
     name: str
     pod_uid: str
@@ -344,6 +372,8 @@ class ContainerStats:
 
 @dataclass(frozen=True)
 class RegistryAuth:
+    """The credentials for pulling from an image registry."""
+
     username: str = ""
     password: str = ""
     server: str = ""
@@ -356,11 +386,17 @@ class Runtime(Protocol):
     async def version(self) -> tuple[str, str]:
         """Return (name, version), such as ("containerd", "1.6.20~ds1")."""
 
-    async def health(self) -> RuntimeHealth: ...
+    async def health(self) -> RuntimeHealth:
+        """Return whether the container runtime and its network are ready, and the features that it supports."""
+        ...
 
-    async def list_sandboxes(self, pod_uid: str = "") -> list[Sandbox]: ...
+    async def list_sandboxes(self, pod_uid: str = "") -> list[Sandbox]:
+        """Return the sandboxes of the pod with this UID, or of all pods if it is empty."""
+        ...
 
-    async def sandbox_status(self, sandbox_id: str) -> Sandbox: ...
+    async def sandbox_status(self, sandbox_id: str) -> Sandbox:
+        """Return the sandbox's current state, including its IP addresses."""
+        ...
 
     async def run_sandbox(self, config: SandboxConfig) -> str:
         """Create and start a sandbox, and return its ID."""
@@ -371,7 +407,9 @@ class Runtime(Protocol):
     async def remove_sandbox(self, sandbox_id: str) -> None:
         """Remove the sandbox and its containers. Idempotent."""
 
-    async def list_containers(self, pod_uid: str = "") -> list[Container]: ...
+    async def list_containers(self, pod_uid: str = "") -> list[Container]:
+        """Return the containers of the pod with this UID, or of all pods if it is empty."""
+        ...
 
     async def container_status(self, container_id: str) -> ContainerStatus: ...
 
@@ -389,14 +427,20 @@ class Runtime(Protocol):
     async def remove_container(self, container_id: str) -> None:
         """Remove the container. Idempotent."""
 
-    async def reopen_log(self, container_id: str) -> None: ...
+    async def reopen_log(self, container_id: str) -> None:
+        """Make the runtime reopen the container's log file, as is needed after rotation."""
+        ...
 
     async def exec_sync(self, container_id: str, command: Sequence[str], timeout_s: float) -> ExecResult:
         """Run a command in the container. Raises RuntimeFailure with reason TIMEOUT after `timeout_s`."""
 
-    async def container_stats(self) -> list[ContainerStats]: ...
+    async def container_stats(self) -> list[ContainerStats]:
+        """Return the current CPU, memory and disk usage of the running containers."""
+        ...
 
-    async def image_status(self, image: str) -> Image | None: ...
+    async def image_status(self, image: str) -> Image | None:
+        """Return the image with this reference or ID, or None if it is not on the node."""
+        ...
 
     async def list_images(self) -> list[Image]: ...
 

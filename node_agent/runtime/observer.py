@@ -18,6 +18,10 @@ from argosy.node_agent.runtime.pod_state import PodState, build_pod_state
 
 
 class PodStateReader:
+    """Reads one pod's sandboxes and containers from the container runtime, fetching details only for those that
+    changed.
+    """
+
     def __init__(self, runtime: Runtime, pod_uid: str, host_ips: Sequence[str] = ()) -> None:
         """Create the observer.
 

@@ -10,6 +10,8 @@ from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus,
 
 @dataclass(frozen=True)
 class PodState:
+    """A snapshot of one pod's sandboxes and containers in the container runtime, newest first."""
+
     sandboxes: Sequence[Sandbox] = ()
     containers: Sequence[ContainerStatus] = ()
     """The containers of all the pod's sandboxes."""
@@ -30,6 +32,7 @@ class PodState:
 
     @property
     def ips(self) -> Sequence[str]:
+        """The IP addresses of the pod's newest sandbox, or none if that sandbox is not ready."""
         ready = self.ready_sandbox
         return ready.ips if ready else ()
 
@@ -38,6 +41,7 @@ class PodState:
         return [container for container in self.containers if container.name == name]
 
     def latest_container(self, name: str) -> ContainerStatus | None:
+        """Return the newest instance of the named container, or None if there is none."""
         return next((container for container in self.containers if container.name == name), None)
 
     def current_container(self, name: str) -> ContainerStatus | None:
@@ -51,6 +55,7 @@ class PodState:
         return None
 
     def running_containers(self) -> list[ContainerStatus]:
+        """Return the containers that are running or whose state is unknown."""
         return [
             container
             for container in self.containers

@@ -56,6 +56,10 @@ class _Awaited:
 
 
 class Relister:
+    """Lists the runtime's containers and sandboxes repeatedly, and triggers a sync of each pod whose state changed
+    (upstream's PLEG).
+    """
+
     def __init__(
         self,
         runtime: Runtime,

@@ -188,12 +188,17 @@ class CheckedRuntime(CriRuntime):
         self.check = check
 
     async def health(self) -> rt.RuntimeHealth:
+        """Return the runtime's health, including any problem found by the check that sandboxes can start."""
         return replace(await super().health(), sandbox_problem=self.check.problem)
 
     async def list_sandboxes(self, pod_uid: str = "") -> list[rt.Sandbox]:
+        """Return the runtime's sandboxes, except the trial sandbox that checks whether sandboxes can start."""
         return [sandbox for sandbox in await super().list_sandboxes(pod_uid) if sandbox.uid != CHECK_SANDBOX_UID]
 
     async def run_sandbox(self, config: rt.SandboxConfig) -> str:
+        """Start a pod sandbox and return its ID, reporting a failure to the check that sandboxes can start. That
+        check supplies the runtime handler if the config names none.
+        """
         try:
             return await super().run_sandbox(replace(config, handler=config.handler or self.check.handler))
         except rt.RuntimeFailure as failure:

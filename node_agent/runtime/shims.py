@@ -30,6 +30,8 @@ log = logs.get("node_agent.runtime.shims")
 
 @dataclass(frozen=True)
 class Shim:
+    """A running containerd shim process, and the sandbox that it serves."""
+
     pid: int
     sandbox_id: str
     has_children: bool
@@ -77,6 +79,7 @@ class ContainerdShims(ShimManager):
         self._bundles = f"{os.path.dirname(self._socket)}/io.containerd.runtime.v2.task/{CONTAINERD_NAMESPACE}"
 
     def list_running(self) -> list[Shim]:
+        """Return the containerd shims that are running, found by scanning /proc."""
         parents, candidates = set(), []
         for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
             name, _, rest = _read(f"/proc/{pid}/stat").partition("(")[2].rpartition(")")
@@ -88,6 +91,9 @@ class ContainerdShims(ShimManager):
         return [Shim(pid, sandbox_id, pid in parents) for pid in candidates if (sandbox_id := self._sandbox_of(pid))]
 
     def has_lost_state(self, container_id: str) -> bool:
+        """Return whether the OCI runtime's state file for a started container is missing although the container's
+        shim still runs.
+        """
         bundle = f"{self._bundles}/{container_id}"
         try:
             options = json.loads(_read(f"{bundle}/options.json"))
@@ -102,6 +108,7 @@ class ContainerdShims(ShimManager):
         return any(shim.sandbox_id == sandbox_id for shim in self.list_running())
 
     def init_pid(self, container_id: str) -> int:
+        """Return the PID of the container's first process, or 0 if it is unknown or has exited."""
         pid = _read(f"{self._bundles}/{container_id}/init.pid").strip()
         # The cgroup shows that the pid has not been reused.
         return int(pid) if pid.isdigit() and container_id in _read(f"/proc/{pid}/cgroup") else 0

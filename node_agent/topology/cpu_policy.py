@@ -29,6 +29,10 @@ def exclusive_cpu_count(pod: JsonObject, container: JsonObject | None = None) ->
 
 
 class StaticCpuPolicy:
+    """The CPU manager's `static` policy: containers of Guaranteed pods that request whole CPUs get them
+    exclusively.
+    """
+
     def __init__(self, layout: MachineTopology, manager_settings: settings.ResourceManagerSettings) -> None:
         """Reserve the system's CPUs. Raises ValueError if this machine cannot meet the reservation."""
         self.layout = layout
@@ -61,9 +65,13 @@ class StaticCpuPolicy:
         return free if free and settings.STRICT_RESERVATION_OPTION in self.options else free | self._reserved
 
     def needs_allocation(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
+        """Return whether the container, or the whole pod if `container` is None, should get exclusive CPUs."""
         return exclusive_cpu_count(pod, container) > 0
 
     def topology_hints(self, pod: JsonObject, container: JsonObject | None) -> list[list[TopologyHint]]:
+        """Return one list of NUMA topology hints for the exclusive CPUs of the container, or of the whole pod if
+        `container` is None. The result is empty if no exclusive CPUs are needed.
+        """
         count = exclusive_cpu_count(pod, container)
         if not count:
             return []

@@ -27,6 +27,8 @@ class Cpu:
 
 @dataclass(frozen=True)
 class NumaNode:
+    """One NUMA node's memory, and its distances to the others."""
+
     memory: Mapping[str, int]
     """Bytes by resource: `memory`, which excludes huge pages, and `hugepages-SIZE`."""
     distances: Mapping[int, int] = field(default_factory=dict)
@@ -35,6 +37,8 @@ class NumaNode:
 
 @dataclass(frozen=True)
 class MachineTopology:
+    """A machine's logical CPUs and NUMA nodes, each by number."""
+
     cpus: Mapping[int, Cpu]
     numa_nodes: Mapping[int, NumaNode]
 
@@ -60,6 +64,7 @@ def parse_cpuset(text: str) -> frozenset[int]:
 
 
 def format_cpuset(numbers: Iterable[int]) -> str:
+    """Format CPU or NUMA node numbers in the kernel's cpuset list syntax, such as `0-3,8`."""
     parts = []
     for _, pairs in itertools.groupby(enumerate(sorted(numbers)), key=lambda pair: pair[1] - pair[0]):
         run = [number for _, number in pairs]

@@ -44,6 +44,10 @@ def _requested(container: JsonObject) -> dict[str, int]:
 
 
 class StaticMemoryPolicy:
+    """The memory manager's `Static` policy, which pins the memory and huge pages of Guaranteed pods to as few NUMA
+    nodes as possible.
+    """
+
     def __init__(self, layout: MachineTopology, reserved: Mapping[int, Mapping[str, int]]) -> None:
         """Set aside `reserved`, in bytes by NUMA node and resource. Raises ValueError if the machine lacks that
         memory.
@@ -66,6 +70,9 @@ class StaticMemoryPolicy:
         """
 
     def needs_allocation(self, pod: JsonObject, container: JsonObject | None = None) -> bool:
+        """Return whether the container, or the whole pod if `container` is None, should have its memory pinned to
+        NUMA nodes.
+        """
         return requests.can_have_exclusive_resources(pod) and (container is None or bool(_requested(container)))
 
     def topology_hints(self, pod: JsonObject, container: JsonObject | None) -> list[list[TopologyHint]]:

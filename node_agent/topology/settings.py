@@ -30,6 +30,8 @@ DEFAULT_MAX_NUMA_NODES: Final = 8
 
 @dataclass(frozen=True)
 class ResourceManagerSettings:
+    """The parsed kubelet flags for resource reservations and for the CPU, memory and topology managers."""
+
     reserved: Mapping[str, quantity.Quantity]
     """The sum of `--kube-reserved` and `--system-reserved`."""
     reserved_cpus: frozenset[int]
@@ -43,6 +45,7 @@ class ResourceManagerSettings:
 
     @property
     def reserved_memory_bytes(self) -> int:
+        """The reserved memory summed over all NUMA nodes, without huge pages."""
         return sum(amounts.get("memory", 0) for amounts in self.reserved_memory.values())
 
 

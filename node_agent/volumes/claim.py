@@ -75,18 +75,26 @@ class _PvcBackedVolume:
 
 
 class PvcVolume(_PvcBackedVolume):
+    """The plugin for `persistentVolumeClaim` volumes, which resolves a pod's PVC to a path on this node."""
+
     source_field = "persistentVolumeClaim"
 
     async def set_up(self, context: VolumeContext) -> str:
+        """Set up the volume behind the PVC that the pod names, and return its path on the node."""
         return await self._path(
             context, str(context.volume[self.source_field].get("claimName", "")), is_ephemeral=False
         )
 
 
 class EphemeralVolume(_PvcBackedVolume):
+    """The plugin for generic `ephemeral` volumes, which are backed by a PVC created for the pod."""
+
     source_field = "ephemeral"
 
     async def set_up(self, context: VolumeContext) -> str:
+        """Set up the volume behind the PVC that was created for this ephemeral volume, and return its path on the
+        node.
+        """
         name = storage.ephemeral_pvc_name(context.pod, context.volume)
         return await self._path(context, name, is_ephemeral=True)
 

@@ -12,6 +12,10 @@ from argosy.objects import quantity
 
 
 class EmptyDirVolume:
+    """The plugin for `emptyDir` volumes: directories on disk, in memory or in huge pages that last as long as the
+    pod.
+    """
+
     source_field = "emptyDir"
     plugin_dir = "kubernetes.io~empty-dir"
 

@@ -20,10 +20,13 @@ _CREATED = {"DirectoryOrCreate": "Directory", "FileOrCreate": "File"}
 
 
 class HostPathVolume:
+    """The plugin for `hostPath` volumes, which exposes a path on the node."""
+
     source_field = "hostPath"
     plugin_dir = "kubernetes.io~host-path"
 
     async def set_up(self, context: VolumeContext) -> str:
+        """Check or create the host path as the volume's `type` requires, and return that path."""
         source = context.volume[self.source_field]
         path, type_ = str(source["path"]), str(source.get("type") or "")
         if not path.startswith("/") or ".." in path.split("/"):

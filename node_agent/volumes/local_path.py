@@ -70,6 +70,7 @@ class NodeScope:
 
 
 def single_node_scope(name: str) -> NodeScope:
+    """Return the scope of a local-path provisioner that serves only the named node."""
     return NodeScope(f"={name}", name.__eq__, name)
 
 
@@ -80,19 +81,35 @@ class VolumeDirectory(Protocol):
     cannot leak it.
     """
 
-    def path_for(self, claim: JsonObject) -> str: ...
+    def path_for(self, claim: JsonObject) -> str:
+        """Return the path of the directory that holds the PVC's local volume."""
+        ...
 
-    def create(self, path: str) -> None: ...
+    def create(self, path: str) -> None:
+        """Create the directory of a local volume."""
+        ...
 
-    def remove(self, path: str) -> None: ...
+    def remove(self, path: str) -> None:
+        """Delete the directory of a local volume, with its data."""
+        ...
 
-    def validate_path(self, path: str) -> None: ...
+    def validate_path(self, path: str) -> None:
+        """Raise an error unless `path` is a volume directory that this provisioner may manage."""
+        ...
 
-    def mark_pending(self, path: str) -> None: ...
+    def mark_pending(self, path: str) -> None:
+        """Record that the volume directory may not have a PersistentVolume yet, so that it can be cleaned up after a
+        crash.
+        """
+        ...
 
-    def clear_pending(self, path: str) -> None: ...
+    def clear_pending(self, path: str) -> None:
+        """Remove the marker that says that the volume directory may not have a PersistentVolume yet."""
+        ...
 
-    def pending_paths(self) -> list[str]: ...
+    def pending_paths(self) -> list[str]:
+        """Return the volume directories that are marked as possibly having no PersistentVolume."""
+        ...
 
 
 class LocalVolumeDirectory:
@@ -137,6 +154,7 @@ class LocalVolumeDirectory:
             os.close(os.open(self._marker(path), os.O_WRONLY | os.O_CREAT, 0o600))
 
     def clear_pending(self, path: str) -> None:
+        """Remove the marker file that says that the volume directory may not have a PersistentVolume yet."""
         with contextlib.suppress(FileNotFoundError):
             os.unlink(self._marker(path))
 
@@ -173,6 +191,7 @@ def check_supported(claim: JsonObject, storage_class: JsonObject) -> None:
 
 
 def build_persistent_volume(claim: JsonObject, storage_class: JsonObject, node: str, path: str) -> JsonObject:
+    """Return a `local` PersistentVolume for the directory `path` on `node`, pre-bound to the PVC."""
     spec, options = meta.spec(claim), storage_class.get("mountOptions")
     return {
         "apiVersion": "v1",
@@ -272,6 +291,9 @@ class LocalPathProvisioner:
         await contents.run()
 
     async def run(self) -> None:
+        """Watch PVCs and PersistentVolumes, and provision and delete local volume directories for them until
+        cancelled.
+        """
         self._queue.add(SWEEP_KEY)
         jobs = (
             self._claim_cache.run(),

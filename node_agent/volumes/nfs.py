@@ -27,10 +27,13 @@ MAX_OUTPUT_CHARS: Final = 1000
 
 
 class NfsVolume:
+    """The plugin for `nfs` volumes, which mounts an NFS export for a pod."""
+
     source_field = "nfs"
     plugin_dir = PLUGIN_DIR_NAME
 
     async def set_up(self, context: VolumeContext) -> str:
+        """Mount the NFS export that the pod's volume names, and return its path on the node."""
         return await mount_export(context, context.volume[self.source_field])
 
 

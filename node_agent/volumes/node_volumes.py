@@ -97,6 +97,8 @@ class _FileSystems:
 
 
 class NodeVolumes:
+    """Sets up, measures and tears down the volumes of a real node's pods."""
+
     def __init__(
         self,
         root_dir: str,
@@ -120,6 +122,7 @@ class NodeVolumes:
         """NFS volumes are measured separately, so that local ones are still reported while a server is down."""
 
     async def run(self) -> None:
+        """Run the management of CSI volumes until cancelled, or return at once if this node has no CSI support."""
         if self._csi is not None:
             await self._csi.run()
 
@@ -173,6 +176,9 @@ class NodeVolumes:
         return self._manager.location(pod_uid, name) if self._manager is not None else None
 
     async def refresh_usage(self) -> None:
+        """Measure the space used on CSI volumes and on volumes that have their own filesystem, for later calls to
+        `locations`.
+        """
         by_drivers = [self._manager.refresh_usage()] if self._manager is not None else []
         await asyncio.gather(*by_drivers, *(each.measure() for each in self._file_systems))
 
@@ -181,6 +187,7 @@ class NodeVolumes:
         return sorted(path for path in paths if (f"/{nfs.PLUGIN_DIR_NAME}/" in path) == of_servers)
 
     def locations(self, pod: JsonObject) -> list[VolumeLocation]:
+        """Return the plugin, node path and last measured usage of each volume that the pod uses."""
         found = []
         for volume in storage.used_volumes(pod):
             name = str(volume["name"])
@@ -192,11 +199,17 @@ class NodeVolumes:
         return found
 
     def mount_image(self, pod: JsonObject, name: str, files: FilesystemMount) -> None:
+        """Mount an image's files read-only at the pod's `image` volume called `name`, unless it is already
+        mounted.
+        """
         path = self._paths[meta.uid(pod), name]
         if not mounts.is_mounted(path):
             mounts.mount_read_only(files.type, files.source, path, files.options)
 
     async def wait_responsive(self, pod: JsonObject, container: JsonObject) -> None:
+        """Check that the filesystems behind the container's subPath mounts respond. Raises VolumeError if one fails
+        or times out.
+        """
         for entry in container.get("volumeMounts") or []:
             path = self._paths.get((meta.uid(pod), str(entry["name"])))
             if path and (entry.get("subPath") or entry.get("subPathExpr")):
@@ -207,6 +220,9 @@ class NodeVolumes:
                     raise VolumeError(str(entry["name"]), message) from None
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:
+        """Return the runtime mounts for the container's `volumeMounts`, preparing any subPaths. `env` is used to
+        expand `subPathExpr`. Raises VolumeError if a volume is not set up or a mount is invalid.
+        """
         result: list[Mount] = []
         volumes = {str(volume["name"]): volume for volume in meta.spec(pod).get("volumes") or []}
         for index, entry in enumerate(container.get("volumeMounts") or []):
@@ -231,6 +247,9 @@ class NodeVolumes:
         return result
 
     def devices(self, pod: JsonObject, container: JsonObject) -> list[Device]:
+        """Return the block devices for the container's `volumeDevices`. Raises VolumeError if a volume is not set up
+        or a device path is relative.
+        """
         result = []
         volumes = {str(volume["name"]): volume for volume in meta.spec(pod).get("volumes") or []}
         for entry in container.get("volumeDevices") or []:
@@ -276,6 +295,9 @@ class NodeVolumes:
         return target
 
     def read_file(self, pod: JsonObject, volume: str, path: str) -> bytes | None:
+        """Return the content of a file inside one of the pod's volumes, or None if it does not exist. Raises
+        VolumeError if it cannot be read.
+        """
         base = self._paths.get((meta.uid(pod), volume))
         if not base:
             raise VolumeError(volume, f'volume "{volume}" is not set up')
@@ -298,9 +320,15 @@ class NodeVolumes:
         return found
 
     def next_refresh_s(self, pod: JsonObject) -> float | None:
+        """Return the seconds until one of the pod's service account tokens must be renewed, or None if it has
+        none.
+        """
         return self._tokens.renew_in_s(meta.uid(pod))
 
     async def release_csi_volumes(self, pod_uid: str, warn: WarningRecorder) -> None:
+        """Unmount the pod's subPaths and have the CSI drivers unpublish its volumes. The pod also stops counting as a
+        user of local volumes.
+        """
         self._leave_local(pod_uid)
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
@@ -319,6 +347,7 @@ class NodeVolumes:
             await asyncio.to_thread(lambda: mounts.unmount_all(directory) if os.path.isdir(directory) else None)
 
     async def tear_down(self, pod_uid: str) -> None:
+        """Start unpublishing the pod's CSI volumes, discard its tokens, and delete its volume directories."""
         if self._manager is not None:
             await self._hide_sub_paths(pod_uid)
             self._manager.start_unpublishing(pod_uid)
@@ -329,6 +358,7 @@ class NodeVolumes:
         await asyncio.to_thread(_delete, os.path.join(self._pods, pod_uid))
 
     def pod_uids(self) -> list[str]:
+        """Return the UIDs of the pods that have a directory on this node."""
         try:
             return sorted(os.listdir(self._pods))
         except FileNotFoundError:

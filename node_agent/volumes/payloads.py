@@ -15,6 +15,7 @@ DEFAULT_TOKEN_EXPIRATION_S = 3600
 
 
 def default_mode(source: JsonObject) -> int:
+    """Return the file permission bits in a volume source's `defaultMode`, or `DEFAULT_FILE_MODE` if it has none."""
     mode = source.get("defaultMode")
     return DEFAULT_FILE_MODE if mode is None else int(mode)
 
@@ -46,6 +47,9 @@ def project_keys(
 
 
 async def config_map_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
+    """Return the files that a ConfigMap volume source provides, by relative path. `mode` is their default permission
+    bits. A missing ConfigMap is an error unless it is optional.
+    """
     found = await context.objects.config_map(meta.namespace(context.pod), str(source.get("name", "")))
     if found is None:
         if source.get("optional"):
@@ -74,6 +78,9 @@ def _data(context: VolumeContext, obj: JsonObject, secret: bool) -> dict[str, by
 
 
 def downward_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
+    """Return the files that a downward API volume source provides, by relative path. `mode` is their default
+    permission bits.
+    """
     result: dict[str, ProjectedFile] = {}
     for item in source.get("items") or []:
         try:

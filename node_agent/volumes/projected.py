@@ -14,10 +14,17 @@ from argosy.node_agent.volumes.source import ProjectedFile, VolumeContext
 
 
 class ProjectedVolume:
+    """The plugin for `projected` volumes, which combines ConfigMaps, Secrets, pod fields and service account tokens
+    in one directory.
+    """
+
     source_field = "projected"
     plugin_dir = "kubernetes.io~projected"
 
     async def set_up(self, context: VolumeContext) -> str:
+        """Write or refresh the files of all the projected sources on a tmpfs, and return the volume's path on the
+        node.
+        """
         projected = context.volume[self.source_field]
         mode = default_mode(projected)
         payload: dict[str, ProjectedFile] = {}

@@ -54,10 +54,12 @@ class VolumeContext:
 
     @property
     def name(self) -> str:
+        """The volume's name in the pod's spec."""
         return str(self.volume["name"])
 
     @property
     def fs_group(self) -> int | None:
+        """The pod's `securityContext.fsGroup`, or None if it is not set."""
         group = (meta.spec(self.pod).get("securityContext") or {}).get("fsGroup")
         return None if group is None else int(group)
 
@@ -82,11 +84,15 @@ class VolumeContext:
 
 
 class CsiVolumes(Protocol):
+    """The interface through which volume plugins have a CSI driver publish a volume for a pod."""
+
     async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Publish a PVC's PersistentVolume, or an inline volume if both are None, and return its path."""
 
 
 class VolumePlugin(Protocol):
+    """The interface of a plugin that sets up one type of pod volume, such as `configMap` or `emptyDir`."""
+
     source_field: str
     """The volume's field, such as configMap."""
     plugin_dir: str

@@ -19,12 +19,16 @@ log = logs.get("node_agent.volumes.tokens")
 
 @dataclass(frozen=True)
 class Token:
+    """A service account token, with the Unix times at which it should be renewed and at which it expires."""
+
     text: str
     renew_at: float
     expires_at: float
 
 
 class TokenCache:
+    """Caches pods' service account tokens, and renews them before they expire."""
+
     def __init__(self, objects: ObjectSource, clock: Clock) -> None:
         self._objects = objects
         self._clock = clock
@@ -59,5 +63,6 @@ class TokenCache:
         return max(1.0, min(times) - self._clock.now()) if times else None
 
     def forget(self, pod_uid: str) -> None:
+        """Discard the pod's cached service account tokens."""
         for key in [key for key in self._tokens if key[0] == pod_uid]:
             del self._tokens[key]

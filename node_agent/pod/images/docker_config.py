@@ -16,6 +16,8 @@ MAX_CONFIG_BYTES = 1 << 20
 
 
 class DockerConfigKeyring:
+    """Provides node-wide image registry credentials from a Docker `config.json` file."""
+
     def __init__(self, path: str) -> None:
         self._path = path
 
@@ -23,6 +25,7 @@ class DockerConfigKeyring:
         """Do nothing, since there is no per-pod state."""
 
     async def find_credentials(self, pod: JsonObject, reference: str) -> list[Credential]:
+        """Return the credentials in the node's Docker config file that match the image `reference`."""
         return keyring.match_credentials(self._read(), reference)
 
     def _read(self) -> list[tuple[str, Credential]]:

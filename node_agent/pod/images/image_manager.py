@@ -63,6 +63,10 @@ def apply_default_tag(image: str) -> str:
 
 
 class ImageManager:
+    """Ensures that containers' images are present on the node, applying the pull policy, credentials and pull
+    backoff.
+    """
+
     def __init__(
         self,
         clock: Clock,
@@ -101,6 +105,7 @@ class ImageManager:
         return self._pull_s.get(pod_uid, 0.0)
 
     def forget(self, pod_uid: str) -> None:
+        """Discard all that is kept for the pod's image pulls: credentials, pull times, errors and backoffs."""
         for ring in self._keyrings:
             ring.forget(pod_uid)
         self._pull_s.pop(pod_uid, None)

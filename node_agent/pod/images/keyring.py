@@ -32,6 +32,8 @@ class CredentialOwner(Enum):
 
 @dataclass(frozen=True)
 class Credential:
+    """A login for an image registry, and the identity of its source, such as a pull Secret."""
+
     auth: RegistryAuth
     uid: str = ""
     """The UID of the Secret or service account that the credential comes from."""
@@ -52,7 +54,9 @@ class Keyring(Protocol):
     async def find_credentials(self, pod: JsonObject, reference: str) -> list[Credential]:
         """Return the credentials for an image, best match first."""
 
-    def forget(self, pod_uid: str) -> None: ...
+    def forget(self, pod_uid: str) -> None:
+        """Discard any credentials or tokens that are cached for the pod."""
+        ...
 
 
 def repository_name(reference: str) -> str:

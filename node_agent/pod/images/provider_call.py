@@ -36,6 +36,8 @@ class ProviderError(Exception):
 
 @dataclass(frozen=True)
 class ProviderResponse:
+    """The response of an image credential provider: registry credentials, and how to cache them."""
+
     credentials: Mapping[str, RegistryAuth]
     """The credentials by image pattern, in the syntax of `matchImages`."""
     cache_key_type: str

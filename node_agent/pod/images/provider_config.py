@@ -48,6 +48,10 @@ class TokenAttributes:
 
 @dataclass(frozen=True)
 class ProviderConfig:
+    """The settings of one image credential provider: how to run it, which images it covers and how long to cache its
+    response.
+    """
+
     name: str
     command: Sequence[str]
     environment: Mapping[str, str]

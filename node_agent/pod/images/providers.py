@@ -39,7 +39,9 @@ class TokenSource(Protocol):
     async def get(self, pod: JsonObject, audience: str, expiration_s: int) -> str:
         """Return a token for the pod's service account. Raises ApiError if the request fails."""
 
-    def forget(self, pod_uid: str) -> None: ...
+    def forget(self, pod_uid: str) -> None:
+        """Discard the pod's cached service account tokens."""
+        ...
 
 
 @dataclass(frozen=True)
@@ -56,6 +58,8 @@ class _CallerIdentity:
 
 
 class CredentialProviders:
+    """Gets image registry credentials from provider binaries, such as ecr-credential-provider, and caches them."""
+
     def __init__(
         self,
         config: Config,
@@ -80,6 +84,7 @@ class CredentialProviders:
         self._slots = asyncio.Semaphore(MAX_PARALLEL_CALLS)
 
     def forget(self, pod_uid: str) -> None:
+        """Discard the service account tokens that were cached for the pod's credential provider calls."""
         self._tokens.forget(pod_uid)
 
     async def find_credentials(self, pod: JsonObject, reference: str) -> list[Credential]:

@@ -48,6 +48,7 @@ class NullCheckpointStore:
     """A store that persists nothing, for hollow nodes."""
 
     def load(self, kind: str) -> dict[str, JsonObject]:
+        """Return no records, since this store keeps nothing."""
         return {}
 
     def save(self, kind: str, name: str, content: JsonObject | None) -> None:
@@ -55,12 +56,15 @@ class NullCheckpointStore:
 
 
 class FileCheckpointStore:
+    """Stores named JSON records as files, with one subdirectory for each kind of record."""
+
     def __init__(self, directory: str, *, durable: bool = False) -> None:
         """Store records in `directory`. If `durable`, each is fsynced before it replaces the previous one."""
         self._folder = directory
         self._durable = durable
 
     def load(self, kind: str) -> dict[str, JsonObject]:
+        """Return all records of this kind by name. An unreadable file gives an empty record."""
         found: dict[str, JsonObject] = {}
         directory = os.path.join(self._folder, kind)
         for entry in os.listdir(directory) if os.path.isdir(directory) else []:
@@ -74,6 +78,7 @@ class FileCheckpointStore:
         return found
 
     def save(self, kind: str, name: str, content: JsonObject | None) -> None:
+        """Atomically write the named record of this kind, or delete it if `content` is None."""
         entry = quote(name, safe="")
         if len(entry) > MAX_NAME_CHARS:
             entry = hashlib.sha256(name.encode()).hexdigest()
@@ -201,9 +206,11 @@ class PullRecords:
             self._write(PULLING_KIND, reference, None)
 
     def image_ids(self) -> Sequence[str]:
+        """Return the IDs of the images that have a record of being pulled."""
         return list(self._pulled)
 
     def forget(self, image_ids: Iterable[str]) -> None:
+        """Delete the pull records of these images from memory and from the checkpoint store."""
         for image_id in image_ids:
             if self._pulled.pop(image_id, None) is not None:
                 self._write(PULLED_KIND, image_id, None)

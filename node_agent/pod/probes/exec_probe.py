@@ -11,6 +11,9 @@ MAX_OUTPUT_BYTES = 10 << 10
 
 
 async def probe_exec(runtime: Runtime, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
+    """Run an exec probe's command in the container. It succeeds on exit code 0, and fails on another code or a
+    timeout.
+    """
     given = {item["name"]: str(item.get("value") or "") for item in subject.container.get("env") or []}
     command = [expand_variables(str(word), given) for word in action.get("command") or []]
     try:

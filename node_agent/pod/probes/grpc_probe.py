@@ -14,6 +14,9 @@ HEALTH_CHECK_METHOD = "/grpc.health.v1.Health/Check"
 
 
 async def probe_grpc(network: Network, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
+    """Run a gRPC probe against the pod's first IP address. It succeeds if the health service responds with
+    SERVING.
+    """
     try:
         port = resolve_port(subject.container, action.get("port"))
     except ValueError as error:

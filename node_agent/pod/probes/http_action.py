@@ -39,6 +39,9 @@ def resolve_port(container: JsonObject, port: object) -> int:
 
 
 def build_url(action: JsonObject, port: int, default_host: str) -> str:
+    """Return the URL for the `httpGet` action of a probe or lifecycle hook. `default_host` is used if the action
+    names no host.
+    """
     host = str(action.get("host") or default_host)
     shown = f"[{host}]" if ":" in host else host
     path = encode_url_path(str(action.get("path") or "/"))

@@ -11,6 +11,9 @@ USER_AGENT = "kube-probe/1.36"
 
 
 async def probe_http(http: HttpClient, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
+    """Run an `httpGet` probe. A 2xx status is a success, a redirect that is not followed is a warning, and any other
+    status is a failure.
+    """
     try:
         request = build_request(action, subject.container, subject.pod_ips, USER_AGENT)
     except ValueError as error:

@@ -11,6 +11,8 @@ from argosy.objects.types import JsonObject
 
 
 class ProbeOutcome(Enum):
+    """The verdict of one run of a container probe."""
+
     SUCCESS = "success"
     FAILURE = "failure"
     WARNING = "warning"
@@ -21,6 +23,8 @@ class ProbeOutcome(Enum):
 
 @dataclass(frozen=True)
 class ProbeResult:
+    """The outcome of one run of a container probe, with its output or error message."""
+
     outcome: ProbeOutcome
     message: str = ""
     error_state: str = "unknown"
@@ -38,5 +42,7 @@ class ProbeTarget:
 
 
 class Prober(Protocol):
+    """The interface for running a container's liveness, readiness or startup probe once."""
+
     async def probe(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
         """Run the probe once. Never raises, except on cancellation."""

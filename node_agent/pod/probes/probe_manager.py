@@ -51,6 +51,8 @@ class _Probed:
 
 
 class ProbeManager:
+    """Runs the liveness, readiness and startup probes of every container on the node, and keeps their results."""
+
     def __init__(self, host: Host, prober: Prober, recorder: EventRecorder, on_change: Callable[[str], None]) -> None:
         """Create the manager. `on_change` is called with a pod's UID when one of its probe results changes."""
         self._host = host
@@ -67,6 +69,7 @@ class ProbeManager:
         return {item.container_id: item.ready for item in self._pods.get(pod_uid, {}).values()}
 
     def startup_results(self, pod_uid: str) -> Mapping[str, bool]:
+        """Return whether each of the pod's probed containers counts as started, by container ID."""
         return {item.container_id: item.started for item in self._pods.get(pod_uid, {}).values()}
 
     def failures(self, pod_uid: str) -> Mapping[str, str]:
@@ -115,6 +118,7 @@ class ProbeManager:
                 item.paused_until_s = self._host.clock.monotonic()
 
     def forget(self, pod_uid: str) -> None:
+        """Stop the pod's probes, and discard their results and metrics."""
         self.metrics.forget(pod_uid)
         self._first_sync_s.pop(pod_uid, None)
         for item in self._pods.pop(pod_uid, {}).values():

@@ -23,6 +23,8 @@ _RESULTS: Final[Mapping[ProbeOutcome, str]] = {
 
 @dataclass(frozen=True)
 class PodProbeMetrics:
+    """The result counts and durations of one pod's container probes."""
+
     namespace: str
     pod: str
     results: dict[tuple[str, str, str], int] = field(default_factory=dict)
@@ -31,10 +33,13 @@ class PodProbeMetrics:
 
 
 class ProbeMetrics:
+    """Collects the results and durations of container probes by pod, for `/metrics/probes`."""
+
     def __init__(self) -> None:
         self._pods: dict[str, PodProbeMetrics] = {}
 
     def observe(self, probe_type: str, subject: ProbeTarget, result: ProbeResult, seconds: float) -> None:
+        """Count the result of one probe run, and record its duration."""
         pod = subject.pod
         found = self._pods.get(meta.uid(pod))
         if found is None:
@@ -45,6 +50,7 @@ class ProbeMetrics:
         found.durations.observe(seconds, container, probe_type)
 
     def forget(self, pod_uid: str) -> None:
+        """Discard the pod's probe metrics."""
         self._pods.pop(pod_uid, None)
 
     def pods(self) -> Iterator[tuple[str, PodProbeMetrics]]:

@@ -18,12 +18,17 @@ log = logs.get("node_agent.pod.probes.prober")
 
 
 class NodeProber:
+    """Runs exec, HTTP, TCP and gRPC probes against the containers of a real node."""
+
     def __init__(self, runtime: Runtime, http: HttpClient, network: Network) -> None:
         self._runtime = runtime
         self._http = http
         self._network = network
 
     async def probe(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
+        """Run the probe once with the handler that it specifies. A missing handler or an unexpected error gives the
+        outcome UNKNOWN.
+        """
         try:
             if probe.get("exec"):
                 return await probe_exec(self._runtime, probe["exec"], subject, timeout_s)

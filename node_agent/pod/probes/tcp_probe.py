@@ -11,6 +11,7 @@ from argosy.wire.http import describe_connection_error
 
 
 async def probe_tcp(action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
+    """Run a `tcpSocket` probe, which succeeds if a connection opens within the timeout."""
     try:
         port = resolve_port(subject.container, action.get("port"))
     except ValueError as error:

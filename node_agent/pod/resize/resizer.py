@@ -41,11 +41,18 @@ class ResizeCondition:
     generation: int
 
     def to_pod_condition(self, type_: str, now_s: float) -> JsonObject:
+        """Return this resize state as a pod condition of the type `type_` whose status is True. `now_s` is the Unix
+        time to stamp it with.
+        """
         condition = conditions.new_condition(type_, True, rfc3339(now_s), self.reason, self.message)
         return {**condition, "observedGeneration": self.generation} if self.generation else condition
 
 
 class PodResizer:
+    """Resizes one pod in place: it allocates the requested resources when they fit, then updates the containers'
+    cgroups.
+    """
+
     def __init__(self, context: PodContext, pod: JsonObject, *, accepted: bool) -> None:
         """Create the resizer. `accepted` says that the pod was already admitted, perhaps by a previous kubelet."""
         self._context = context

@@ -20,6 +20,8 @@ STATUS_WRITE_TIMEOUT_S = 2.0
 
 
 class MirrorReporter(PodStatusReporter):
+    """Keeps a static pod's status locally, and writes it to the mirror pod whenever one exists."""
+
     def __init__(self, pods: Resource, host: Host, pod: JsonObject) -> None:
         super().__init__(pods, host, pod)
         self._mirror: PodStatusReporter | None = None
@@ -43,6 +45,9 @@ class MirrorReporter(PodStatusReporter):
             self._mirror.report({**self._wanted, "qosClass": own})
 
     async def run(self) -> None:
+        """Write the static pod's status to its mirror pod until cancelled, starting afresh whenever the mirror pod is
+        replaced.
+        """
         while True:
             self._replaced_mirror.clear()
             writing = (
@@ -58,6 +63,9 @@ class MirrorReporter(PodStatusReporter):
                 await asyncio.gather(*writing, return_exceptions=True)
 
     async def wait_written(self) -> None:
+        """Wait until the static pod's status is written to its mirror pod, if it has one, but at most
+        `STATUS_WRITE_TIMEOUT_S`.
+        """
         if self._mirror is not None:
             with contextlib.suppress(TimeoutError):
                 async with asyncio.timeout(STATUS_WRITE_TIMEOUT_S):

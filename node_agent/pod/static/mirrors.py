@@ -28,6 +28,8 @@ REPORT_AFTER_BACKOFF_S = 4.0
 
 
 class MirrorPodReconciler:
+    """Keeps exactly one mirror pod in the API for each static pod that runs on this node."""
+
     def __init__(
         self,
         context: PodContext,
@@ -52,6 +54,7 @@ class MirrorPodReconciler:
         informer.add_handler(added=self._changed, updated=lambda _old, new: self._changed(new), deleted=self._gone)
 
     def request_sync(self) -> None:
+        """Schedule a reconcile of the mirror pods with this node's static pods."""
         self._wake.set()
 
     def _changed(self, pod: JsonObject) -> None:

@@ -52,6 +52,8 @@ class Manifest:
 
 
 class ManifestSource(Protocol):
+    """A source of static pod manifests, such as a directory or a URL."""
+
     def watch(self) -> AsyncIterator[Sequence[Manifest]]:
         """Yield all of the source's manifests at once, and again whenever they may have changed."""
 
@@ -90,6 +92,8 @@ def _keep_previous(before: Manifest, complaint: str) -> Manifest:
 
 
 class FileManifestSource:
+    """Reads static pod manifests from a file or directory, and watches it for changes."""
+
     def __init__(self, path: str, node: str, poll_interval_s: float) -> None:
         """Watch `path`, and poll every `poll_interval_s`, because inotify misses changes behind a symlink or a
         mount.
@@ -100,6 +104,9 @@ class FileManifestSource:
         self._read: dict[str, tuple[FileSignature, Manifest]] = {}
 
     async def watch(self) -> AsyncIterator[Sequence[Manifest]]:
+        """Yield all static pod manifests at the path, and again after each change or poll interval. If the path
+        cannot be read, yield the previous manifests and an entry that holds the error.
+        """
         with contextlib.closing(DirectoryWatch(ENTRY_CHANGE_EVENTS | CONTENT_CHANGE_EVENTS)) as watch:
             while True:
                 folder = self._watched()
@@ -179,6 +186,8 @@ class FileManifestSource:
 
 
 class UrlManifestSource:
+    """Polls a URL for a static pod manifest."""
+
     def __init__(self, config: Config, http: HttpClient) -> None:
         """Create the source. Raises ValueError if the URL or a header is invalid."""
         headers = {}
@@ -203,6 +212,9 @@ class UrlManifestSource:
         self._http = http
 
     async def watch(self) -> AsyncIterator[Sequence[Manifest]]:
+        """Fetch the URL periodically, and yield its manifest each time as a list of one. If a fetch fails, yield the
+        previous manifest with the error.
+        """
         good, last = Manifest(self._origin, was_ever_read=False), None
         while True:
             try:

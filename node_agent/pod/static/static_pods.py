@@ -36,6 +36,8 @@ MAX_ERROR_CHARS: Final = 1000
 
 
 class StaticPodManager:
+    """Runs the static pods in this node's manifests, whether or not an API server is reachable."""
+
     def __init__(
         self, context: PodContext, manager: PodManager, informer: AnyInformer, registration: NodeStatusManager
     ) -> None:

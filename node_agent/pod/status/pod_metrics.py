@@ -27,6 +27,8 @@ _AT_ONCE_S: Final = 5.0
 
 
 class PodMetrics:
+    """Derives the kubelet's container termination counts and pod startup latency from one pod's status changes."""
+
     def __init__(self, context: PodContext, *, is_new: bool) -> None:
         self._context = context
         self._new_since_s = context.host.clock.monotonic() if is_new else None

@@ -99,6 +99,9 @@ class StatusInputs:
 
 
 def restart_count(container: ContainerStatus) -> int:
+    """Return the restart count in the container's annotation, or its CRI attempt number if the annotation is missing
+    or invalid.
+    """
     text = container.annotations.get(RESTART_COUNT_ANNOTATION, "")
     return int(text) if text.isdigit() else container.attempt
 
@@ -281,6 +284,9 @@ def reported_terminations(pod: JsonObject) -> dict[str, JsonObject]:
 
 
 def terminated_state(container: ContainerStatus, inputs: StatusInputs) -> JsonObject:
+    """Return the `state.terminated` object for a container's entry in the pod status. A container that the runtime
+    does not report as exited is described as lost.
+    """
     identity = {"containerID": f"{inputs.runtime_name}://{container.id}"}
     times = {
         field: rfc3339(at)

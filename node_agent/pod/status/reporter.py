@@ -32,6 +32,8 @@ def is_newer(new: JsonObject, old: JsonObject) -> bool:
 
 
 class PodStatusReporter:
+    """Writes one pod's latest status to the API server, and deletes the Pod object at the end of its termination."""
+
     def __init__(self, pods: Resource, host: Host, pod: JsonObject) -> None:
         self._pods = pods
         self._host = host
@@ -67,6 +69,7 @@ class PodStatusReporter:
         return self._local[1]
 
     def report(self, status: JsonObject) -> None:
+        """Make `status` the pod's latest status, to be written to the API server in the background."""
         self._wanted, self._local = status, None
         self._mark()
 

@@ -30,6 +30,8 @@ def _limit_message(pod: JsonObject, from_runtime: str, from_container: str) -> s
 
 
 class StatusUpdater:
+    """Builds one pod's status from the state of its containers, and passes it on to be written to the API server."""
+
     def __init__(
         self, context: PodContext, reporter: PodStatusReporter, resizer: PodResizer, *, is_new: bool
     ) -> None:
@@ -64,6 +66,7 @@ class StatusUpdater:
             self._report(replace(inputs, ready=ready, started=started, now=self._context.host.clock.now()))
 
     def forget(self, container_id: str) -> None:
+        """Discard the container's cached termination message."""
         self._messages.pop(container_id, None)
 
     def update(

@@ -41,6 +41,8 @@ class CsiError(Exception):
 
 
 class CsiNodeClient:
+    """A gRPC client for the Node service of one CSI driver."""
+
     def __init__(self, name: str, endpoint: str, network: Network, clock: Clock, metrics: KubeletMetrics) -> None:
         self.name = name
         self.endpoint = endpoint

@@ -27,6 +27,8 @@ _VERSION: Final = re.compile(r"\s*v?(1(?:\.\d{1,9})+)")
 
 
 class CsiDriverRegistry:
+    """Tracks the CSI drivers that are registered on this node, and their CSIDriver objects."""
+
     def __init__(
         self, links: NodeContext, network: Network, metrics: KubeletMetrics, on_change: Callable[[str], None]
     ) -> None:
@@ -58,6 +60,9 @@ class CsiDriverRegistry:
         return self._objects.get(name)
 
     def validate(self, plugin: PluginInfo) -> None:
+        """Raise PluginError unless the driver supports CSI 1.x and is newer than any registered driver of the same
+        name.
+        """
         about = f"validation failed for CSI Driver {plugin.name} at endpoint {plugin.endpoint}: "
         version = _highest(plugin)
         if not version:
@@ -67,6 +72,9 @@ class CsiDriverRegistry:
             raise PluginError(f"{about}another driver with the same name is already registered, of version {shown}")
 
     async def register(self, plugin: PluginInfo) -> None:
+        """Register a CSI driver, and publish its node ID and topology in the Node and CSINode. Raises PluginError if
+        publishing fails.
+        """
         driver = CsiNodeClient(plugin.name, plugin.endpoint, self._network, self._links.host.clock, self._metrics)
         # Register it first, because the scheduler sends pods as soon as the node has the driver's labels.
         self._registered[plugin.name] = plugin, driver
@@ -79,6 +87,7 @@ class CsiDriverRegistry:
         self._changed(plugin.name)
 
     async def deregister(self, plugin: PluginInfo) -> None:
+        """Forget a CSI driver and withdraw its published node info, unless a newer registration has replaced it."""
         if plugin.name in self._registered and self._registered[plugin.name][0] is plugin:
             del self._registered[plugin.name]
             await self._withdraw(plugin.name)

@@ -38,6 +38,9 @@ class NodeExpander:
         """Whether the driver refuses to expand the volume while it is in use."""
 
     def needs_expansion(self, spec: MountSpec) -> bool:
+        """Return whether the PVC's volume is waiting to be expanded on this node. It is False for inline volumes and
+        those that can only be expanded offline.
+        """
         if spec.claim is None or spec.volume is None:
             return False
         if self._size_bytes is None:

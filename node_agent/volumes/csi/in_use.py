@@ -23,6 +23,10 @@ RETRY_MAX_S: Final = 7.0
 
 
 class VolumesInUseReporter:
+    """Maintains the Node's `status.volumesInUse`, so that the attach-detach controller detaches no CSI volume that is
+    in use.
+    """
+
     def __init__(
         self, links: NodeContext, volumes: Callable[[], Mapping[str, bool]], on_attached: Callable[[str], None]
     ) -> None:
@@ -45,10 +49,12 @@ class VolumesInUseReporter:
         return name in self._attached
 
     def request_sync(self) -> None:
+        """Schedule an update of the Node's `status.volumesInUse`."""
         self._written.clear()
         self._sync_needed.set()
 
     async def wait_written(self) -> None:
+        """Wait until the last requested update of the Node's `status.volumesInUse` has been written."""
         await self._written.wait()
 
     async def run(self) -> None:

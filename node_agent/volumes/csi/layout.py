@@ -49,16 +49,19 @@ class VolumePaths:
 
     @property
     def unique_name(self) -> str:
+        """The name that identifies the CSI volume in the Node's status, built from its driver and volume handle."""
         return storage.unique_volume_name(self.driver, self.volume_handle)
 
     @property
     def target_path(self) -> str:
+        """The path at which the CSI driver publishes the volume for this pod."""
         if self.is_block:
             return self._of_devices("publish", self.name, self.pod_uid)
         return os.path.join(self._in_pod, "mount")
 
     @property
     def staging_path(self) -> str:
+        """The path at which the CSI driver stages the volume once for the whole node."""
         if self.is_block:
             return self._of_devices("staging", self.name)
         digest = hashlib.sha256(self.volume_handle.encode()).hexdigest()
@@ -101,10 +104,16 @@ class VolumePaths:
                 os.symlink(self.target_path, self._in_pod)
 
     def remove_target(self) -> None:
+        """Remove the pod's target path for the CSI volume, with its checkpoint file and its directory under the
+        pod.
+        """
         checkpoint = () if self.is_block else (os.path.join(self._in_pod, CHECKPOINT_FILE_NAME),)
         _remove(self.target_path, *checkpoint, self._in_pod)
 
     def remove_staging(self) -> None:
+        """Remove the CSI volume's staging path and checkpoint file, and the parent directories that are left
+        empty.
+        """
         directory = os.path.dirname(self._staging_checkpoint)
         _remove(self.staging_path, self._staging_checkpoint, directory)
         for parent in (

@@ -42,6 +42,8 @@ USAGE_WAIT_S: Final = 2.0
 
 
 class CsiManager:
+    """Manages the CSI volumes of this node's pods, with one reconciler task for each volume."""
+
     def __init__(self, root_dir: str, links: NodeContext, network: Network, metrics: KubeletMetrics) -> None:
         """Recover the volumes from their checkpoints. Raises OSError if the CSI directory cannot be created."""
         self._root = root_dir

@@ -58,22 +58,29 @@ class MountSpec:
 
     @property
     def csi_source(self) -> JsonObject:
+        """The `csi` section of the PersistentVolume's spec, or of the pod's volume if it is inline."""
         found: JsonObject = (meta.spec(self.volume) if self.volume else self.context.volume)["csi"]
         return found
 
     @property
     def access_modes(self) -> list[str]:
+        """The PersistentVolume's access modes, or ReadWriteOnce if it has none or the volume is inline."""
         return list(meta.spec(self.volume or {}).get("accessModes") or ["ReadWriteOnce"])
 
     @property
     def read_only(self) -> bool:
+        """Whether the pod's spec marks the volume as read-only."""
         return is_read_only(self.context.volume)
 
     @property
     def is_block(self) -> bool:
+        """Whether the volume is a raw block PersistentVolume."""
         return self.volume is not None and storage.volume_mode(self.volume) == "Block"
 
     def volume_paths(self, root: str) -> VolumePaths:
+        """Return the volume's CSI paths under the kubelet's directory `root`. An inline volume's handle is derived
+        from the pod's UID and the volume's name.
+        """
         uid, driver, name = meta.uid(self.context.pod), str(self.csi_source["driver"]), self.context.name
         if self.volume is not None:
             return VolumePaths(
@@ -126,6 +133,9 @@ class MountSpec:
         return self.context.fs_group if policy == "File" or is_own else None
 
     def volume_capability(self, capabilities: frozenset[int]) -> pb.VolumeCapability:
+        """Return the CSI VolumeCapability that describes how to access and mount the volume. `capabilities` are the
+        driver's node capabilities.
+        """
         mode = _Mode(mode=_MODES[self.access_modes[0]][NodeCapability.SINGLE_NODE_MULTI_WRITER in capabilities])
         if self.is_block:
             return pb.VolumeCapability(access_mode=mode, block=pb.VolumeCapability.BlockVolume())

@@ -24,6 +24,8 @@ MAX_VOLUME_COUNT: Final = 2**31 - 1
 
 
 class NodeInfoPublisher:
+    """Publishes the node IDs and topology of this node's CSI drivers in its Node and CSINode objects."""
+
     def __init__(self, client: Client, node_name: str) -> None:
         self._client = client
         self._name = node_name

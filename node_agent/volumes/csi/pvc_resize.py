@@ -36,6 +36,9 @@ async def patch_pvc_status(links: NodeContext, claim: JsonObject, status: JsonOb
 def record_resize_event(
     links: NodeContext, pod: JsonObject, claim: JsonObject, message: str, *, failed: bool = False
 ) -> None:
+    """Record a FileSystemResizeSuccessful event, or FileSystemResizeFailed if `failed`, on both the pod and the
+    PVC.
+    """
     type_, outcome = ("Warning", "Failed") if failed else ("Normal", "Successful")
     for obj in (pod, claim):
         links.recorder.event(obj, type_, f"FileSystemResize{outcome}", f"MountVolume.NodeExpandVolume {message}")

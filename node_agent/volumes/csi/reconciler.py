@@ -60,6 +60,10 @@ class ReconcilerDependencies:
 
 
 class VolumeReconciler:
+    """Stages, publishes, unpublishes and unstages one CSI volume as this node's pods require, one driver call at a
+    time.
+    """
+
     def __init__(self, shared: ReconcilerDependencies, paths: VolumePaths) -> None:
         self._shared = shared
         self._links = shared.links

@@ -24,10 +24,13 @@ CSI_PLUGIN_DIR: Final = "plugins/kubernetes.io/csi"
 
 
 class InlineCsiVolume:
+    """The plugin for `csi` volumes that are defined inline in a pod's spec, without a PVC."""
+
     source_field = "csi"
     plugin_dir = PLUGIN_DIR_NAME
 
     async def set_up(self, context: VolumeContext) -> str:
+        """Have the CSI driver publish the inline volume, and return its path on the node."""
         return await context.set_up_via_csi(None, None)
 
 
@@ -49,6 +52,9 @@ class LazyCsiManager:
             self._load()
 
     async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
+        """Load the CSI manager if needed, have it publish the volume, and return the volume's path. `claim` and
+        `volume` are the PVC and PersistentVolume, or both None for an inline volume.
+        """
         return await self._load().set_up(context, claim, volume)
 
     async def run(self) -> None:

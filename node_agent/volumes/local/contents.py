@@ -58,6 +58,7 @@ class SnapshotContentReconciler:
             self._queue.add(meta.name(new))
 
     async def run(self) -> None:
+        """Watch and reconcile the VolumeSnapshotContents of local volumes until cancelled."""
         async with asyncio.TaskGroup() as group:
             group.create_task(self._cache.run())
             group.create_task(run_workers(self._queue, self._reconcile, count=1, name="local snapshots"))

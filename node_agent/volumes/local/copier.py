@@ -46,6 +46,9 @@ class VolumeCopier:
                 await self._run_blocking(self._clear)
 
     def snapshot_path(self, name: str) -> str:
+        """Return the directory of the named volume snapshot. Raises PermissionError if `name` is not a valid snapshot
+        directory name.
+        """
         if not _SNAPSHOT.fullmatch(name):
             raise PermissionError(f"{name!r} is not a snapshot directory")
         return f"{self._root}/snapshots/{name}"

@@ -39,6 +39,8 @@ _V1: Final = _Interface("freezer.state", "FROZEN", "THAWED", "freezer.state", "F
 
 @dataclass(frozen=True)
 class PodFreezer:
+    """Freezes the pods that use a PVC while its volume is copied, so that the copy shows a single point in time."""
+
     pods: Callable[[], Iterable[JsonObject]]
     """Returns the node's pods."""
     cgroup_pod_uids: Callable[[], Iterable[str]]
