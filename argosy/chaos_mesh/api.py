@@ -94,7 +94,11 @@ def experiment_spec(obj: JsonObject) -> JsonObject:
 
 
 def pod_selections(spec: JsonObject) -> dict[str, JsonObject]:
-    """Return the parts of an experiment's spec that hold `selector`, `mode` and `value`, by their `selectorKey`."""
+    """Return a Chaos Mesh experiment's source pod selection and, if it has one, its target selection.
+
+    Each is the part of the spec that holds `selector`, `mode` and `value`. The keys are Chaos Mesh's `selectorKey`
+    values.
+    """
     return {SOURCE: spec, **({TARGET: spec["target"]} if spec.get("target") else {})}
 
 

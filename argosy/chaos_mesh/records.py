@@ -30,7 +30,7 @@ def new_record(record_id: str, selector_key: str) -> JsonObject:
 
 
 def records_of(experiment: JsonObject) -> list[JsonObject]:
-    """Return an experiment's records, without any for a namespace that its spec does not name.
+    """Return a Chaos Mesh experiment's `containerRecords`, skipping those in namespaces that its spec does not name.
 
     Only the spec is authorized, and a user who may write the status could add records for other namespaces.
     """
@@ -126,9 +126,10 @@ def build_status(experiment: JsonObject, desired_phase: str, records: Sequence[J
 
 
 def is_finished(experiment: JsonObject, now_s: float) -> bool:
-    """Return whether an experiment is over, so that its Schedule may start another or delete it.
+    """Return whether a Chaos Mesh experiment is over, so that its Schedule may start another or delete it.
 
-    Unlike in Chaos Mesh, a kill that found no pod or failed is over too, or it would block its Schedule forever.
+    Unlike in Chaos Mesh, a kill experiment that found no pod or failed also counts as over. Otherwise it would block
+    its Schedule forever.
     """
     desired_phase, records = (
         (meta.status(experiment).get("experiment") or {}).get("desiredPhase"),

@@ -48,7 +48,10 @@ def matches_pod(selector: JsonObject, pod: JsonObject, nodes: Collection[str] | 
 
 
 def choose_by_mode(selection: JsonObject, pods: Sequence[JsonObject], rng: Rng) -> list[JsonObject]:
-    """Choose as many of the matching pods as `mode` and `value` say, at random. Percentages are rounded up."""
+    """Choose pods at random, as many as a Chaos Mesh selection's `mode` and `value` ask for.
+
+    Percentages are rounded up.
+    """
     mode, remaining = selection["mode"], sorted(pods, key=meta.key)
     if mode == "all":
         return remaining

@@ -50,7 +50,10 @@ def data_source(pvc: JsonObject) -> tuple[tuple[str, str], str] | None:
 
 
 def data_source_keys(pvc: JsonObject, kind: tuple[str, str]) -> list[str]:
-    """Return the key of an unbound PVC's data source if it is of the given kind, as a list of at most one."""
+    """Return the `namespace/name` of an unbound PVC's data source in a list, if the source has this (group, kind).
+
+    Otherwise return an empty list.
+    """
     found = data_source(pvc)
     return [found[1]] if found is not None and found[0] == kind and not meta.spec(pvc).get("volumeName") else []
 

@@ -73,7 +73,9 @@ class StaticNftTable:
         return f"add table {self.name}\ndelete table {self.name}\n{self.definition}\n"
 
     def is_intact(self) -> bool:
-        """Return whether the kernel's table has all of its chains, rules and filled sets."""
+        """Return whether the kernel's copy of this nftables table has the expected numbers of rules and non-empty
+        sets.
+        """
         with contextlib.suppress(KernelError):
             return _summarize(run_command(["nft", "list", "table", *self.name.split()])) == _summarize(
                 self.definition

@@ -80,7 +80,10 @@ class NetworkSnapshot:
         self._prefixes = sorted({(item.prefixlen, item.version) for item in self._on_link}, reverse=True)
 
     def _leads_to_neighbours(self, route: IpJson) -> bool:
-        """Return whether a route is on-link. A VPN device has no gateway either, but cannot carry pod traffic."""
+        """Return whether a route reaches its destinations directly on the local link, without a gateway.
+
+        Routes over a VPN device do not count: they have no gateway either, but cannot carry pod traffic.
+        """
         link = self.links.get(route.get("dev", ""), {})
         has_gateway = "gateway" in route or "via" in route
         return not has_gateway and link.get("link_type") in ("ether", "infiniband") and "NOARP" not in link["flags"]

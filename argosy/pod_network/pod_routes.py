@@ -58,9 +58,10 @@ class PodRoutes:
             self._sync_needed.set()
 
     async def run(self, on_failure: Callable[[str], None] = lambda _: None, *, always_resync: bool = True) -> None:
-        """Sync the routes until cancelled. Call this once all peers are known.
+        """Keep the routes to other machines' pods in sync until cancelled. Call this once all peers are known.
 
-        Without `always_resync`, the periodic resync runs only while there is a tunnel.
+        `on_failure` gets the error message of each failed sync. Without `always_resync`, the periodic resync runs
+        only while the VXLAN tunnel exists.
         """
         retry_s = RETRY_MIN_S
         while True:

@@ -208,7 +208,7 @@ def tunnel_route_args(endpoint: IpAddress, version: int) -> str:
 
 
 def remove_tunnel() -> None:
-    """Remove the tunnel, if it exists, with its routes and rules. Raises KernelError on failure."""
+    """Remove the VXLAN tunnel, if it exists, with its routes and rules. Raises KernelError on failure."""
     for version in (4, 6):
         with contextlib.suppress(KernelError):
             run_command(

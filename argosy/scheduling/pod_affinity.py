@@ -68,7 +68,7 @@ def merge_label_keys(selector: Selector, pod: JsonObject, same: list[str], other
 
 
 def parse_term(pod: JsonObject, raw_term: JsonObject, weight: int = 0) -> AffinityTerm:
-    """Parse one of the pod's PodAffinityTerms, which defaults to the pod's own namespace.
+    """Parse one of the pod's PodAffinityTerms. A term that selects no namespaces applies to the pod's own namespace.
 
     Raises SelectorError if a selector is invalid.
     """

@@ -283,7 +283,10 @@ def _in_scope(wanted: JsonObject, pod: JsonObject) -> bool:
 
 
 def _selects(wanted: JsonObject, name: str) -> bool:
-    """Return whether a scope selector matches a class name. An empty name means no class."""
+    """Return whether a ResourceQuota scope requirement matches a class name, such as a pod's PriorityClass.
+
+    An empty name means that the object has no class.
+    """
     operator, values = wanted.get("operator"), wanted.get("values") or ()
     if operator == "Exists":
         return bool(name)

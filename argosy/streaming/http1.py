@@ -74,9 +74,9 @@ ReleaseConnection = Callable[[Connection], None]
 
 
 class Response:
-    """A response's status and headers, with its body still to be streamed. Call `close` when done.
+    """An HTTP response's status and headers, with its body still to be streamed. Call `close` when done.
 
-    If `keep` is set, `close` passes it the connection when that can be reused. `sending` is the task that is still
+    If the connection can be reused, `close` passes it to the `release` callback. `sending` is the task that is still
     sending the request body, because a server may respond before it has read all of it.
     """
 

@@ -31,7 +31,10 @@ class Pipe(Protocol):
 
 
 class StreamPipe:
-    """A pipe over asyncio streams. `first` holds bytes that were already read, which `read` returns first."""
+    """A bidirectional byte stream over an asyncio reader and writer.
+
+    `buffered` holds bytes that were already read from the connection, which `read` returns first.
+    """
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter, buffered: bytes = b"") -> None:
         self._reader, self._writer, self._buffered = reader, writer, buffered

@@ -59,9 +59,7 @@ class Stream:
         """Whether this side has finished writing."""
 
     async def read(self) -> bytes:
-        """Return the stream's next chunk of data, or empty bytes at EOF. Raises StreamClosed if the stream was
-        lost.
-        """
+        """Return the next chunk of data, or empty bytes at EOF. Raises StreamClosed if the stream was lost."""
         while not self._chunks:
             if self._reset:
                 raise StreamClosed(f"stream {self.number} was reset")

@@ -86,7 +86,10 @@ class GrpcChannel:
     """
 
     def __init__(self, create_channel: Callable[[Any], Any], files: tuple[str, ...] = ()) -> None:
-        """`create_channel` takes `grpc.aio` or `grpc`, and may raise OSError. `files` are watched for renewal."""
+        """Create a channel by calling `create_channel` with the module `grpc.aio` or `grpc`. That may raise OSError.
+
+        `files` are the TLS files that are watched for a renewed certificate.
+        """
         self._create_channel = create_channel
         self._files = files
         self._stamps = file_versions(*files)

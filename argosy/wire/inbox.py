@@ -24,7 +24,7 @@ class Inbox:
         self._outstanding = 0
 
     async def reserve(self) -> None:
-        """Reserve room for one message, waiting while the window is full. The sender calls this first."""
+        """Wait until flow control allows another message, and reserve room for it. Call this before sending one."""
         while self._outstanding >= WINDOW_MESSAGES and not self._ended:
             waiter = asyncio.get_running_loop().create_future()
             self._writers.append(waiter)

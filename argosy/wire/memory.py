@@ -73,7 +73,10 @@ class MemoryNetwork:
         return asyncio.get_running_loop()
 
     def host(self, name: str) -> MemoryHost:
-        """Return a host's Network. After `crash` it is a new one, and the old one's channels stay dead."""
+        """Return the simulated host with this name, creating it if necessary.
+
+        After a host crashes, this returns a new object, and the channels of the old one stay unusable.
+        """
         found = self._hosts.get(name)
         if found is None:
             found = self._hosts[name] = MemoryHost(self, name)
@@ -89,7 +92,10 @@ class MemoryNetwork:
         return delay + self._random() * self._jitter_s if self._jitter_s else delay
 
     def partition(self, a: str, b: str, one_way: bool = False) -> None:
-        """Cut messages from `a` to `b`, and back unless `one_way`. What was sent waits for `heal`."""
+        """Block messages from host `a` to host `b`, and also from `b` to `a` unless `one_way`.
+
+        Blocked messages are held until `heal` restores the link.
+        """
         for pair in [(a, b)] if one_way else [(a, b), (b, a)]:
             self._cut_count += 1
             self.cut_links[pair] = self._cut_count
@@ -184,10 +190,10 @@ class MemoryHost:
         on_message: Callable[[bytes], None],
         on_end: Callable[[], None],
     ) -> MemoryCall:
-        """Open a stream that passes each message to a callback, without waking a task
-        (`MemoryServer.callback_handlers`).
+        """Start a simulated streaming call that passes each response to `on_message`, without waking a task.
 
-        Call `close_client_side` on the result to close it. Raises RpcError if this host has crashed.
+        The server's side of such a call is in `MemoryServer.callback_handlers`. Call `close_client_side` on the
+        result to close it. Raises RpcError if this host has crashed.
         """
         channel = MemoryChannel(self, self._key(address), None)
         return channel.start_call(method, None, None, request, CallbackInbox(on_message, on_end))

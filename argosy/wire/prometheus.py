@@ -75,7 +75,9 @@ class PrometheusClient:
         server_name: str = "",
         timeout_s: float = 10.0,
     ) -> None:
-        """`server_name` is the name expected in the certificate, if that is not the URL's host."""
+        """Create a Prometheus client. `server_name` is the name expected in the certificate, if not the URL's
+        host.
+        """
         self._http = http
         self._credentials = credentials or HttpCredentials()
         self._server_name = server_name

@@ -234,7 +234,9 @@ class Network(Protocol):
 
 
 def count_within(sizes: Iterable[int], limit_bytes: int) -> int:
-    """Return how many leading items fit in `limit_bytes`. The first item always counts."""
+    """Return how many of the leading `sizes` fit in `limit_bytes` together. The first counts even if it is too
+    large.
+    """
     count = total = 0
     for count, size in enumerate(sizes, 1):
         total += size

@@ -137,7 +137,10 @@ class _Number(str):
 
 
 def _parse_json(text: str, builder: ValueBuilder) -> Iterator[ParsedDocument]:
-    """Yield each JSON value of the text. All its parts get the line on which it starts."""
+    """Yield a document for each top-level JSON value in the text.
+
+    Nested values are all given the line number on which their top-level value starts.
+    """
     decoder = json.JSONDecoder(object_pairs_hook=_Pairs, parse_int=_Number, parse_float=_Number)
     start, end, line = 0, 0, 1
     while (space := _SPACE.match(text, end)) and space.end() < len(text):

@@ -117,7 +117,10 @@ class AcceptRules:
 
 
 def remove_chains(owner: str) -> None:
-    """Remove an owner's chains from every filter table. Raises KernelError."""
+    """Remove the iptables chains of the node or control plane tagged `owner` from every filter table.
+
+    Raises KernelError on failure.
+    """
     for table in read_filter_tables():
         lines = []
         for built_in in BUILT_IN_CHAINS:

@@ -18,7 +18,7 @@ _ORDINARY_PORT: Final = 28080
 
 @dataclass(frozen=True)
 class NetworkAttachment:
-    """How a machine is attached to the cluster in one IP family."""
+    """A machine's address, network interface, peer CIDRs and pod CIDR in one IP family, for firewall checks."""
 
     address: str
     device: str
@@ -71,7 +71,9 @@ def pod_flows(link: NetworkAttachment) -> list[TrafficFlow]:
 
 
 def machines_to_pods_flow(link: NetworkAttachment) -> TrafficFlow:
-    """Return the traffic from other machines to pods, such as the API server's calls to webhooks."""
+    """Describe the traffic from other machines to pods, such as the API server's webhook calls, for a firewall
+    check.
+    """
     packet = _packet(
         link,
         saddr=_possible_peer_addresses(link),

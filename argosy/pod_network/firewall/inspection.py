@@ -40,7 +40,10 @@ def find_attachments(
 
 
 def read_firewalls(filters: Sequence[FilterTable], planned: AcceptRules | None = None) -> list[FirewallTable]:
-    """Return the models of these iptables tables and of all nftables tables, as if `planned` were in place."""
+    """Return FirewallTable models of the iptables tables in `filters` and of the host's nftables tables.
+
+    If `planned` is given, the iptables models include those ACCEPT rules as if they were already installed.
+    """
     tables = [
         iptables_format.build_table(
             item.tool, item.policies, planned.desired_chains(item) if planned else item.chains

@@ -56,7 +56,7 @@ _OPTIONS: Final[Mapping[str, tuple[str, Callable[[str], FieldValue]]]] = {
 
 
 def parse_chain_lines(saved: str) -> dict[str, list[str]]:
-    """Return the rules of each chain, without their `-A CHAIN`."""
+    """Parse `iptables-save` output into each chain's rule lines, without their `-A CHAIN` prefix."""
     chains: dict[str, list[str]] = {}
     for line in saved.splitlines():
         if line.startswith(":"):

@@ -83,7 +83,10 @@ def _conditions(left: Any, operator: str, right: Any, sets: NamedSets) -> list[M
 
 
 def _field(left: Any) -> tuple[str, list[MatchCondition]]:
-    """Return the field that an expression reads, and what it implies: `tcp dport` matches TCP only."""
+    """Return the packet field that an nftables expression reads, and the conditions that the expression implies.
+
+    For example, `tcp dport` reads the destination port and implies that the protocol is TCP.
+    """
     match left:
         case {"meta": {"key": key}}:
             return _META_FIELDS.get(key, key), []

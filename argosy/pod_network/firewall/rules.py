@@ -106,7 +106,9 @@ class _ChainEvaluator:
         self._known: dict[str, tuple[str, str]] = {}
 
     def best_verdict(self, chain: str) -> tuple[str, str]:
-        """Return ACCEPT, RETURN or DROP, and the chain that decides."""
+        """Return the most permissive verdict (ACCEPT, RETURN or DROP) that `chain` can give the packet, and the
+        deciding chain.
+        """
         if chain not in self._known:
             self._known[chain] = self._follow(chain)  # The kernel rejects loops between chains.
         return self._known[chain]

@@ -263,7 +263,9 @@ class _Search:
         return all(amount <= left[key] for key, amount in device.consumed_counters.items())
 
     def _consumes_counters(self, device: Device) -> bool:
-        """Return whether taking the device consumes shared counters, which only its first holder does."""
+        """Return whether picking the device would consume its pool's shared counters. A device already in use does
+        not.
+        """
         return (
             bool(device.consumed_counters) and device.id not in self._holders and not self._usage.is_used(device.id)
         )

@@ -58,7 +58,10 @@ class DeviceUsage:
         return self._consumed.get(device, {})
 
     def remaining_counters(self, pool: Pool) -> Counters:
-        """Return the pool's remaining counters. A device consumes counters once, however many claims share it."""
+        """Return what is left of a DRA pool's shared counters after subtracting the devices in use.
+
+        A device consumes counters once, however many claims share it.
+        """
         left = dict(pool.counters)
         for device in pool.counter_consumers:
             if self.is_used(device.id):

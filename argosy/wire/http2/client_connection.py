@@ -166,7 +166,10 @@ class ClientCall(Http2Stream):
             self._notify()
 
     def replenish_window(self) -> None:
-        """Extend the receive window. Only complete unread messages count against it, so a large one can finish."""
+        """Send WINDOW_UPDATE if the stream's receive window is running low, so that the server can send more.
+
+        Only complete unread messages count against the window, so that a large message can finish arriving.
+        """
         size = WINDOW_BYTES - self._held_bytes - self.receive_window
         if self.receive_window < frames.DEFAULT_WINDOW_BYTES // 2 and size > 0 and not self._ended:
             self.receive_window += size
@@ -302,14 +305,17 @@ class ClientConnection(Connection):
                 count -= 1
 
     def check_alive(self) -> None:
-        """Check liveness only while there are calls, because Go servers disconnect idle clients that ping."""
+        """Ping a silent server and disconnect an unresponsive one, but only while calls are running.
+
+        Go servers disconnect idle clients that ping.
+        """
         if self._streams:
             super().check_alive()
 
     @property
     def ping_after_idle_s(self) -> float:
-        """The seconds for which the server may be silent before it is pinged, which are more if pings to it must be
-        rare.
+        """How long the server may be silent before it is pinged. This is longer if the ping policy asks for rare
+        pings.
         """
         return RARE_PING_INTERVAL_S if self._pings.are_rare else super().ping_after_idle_s
 
