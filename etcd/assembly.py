@@ -38,7 +38,7 @@ from argosy.host import Host
 
 @dataclass(frozen=True)
 class MemberCallbacks:
-    """The callbacks through which the components notify their member."""
+    """The callbacks through which an etcd member's parts, such as Raft and storage, report events to the member."""
 
     raft: RaftCallbacks
     on_durable: Callable[[], None]
@@ -58,7 +58,9 @@ class MemberCallbacks:
 
 @dataclass(frozen=True)
 class MemberDependencies:
-    """The dependencies that a member has before its data directory is read."""
+    """What an etcd member needs before it reads its data directory: its configuration, IDs, peer transport and disk
+    writers.
+    """
 
     config: Config
     host: Host

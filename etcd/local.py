@@ -79,7 +79,11 @@ class InProcessEtcd:
         return response
 
     def _applied_other(self, kind: int, request: bytes) -> None:
-        """Run the side effects of an applied compaction, lease grant or login."""
+        """Do the follow-up work after a command has been applied.
+
+        A compaction schedules the freeing of old versions, a lease grant starts the lease's TTL, and a user's login
+        records its token.
+        """
         if kind == CommandKind.COMPACT:
             self.compactor.schedule()
         elif kind == CommandKind.LEASE_GRANT:

@@ -53,7 +53,9 @@ MAX_LEADERLESS_HEARTBEATS = 20
 
 
 class Member:
-    """One etcd member. It implements the `Store` protocol that the gRPC services use."""
+    """One running etcd member, with its Raft node and storage. It implements the `EtcdBackend` protocol for the gRPC
+    services.
+    """
 
     def __init__(
         self,
@@ -407,7 +409,11 @@ class Member:
             self._reads.rounds.restart()
 
     def _applied_other(self, kind: int, request: bytes) -> None:
-        """Run the side effects of an applied compaction, lease grant or login."""
+        """Do the follow-up work after a command from the Raft log has been applied.
+
+        A compaction schedules the freeing of old versions, and a user's login records its token. On the leader, a
+        lease grant starts the lease's TTL.
+        """
         if kind == CommandKind.COMPACT:
             self.compactor.schedule()
         elif kind == CommandKind.LEASE_GRANT and self._was_leader:

@@ -42,7 +42,7 @@ class Component:
 
     @property
     def node(self) -> str:
-        """The node that this component is or runs on, or empty for other components."""
+        """The name of the node that this component is, or runs on. It is empty for a component outside the nodes."""
         return self.name.partition("/")[0] if self.category in (NODE, SERVICE) else ""
 
 

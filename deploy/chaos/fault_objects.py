@@ -25,7 +25,7 @@ TIMEOUT_S: Final = 30.0
 
 
 class ApiUnavailable(FaultError):
-    """The API server did not respond."""
+    """The API server did not respond to a request about fault objects."""
 
 
 class FaultsDisabled(FaultError):
@@ -33,9 +33,10 @@ class FaultsDisabled(FaultError):
 
 
 class FaultObjects:
-    """Blocking access to a cluster's fault objects. Its methods raise FaultError.
+    """A blocking client for the faults that are API objects, such as ApiFault and PodFault.
 
-    `connect` returns a client. It is called in a thread of its own, so the caller may be running an event loop.
+    Its methods raise FaultError on failure. `connect` returns an API client. It is called in a thread of its own, so
+    the caller may be running an event loop.
     """
 
     def __init__(self, connect: Callable[[], Client], is_running: Callable[[], bool] = lambda: True) -> None:
@@ -43,7 +44,7 @@ class FaultObjects:
 
     @staticmethod
     def of_cluster(name: str) -> FaultObjects:
-        """Return the fault objects of a cluster on this machine."""
+        """Return a client for the fault objects, such as ApiFaults, of the named cluster on this machine."""
 
         def connect() -> Client:
             from argosy.client import PATIENCE_S, Client

@@ -1,4 +1,4 @@
-"""Heals faults of both sorts: those of a cluster's components, and those that are API objects."""
+"""Heals both the faults injected into a cluster's processes, disks and links, and the faults that are API objects."""
 
 from __future__ import annotations
 

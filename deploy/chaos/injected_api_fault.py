@@ -59,10 +59,9 @@ class InjectedApiFault:
         self._must_report = self._must_report and final is not None
 
     def finish(self) -> str:
-        """Heal the fault, and return an error message if it was required to fire but never did, or else an empty
-        string.
+        """Heal the fault, and check that it fired if it was required to.
 
-        The message is returned only by the first call.
+        Return an error message if that check fails, or else an empty string. Only the first call returns the message.
         """
         self.heal()
         must_report, self._must_report = self._must_report, False

@@ -69,7 +69,9 @@ class ScheduleOptions:
 
 @dataclass
 class _PlanState:
-    """The cluster's components and the steps planned so far."""
+    """The state of a random fault schedule that is being planned: the cluster's components and the faults chosen so
+    far.
+    """
 
     components: Sequence[Component]
     options: ScheduleOptions

@@ -52,7 +52,7 @@ def save_archive(source: str, directory: str, cluster: str = DEFAULT_CLUSTER_NAM
 
 
 def list_saved_archives(directory: str) -> list[str]:
-    """Return the archives that `save_archive` has written to `directory`, oldest first."""
+    """Return the image archives that are saved in `directory`, oldest first."""
     if not os.path.isdir(directory):
         return []
     paths = [f"{directory}/{name}" for name in os.listdir(directory) if name.endswith(".tar")]

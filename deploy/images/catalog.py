@@ -45,7 +45,9 @@ class CatalogEntry:
 
 @dataclass(frozen=True)
 class Catalog:
-    """Entries by full image name, such as `docker.io/library/app:1`."""
+    """The record of which images were loaded into or removed from a cluster, by full name such as
+    `docker.io/library/app:1`.
+    """
 
     last_number: int = 0
     images: Mapping[str, CatalogEntry] = field(default_factory=dict)

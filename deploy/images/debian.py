@@ -42,7 +42,9 @@ _PORT: Final = re.compile(r"(?P<number>[0-9]{1,5})(?:/(?P<protocol>tcp|udp|sctp)
 
 @dataclass(frozen=True)
 class PackageImageSpec:
-    """The specification of an image to build."""
+    """The specification of an image to build from Debian packages: its name, packages, entrypoint, user and other
+    settings.
+    """
 
     name: str
     """The image name, such as `redis:7` or `registry.test/team/web:1`. The default tag is `latest`."""

@@ -23,6 +23,8 @@ class ListingError(UserError):
 
 @dataclass(frozen=True)
 class NodeImage:
+    """A container image that a node's containerd holds, with its ID, names and size."""
+
     id: str
     """The image ID, starting with `sha256:`."""
     names: tuple[str, ...]

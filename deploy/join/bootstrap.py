@@ -183,6 +183,8 @@ async def _request_certificate(api: _Api, clock: Clock, request: bytes) -> bytes
 
 
 def write_identity(layout: Layout, node: str, identity: NodeIdentity) -> None:
-    """Write the identity to the node's PKI directories. Raises OSError."""
+    """Write a joining node's client certificate and key, and the cluster's CA, to its PKI directories. Raises
+    OSError.
+    """
     pki.write_file(f"{layout.node_dir(node)}/pki/ca.crt", identity.info.ca_pem.encode(), 0o644)
     pki.KeyPair(identity.certificate, identity.key).write(f"{layout.node_pki_dir(node)}/agent")

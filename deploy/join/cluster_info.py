@@ -55,7 +55,9 @@ class ClusterInfo:
 
 
 def build_config_map(info: ClusterInfo) -> JsonObject:
-    """Return the ConfigMap. As in kubeadm, its `kubeconfig` has a CA and a server but no credentials."""
+    """Build the `cluster-info` ConfigMap for joining machines. As in kubeadm, its `kubeconfig` has a CA and a server
+    but no credentials.
+    """
     authority = base64.b64encode(info.ca_pem.encode()).decode()
     kubeconfig = {
         "apiVersion": "v1",
@@ -83,7 +85,9 @@ def build_config_map(info: ClusterInfo) -> JsonObject:
 
 
 def parse_config_map(obj: JsonObject) -> ClusterInfo:
-    """Parse the ConfigMap. Raises ClusterInfoError if `build_config_map` did not produce it."""
+    """Parse the `cluster-info` ConfigMap. Raises ClusterInfoError if it is not in the format that Argosy
+    publishes.
+    """
     data: dict[str, str] = obj.get("data") or {}
     try:
         cluster: dict[str, Any] = json.loads(data["kubeconfig"])["clusters"][0]["cluster"]

@@ -42,7 +42,7 @@ class ServerToken:
 
 
 class ControlPlaneBundle(msgspec.Struct, frozen=True):
-    """The files that one control plane passes to another."""
+    """The keys and configuration files that an existing control plane passes to one that joins the cluster."""
 
     cluster: str
     """The cluster's name on the sending machine."""

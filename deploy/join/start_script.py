@@ -68,7 +68,11 @@ fi
 
 
 def render_script(join: Sequence[Sequence[str]], install_from: str = "") -> str:
-    """Return the script. `join` holds `argosy join`'s arguments by line, and `install_from` is a URL for pip."""
+    """Return a boot script that makes a cloud machine join the cluster.
+
+    `join` holds the arguments of `argosy join`, grouped by script line. `install_from` is a URL from which pip
+    installs Argosy.
+    """
     requirement = shlex.quote(f"argosy[cluster] @ {install_from}")
     installing = (
         _INSTALL.format(requirement=requirement, tries=MAX_ATTEMPTS, pause_s=RETRY_DELAY_S)

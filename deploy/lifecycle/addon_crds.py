@@ -14,7 +14,10 @@ from argosy.objects.types import JsonObject
 
 
 async def install_crds(api: Client, wanted: Iterable[JsonObject]) -> bool | None:
-    """Install the CRDs, keeping users' own. Return True once all are established, else None. Raises ApiError."""
+    """Install an add-on's CRDs, leaving alone any that users installed themselves. Raises ApiError.
+
+    Return True once all are established, or None if the caller should try again.
+    """
     found = await asyncio.gather(*(_ensure(api, each) for each in wanted))
     return all(conditions.is_true(each, "Established") for each in found) or None
 

@@ -39,7 +39,7 @@ class PendingControlPlane:
     """
 
     def __init__(self, layout: Layout) -> None:
-        """Start the process. Raises OSError."""
+        """Start the API-only cluster's process, which imports its modules and then waits. Raises OSError."""
         self._layout = layout
         self._is_released = False
         self._link, theirs = socket.socketpair()
@@ -59,7 +59,9 @@ class PendingControlPlane:
             )
 
     def prepare(self, config: ClusterConfig) -> None:
-        """Bind the port, and write the configuration and certificates. Raises PreflightError or OSError."""
+        """Bind the cluster's API port, and write its configuration and certificates. Raises PreflightError or
+        OSError.
+        """
         try:
             self._listener = netns.open_listener("", LOOPBACK, config.port)
         except OSError as error:

@@ -363,7 +363,9 @@ def update_addresses(found: JsonObject, wanted: JsonObject) -> bool:
 
 
 def add_missing_ports(found: JsonObject, wanted: JsonObject) -> None:
-    """Add the missing ports to `found`, except those whose name or number is taken."""
+    """Copy the ports of the Service, Endpoints or EndpointSlice `wanted` into `found`, except those whose name or
+    number it has.
+    """
     ports = _ports(found)
     names = {port.get("name") for port in ports}
     taken = {(port.get("protocol"), port.get("port")) for port in ports}

@@ -82,7 +82,7 @@ def node_pids(layout: Layout) -> dict[str, int]:
 
 
 def running_pids(layout: Layout) -> dict[str, int]:
-    """Return the PIDs of the supervisor's children as it last recorded them."""
+    """Return the PID of each supervised process and node by name, as the cluster's supervisor last recorded them."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             return {name: int(child["pid"]) for name, child in json.load(file).items()}

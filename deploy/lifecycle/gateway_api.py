@@ -20,14 +20,19 @@ from argosy.objects.types import JsonObject
 
 
 async def install_crds(api: Client) -> bool | None:
-    """Install the Gateway API's CRDs. Return True once all are established, else None. Raises ApiError."""
+    """Install the Gateway API's CRDs. Return True once all are established, or None to be called again. Raises
+    ApiError.
+    """
     from argosy.control_plane.ingress.gateway import definitions
 
     return await install_definitions(api, definitions.GATEWAY_API_CRDS)
 
 
 async def is_gateway_class_processed(api: Client) -> bool | None:
-    """Return True once the GatewayClass is processed or has another controller, else None. Raises ApiError."""
+    """Return True once Argosy's GatewayClass has been processed, or belongs to another controller. Raises ApiError.
+
+    Otherwise return None, which tells the caller to keep polling.
+    """
     found = await api.resource(GROUP, "v1", "gatewayclasses").get(GATEWAY_CLASS_NAME)
     answer = conditions.get(found, "Accepted") or {}
     return meta.spec(found)["controllerName"] != CONTROLLER_NAME or answer.get("status") in ("True", "False") or None

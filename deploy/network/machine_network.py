@@ -52,7 +52,9 @@ class HostAddressError(UserError):
 
 
 class MachineNetwork:
-    """One cluster's changes to the host's network. It must be used from within that network."""
+    """Makes and undoes one cluster's changes to the host's own network. It must be used from the host's network
+    namespace.
+    """
 
     def __init__(
         self,
@@ -74,7 +76,10 @@ class MachineNetwork:
         self._own_cni = own_cni
 
     def ensure_members(self, members: Sequence[NetworkMember]) -> None:
-        """Prepare the host's network for its nodes. Raises OSError."""
+        """Prepare the host's network for the nodes among `members`, by setting sysctls. Raises OSError.
+
+        With Argosy's own CNI, also create the pod bridge and give pods outbound access.
+        """
         os.makedirs(f"{self._marks}/nodes", mode=0o700, exist_ok=True)
         for member in members:
             if member.is_node:

@@ -19,7 +19,10 @@ from argosy.deploy.spec.topology import NetworkMember, Topology, build_host_topo
 
 
 class ClusterNetwork(Protocol):
-    """A cluster's network. All methods are idempotent, and may raise CommandError or OSError."""
+    """Sets up and removes the network of a cluster: either a private LAN of namespaces, or the host's own network.
+
+    All methods are idempotent, and raise CommandError or OSError on failure.
+    """
 
     def ensure_members(self, members: Sequence[NetworkMember]) -> None:
         """Create the namespaces, links and settings that these etcd members, control planes and nodes still lack."""
@@ -66,7 +69,9 @@ def all_network_kinds(layout: Layout) -> tuple[ClusterNetwork, ...]:
 
 
 def build_topology(layout: Layout, config: ClusterConfig) -> Topology:
-    """Return the cluster's topology, using the host's current resolver settings."""
+    """Return the addresses, ports and network namespaces of the cluster's components, using the host's current DNS
+    settings.
+    """
     if config.is_on_lan:
         return build_lan_topology(layout, config, machine_network.read_host_dns_config())
     return build_host_topology(config, machine_network.read_host_dns_config(ipv6=IPV6 in config.ip_families))

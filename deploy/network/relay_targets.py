@@ -38,7 +38,7 @@ ProtocolT = TypeVar("ProtocolT", bound=TransportProtocol)
 
 @dataclass(frozen=True)
 class RelayTarget:
-    """A parsed target, whose host is not yet resolved."""
+    """A destination to which the port relay forwards connections: a host that is not yet resolved, and its ports."""
 
     host: str
     port: int

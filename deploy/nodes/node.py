@@ -128,8 +128,8 @@ JOINED_NODE_CREDENTIALS: Final = NodeCredentials(
 
 
 def node_credentials(config: ClusterConfig) -> NodeCredentials:
-    """Return the credentials that a node uses, which depend on whether this machine runs a control plane or only
-    joined one.
+    """Return the paths of a node's certificates and keys, which differ between local nodes and nodes on joined
+    machines.
     """
     return LOCAL_NODE_CREDENTIALS if config.has_control_plane else JOINED_NODE_CREDENTIALS
 

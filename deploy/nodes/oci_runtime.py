@@ -28,7 +28,9 @@ APPARMOR_PROFILES_DIR: Final = "/sys/kernel/security/apparmor/policy/profiles"
 
 @dataclass(frozen=True)
 class InstalledRuntimes:
-    """The versions on this machine; None stands for a program that is missing or does not run."""
+    """The versions of containerd, crun and runc on this machine. None means that the program is missing or does not
+    run.
+    """
 
     containerd: Version | None
     crun: Version | None
@@ -42,7 +44,9 @@ class InstalledRuntimes:
         )
 
     def choose_runtime(self) -> str | None:
-        """Return the runtime to use, or None if neither can start a pod."""
+        """Return the OCI runtime that works with the installed containerd, `crun` or `runc`, or None if neither can
+        start a pod.
+        """
         if self._crun_suits(CONTAINERD_MAY_BREAK_OLD_CRUN) and not self.has_crun_profile:
             return "crun"
         if self.runc is not None:

@@ -36,7 +36,7 @@ class AddonSwitch(Protocol):
 
 @dataclass(frozen=True)
 class ConfigFieldSwitch:
-    """A switch that is a field of ClusterConfig."""
+    """Turns an add-on on or off through a field of the cluster's configuration."""
 
     name: str
     enabled_value: int = True
@@ -54,7 +54,7 @@ class ConfigFieldSwitch:
 
 @dataclass(frozen=True)
 class ProcessFlagSwitch:
-    """A switch that is a flag of one kind of process, which restarts when it changes."""
+    """Turns an add-on on or off through a flag of one kind of process, which restarts when the flag changes."""
 
     process: str
     flag: str

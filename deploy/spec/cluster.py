@@ -75,7 +75,7 @@ class Mount:
 
 @dataclass(frozen=True)
 class NodeConfig:
-    """One node. Its number determines its address and never changes."""
+    """The configuration of one node of a cluster. Its number determines its IP address and never changes."""
 
     name: str
     number: int
@@ -99,7 +99,7 @@ class NodeConfig:
 
     @property
     def should_run(self) -> bool:
-        """Whether the node should be running."""
+        """Whether the node should be running, which it should unless it is marked as crashed or is being removed."""
         return not self.crashed and not self.leaving
 
     @property
@@ -123,7 +123,9 @@ class NodeGroupConfig:
 
 @dataclass(frozen=True)
 class EtcdMemberConfig:
-    """One etcd member."""
+    """The saved configuration of one etcd member: its number, its initial cluster, and whether it is joining or
+    leaving.
+    """
 
     number: int
     cluster: tuple[int, ...]

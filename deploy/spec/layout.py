@@ -157,7 +157,7 @@ def etcd_member_name(number: int) -> str:
 
 @dataclass(frozen=True)
 class Layout:
-    """The paths and names of one cluster."""
+    """Computes the file paths and the namespace and cgroup names of one cluster from the cluster's name."""
 
     name: str
 

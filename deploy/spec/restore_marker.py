@@ -32,12 +32,14 @@ class RestoreMarker:
 
 
 def marker_path(layout: Layout) -> str:
-    """Return the marker's path."""
+    """Return the path of the file that marks a cluster's `argosy restore` as unfinished."""
     return f"{layout.state_dir}/restoring.json"
 
 
 def read_marker(layout: Layout) -> RestoreMarker | None:
-    """Return the marker, if there is one. Raises OSError."""
+    """Return the contents of the file that marks an `argosy restore` as unfinished, or None if there is none. Raises
+    OSError.
+    """
     try:
         with open(marker_path(layout), "rb") as file:
             return RestoreMarker(**json.load(file))
@@ -48,7 +50,7 @@ def read_marker(layout: Layout) -> RestoreMarker | None:
 
 
 def write_marker(layout: Layout, marker: RestoreMarker) -> None:
-    """Write the marker durably. Raises OSError."""
+    """Durably write the file that marks an `argosy restore` as unfinished. Raises OSError."""
     atomic_file.write(marker_path(layout), json.dumps(asdict(marker)).encode(), 0o600)
 
 

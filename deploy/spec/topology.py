@@ -70,7 +70,7 @@ class NetworkMember:
 
 @dataclass(frozen=True)
 class EtcdMemberLocation:
-    """The location of an etcd member."""
+    """The IP address, ports and network namespace of an etcd member, with the initial cluster that it starts with."""
 
     name: str
     ip: str
@@ -87,7 +87,9 @@ class EtcdMemberLocation:
 
 @dataclass(frozen=True)
 class ControlPlaneLocation:
-    """The location of a control-plane group: an API server with its controllers and scheduler."""
+    """The addresses, ports and network namespace of one control plane: an API server with its controllers and
+    scheduler.
+    """
 
     name: str
     ips: tuple[str, ...]
@@ -150,7 +152,7 @@ class NodeLocation:
 
 @dataclass(frozen=True)
 class Topology:
-    """The locations of all of a cluster's components on this machine."""
+    """The addresses, ports and network namespaces of all of a cluster's components on this machine."""
 
     etcd_members: tuple[EtcdMemberLocation, ...] = ()
     control_planes: tuple[ControlPlaneLocation, ...] = ()
@@ -183,7 +185,9 @@ def port_socket_name(mapping: PortMapping) -> str:
 
 
 def build_lan_topology(layout: Layout, config: ClusterConfig, host_dns: HostDnsConfig = HostDnsConfig()) -> Topology:
-    """Return the topology of `argosy up`, on a private LAN."""
+    """Compute the addresses, ports and network namespaces of the components of an `argosy up` cluster, on its private
+    LAN.
+    """
 
     def routed(address: str) -> tuple[str, ...]:
         return tuple(routed_address_in_family(address, family) for family in config.ip_families)
@@ -337,7 +341,9 @@ def _peer_port(number: int) -> int:
 
 
 def build_host_topology(config: ClusterConfig, host_dns: HostDnsConfig) -> Topology:
-    """Return the topology of `argosy server` or `argosy join`, on the host's network at `config.address`."""
+    """Compute the addresses and ports of the components of `argosy server` or `argosy join`, which use the host's
+    network.
+    """
     address, port = config.address, config.port
     control = (ControlPlaneLocation("cp-1", config.addresses, port, port + 1, ""),) if config.apiservers else ()
     dns = DnsLocation(address, MACHINE_DNS_PORT, "", host_dns.nameservers, MACHINE_DNS_METRICS_PORT)

@@ -28,7 +28,9 @@ class NodeGroupError(UserError):
 
 
 class NodeGroupProvider(Protocol):
-    """A provider of node groups. Any method may raise NodeGroupError."""
+    """Lists and resizes the groups of nodes that the autoscaler scales. Its methods raise NodeGroupError on
+    failure.
+    """
 
     async def list_groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
         """Return each group's name, minimum size, maximum size, target size and template Node."""

@@ -56,7 +56,7 @@ class Recorder:
         """For each node, the time of the last sample and the CPU seconds used by then."""
 
     async def run(self) -> None:
-        """Serve recording requests until cancelled."""
+        """Serve the requests of `argosy record` on a control socket until cancelled."""
         self._sync_recording_state()
         server = await control_socket.serve(self._layout.recording_dir, MACHINE_PART, self._handle_request)
         try:

@@ -359,7 +359,9 @@ class Supervisor:
         return os.path.exists(self.layout.hold_file(name))
 
     def _reassert_faults(self) -> None:
-        """Reapply link faults, which a member loses when it is reattached to the LAN."""
+        """Reapply the injected network faults, because a host's link loses them when it is reattached to the
+        cluster's LAN.
+        """
         if not os.path.isdir(self.layout.chaos_dir):
             return
         from argosy.deploy.chaos import fault, links

@@ -39,7 +39,7 @@ _Function = ast.FunctionDef | ast.AsyncFunctionDef
 
 @dataclass(frozen=True)
 class ApiEntry:
-    """One public name or member."""
+    """One entry of the generated Python API reference: a public name with its signature and docstring."""
 
     name: str
     signature: str

@@ -28,7 +28,9 @@ REVOKE_RETRY_S: Final = 2.0
 
 
 class Lessor:
-    """One member's handling of lease expiry, keep-alives and TTL queries."""
+    """Expires, renews and reports the TTLs of leases for one etcd member. A follower forwards renewals and queries to
+    the leader.
+    """
 
     def __init__(
         self,

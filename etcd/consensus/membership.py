@@ -24,7 +24,9 @@ log = logs.get("etcd.membership")
 
 
 class Membership:
-    """This member's view of the cluster's membership."""
+    """Tracks which members the etcd cluster has, as this member knows them: the voters, the learners and their
+    addresses.
+    """
 
     identity: IdentityFile
     """Must be set before a membership change is applied."""

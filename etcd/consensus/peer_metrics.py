@@ -20,7 +20,9 @@ RTT_BUCKETS_S: Final = tuple(0.0001 * 2**power for power in range(16))
 
 
 class PeerMetrics:
-    """One member's peer metrics. Only one round of probes is outstanding at a time."""
+    """Measures an etcd member's traffic and round-trip time to each peer. Only one round of probes is outstanding at
+    a time.
+    """
 
     def __init__(self, clock: Clock, peers: PeerTransport, id_of: Callable[[str], int]) -> None:
         """Create the metrics for this member's peer links. `id_of` maps a member's name to its ID."""

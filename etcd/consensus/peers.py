@@ -59,7 +59,7 @@ class PeerSender(Protocol):
 
 
 class PeerTransport(PeerSender, Protocol):
-    """The peer transport: message delivery, and the management of the links."""
+    """The interface for exchanging messages with the other etcd members, and for managing the connections to them."""
 
     @property
     def traffic(self) -> Mapping[str, PeerTraffic]:
@@ -284,7 +284,7 @@ class PeerConnection(asyncio.Protocol):
 
 
 class TcpPeerTransport:
-    """The implementation of `PeerTransport` over TCP."""
+    """Exchanges messages with the other etcd members over one TCP connection per peer."""
 
     def __init__(
         self, name: str, cluster_id: int, listen: str, addresses: Mapping[str, str], tls: PeerTlsContexts | None

@@ -37,7 +37,9 @@ _CHANGE = bytes((MEMBER_CHANGE_ENTRY_TYPE,))
 
 
 class RaftGuard:
-    """Filters, delays and rewrites the messages between the Raft engine and the peer links."""
+    """Enforces Raft's safety rules by dropping, delaying or rewriting the messages between PySyncObj and the other
+    members.
+    """
 
     engine: RaftEngine
 

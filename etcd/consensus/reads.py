@@ -20,7 +20,9 @@ ROUND_RETRY_S: Final = 0.5
 
 
 class LinearizableReads:
-    """One member's linearizable reads."""
+    """Makes an etcd member's reads linearizable, by waiting until it has applied the leader's commit index (Raft's
+    ReadIndex).
+    """
 
     def __init__(
         self, raft: Raft, membership: Membership, peer_requests: PeerRequests, send: Callable[[str, bytes], bool]
@@ -70,11 +72,15 @@ class LinearizableReads:
             await self._applied.wait(index)
 
     def notify_applied(self) -> None:
-        """Wake the reads whose index has now been applied."""
+        """Wake the linearizable reads that were waiting for Raft log entries which this member has now applied."""
         self._applied.notify_applied(self._raft.applied_index)
 
     def expire_overdue(self) -> None:
-        """Time out overdue reads and restart a stalled round. Call this periodically."""
+        """Fail the linearizable reads that have waited too long, and retry a stalled lookup of the leader's commit
+        index.
+
+        Call this periodically.
+        """
         self._applied.expire_overdue()
         age_s = self.rounds.age_s
         if age_s > READ_TIMEOUT_S:

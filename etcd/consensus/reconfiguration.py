@@ -50,7 +50,9 @@ class ReconfigurationCallbacks:
 
 
 class Reconfiguration:
-    """One member's handling of membership changes, as the leader or by forwarding them to it."""
+    """Carries out etcd membership changes. The leader validates and proposes them, and a follower forwards them to
+    the leader.
+    """
 
     def __init__(
         self,

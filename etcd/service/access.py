@@ -70,9 +70,10 @@ class AccessControl:
         return name
 
     async def wait_for_token(self, call: Call) -> None:
-        """Catch up with the leader if the call's token is unknown here, since its login may not be applied yet.
+        """If this member does not know the call's auth token, wait until it has caught up with the Raft leader.
 
-        Await this before calling `authenticate`. Raises EtcdError if the read barrier fails.
+        The token may just have been issued through another member. Await this before calling `authenticate`. Raises
+        EtcdError if catching up fails.
         """
         token = _token(call)
         if token and self._store.state_machine.users.enabled and token not in self._store.tokens:

@@ -16,7 +16,9 @@ log = logs.get("etcd.nospace_alarm")
 
 
 class NospaceAlarm:
-    """One member's NOSPACE alarm. The owner calls `check_space` periodically."""
+    """Raises and clears an etcd member's NOSPACE alarm as its disk or quota fills and empties. Call `check_space`
+    periodically.
+    """
 
     def __init__(
         self,

@@ -32,7 +32,10 @@ class LeaderGuard:
         """When the absence of a leader was first noticed."""
 
     def wrap_methods(self, methods: Methods) -> Methods:
-        """Wrap the methods in the leader check. Calls without `hasleader` get no extra task or generator."""
+        """Wrap gRPC handlers so that calls with `hasleader` metadata fail while etcd has no leader.
+
+        Calls without that metadata get no extra task or generator.
+        """
         return Methods(
             {name: self._unary(handler) for name, handler in methods.unary.items()},
             {name: self._stream(handler) for name, handler in methods.stream.items()},

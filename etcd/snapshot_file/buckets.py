@@ -45,7 +45,9 @@ class MemberRecord(NamedTuple):
 
 
 class SnapshotMetadata(NamedTuple):
-    """Everything in a snapshot file except the keys."""
+    """The contents of an etcd snapshot file other than the keys: the Raft position, leases, alarms, members and
+    users.
+    """
 
     compacted_revision: int
     raft_index: int

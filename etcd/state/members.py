@@ -25,7 +25,7 @@ MAX_LEARNERS: Final = 1
 
 
 class PeerContact(msgspec.Struct, array_like=True, frozen=True):
-    """The details needed to connect to a member."""
+    """The peer address of an etcd member, and the name that its certificate must have."""
 
     address: str
     """The member's peer address, as `host:port`."""
@@ -34,7 +34,7 @@ class PeerContact(msgspec.Struct, array_like=True, frozen=True):
 
 
 class MemberEntry(msgspec.Struct, array_like=True, frozen=True):
-    """One member in the table."""
+    """The record of one etcd member in the cluster's replicated member table."""
 
     id: int
     key: str

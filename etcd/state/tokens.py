@@ -29,7 +29,7 @@ class AuthTokens:
         """The user, login revision and time of last use by token digest, least recently used first."""
 
     def add(self, login: users_pb2.Login, now: float) -> None:
-        """Record the token of an applied login, and evict expired and excess tokens."""
+        """Remember the auth token that a user was issued on logging in, and evict expired and excess tokens."""
         while self._known:
             oldest = next(iter(self._known))
             if len(self._known) < MAX_TOKENS and self._known[oldest][2] > now - TOKEN_IDLE_TIMEOUT_S:

@@ -106,7 +106,9 @@ class WriteTxn:
         return self._next if self._changed else self._history.revision
 
     def commit(self) -> int:
-        """Finish the operation and return the revision for the response header."""
+        """Advance the store's revision if this write changed any key, and return the revision for the response
+        header.
+        """
         if self._changed:
             self._history.revision = self._next
         return self._history.revision

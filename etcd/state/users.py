@@ -39,7 +39,9 @@ class User:
 
 
 class AuthStore:
-    """The users and roles. A method that changes them raises EtcdError on failure, and then changes nothing."""
+    """Holds etcd's users, roles and permissions. If a change is invalid, its method raises EtcdError and changes
+    nothing.
+    """
 
     def __init__(self) -> None:
         self.enabled = False
@@ -245,7 +247,9 @@ class AuthStore:
         self._changed()
 
     def check_login(self, login: users_pb2.Login) -> None:
-        """Raise EtcdError if authentication is disabled or the login's password check is out of date."""
+        """Raise EtcdError if authentication is disabled, or if the user's credentials changed after this login's
+        password check.
+        """
         if not self.enabled:
             raise errors.auth_not_enabled()
         if not self.is_login_valid(login.name, login.revision):
@@ -274,7 +278,10 @@ class AuthStore:
         return saved.SerializeToString()
 
     def load(self, saved: bytes) -> None:
-        """Restore the output of `serialize`. Raises google.protobuf.message.DecodeError if it is malformed."""
+        """Restore etcd's users and roles from the bytes that `serialize` produced.
+
+        Raises google.protobuf.message.DecodeError if they are malformed.
+        """
         found = users_pb2.Users.FromString(saved)
         self.enabled = found.enabled
         self.revision = max(found.revision, 1)

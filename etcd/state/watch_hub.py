@@ -38,7 +38,7 @@ _FRAGMENT = b"\x38\x01"
 
 
 class Watcher:
-    """One watch of one stream."""
+    """One etcd watch on a key range, which belongs to a client's watch stream."""
 
     __slots__ = (
         "_id_field",
@@ -117,7 +117,7 @@ class WatcherGroup:
 
 
 class WatchHub:
-    """All watches of one member."""
+    """Holds all watches of one etcd member, and delivers each key change to those whose range contains the key."""
 
     def __init__(self, history: MvccHistory, header: Callable[[int], bytes]) -> None:
         """Create a hub that serves watches from `history`. `header` returns the encoded response header for a
@@ -144,7 +144,9 @@ class WatchHub:
         return self._encode_header(self.revision)
 
     def dispatch_changes(self) -> None:
-        """Fan out the changes applied since the last call. Call this after applying, before anything else runs."""
+        """Send the key changes made since the last call to their watchers. Call this right after applying commands,
+        before anything else runs.
+        """
         history = self.history
         if history.revision == self.revision:
             return

@@ -55,7 +55,7 @@ class MemberIdentity(msgspec.Struct, forbid_unknown_fields=True, frozen=True, om
 
 
 class DataDirIdentity(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True):
-    """The content of one slot of the file, stored as JSON."""
+    """The IDs of an etcd data directory and of its peers' directories, as stored in JSON in the `identity` file."""
 
     number: int
     """A write counter. The slot with the higher number is current."""

@@ -36,7 +36,9 @@ class FreshnessMark(msgspec.Struct, array_like=True, frozen=True):
 
 
 class MarksFileContent(msgspec.Struct, forbid_unknown_fields=True, omit_defaults=True, frozen=True):
-    """The content of the file."""
+    """The content of the `marks` file: the random tokens by which etcd members detect an older copy of a data
+    directory.
+    """
 
     number: int = 0
     own: tuple[FreshnessMark, ...] = ()

@@ -20,7 +20,9 @@ _HEAD: Final = struct.Struct("<II")
 
 
 class SlotValue(Protocol):
-    """A msgspec.Struct with a write counter, which is stored as JSON."""
+    """A msgspec.Struct that is stored as JSON in one of a file's two alternating slots. Its write counter shows which
+    is newer.
+    """
 
     @property
     def number(self) -> int:

@@ -83,7 +83,9 @@ class BackupReader:
         return self._read(self._regular_file(name))
 
     def extract(self, folder: str, is_wanted: Callable[[str], bool]) -> None:
-        """Create the members whose names are wanted below `folder`. Raises BackupError, OSError."""
+        """Extract into `folder` each file of the backup whose name `is_wanted` accepts. Raises BackupError or
+        OSError.
+        """
         Extractor(self._file, folder).extract(item for item in self._members.values() if is_wanted(item.name))
 
     def copy(self, name: str, path: str) -> None:

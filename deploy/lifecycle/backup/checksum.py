@@ -20,7 +20,7 @@ _CHUNK_BYTES: Final = 1 << 20
 
 
 class HashingWriter:
-    """A file that is being written, with the digest of what has been written so far."""
+    """Writes a backup file while computing its SHA-256, which `finish` appends as a checksum."""
 
     def __init__(self, file: IO[bytes]) -> None:
         self._file = file
@@ -38,7 +38,7 @@ class HashingWriter:
         self.write(bytes(-self.size_bytes % tarfile.BLOCKSIZE))
 
     def finish(self) -> None:
-        """Write the trailer."""
+        """End the backup file with a last tar member that holds the checksum of everything before it."""
         self._file.write(_trailer(self._hash.hexdigest()))
 
 

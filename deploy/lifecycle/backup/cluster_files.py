@@ -66,7 +66,9 @@ def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str
 
 
 def is_excluded(name: str) -> bool:
-    """Return whether this part of a node's disk is created again when the node boots."""
+    """Return whether a path on a node's disk is left out of backups, because the node creates it again when it
+    boots.
+    """
     return _NOT_SAVED.fullmatch(name) is not None
 
 

@@ -29,7 +29,9 @@ class Extractor:
         self._source, self._root = source, root
 
     def extract(self, members: Iterable[tarfile.TarInfo]) -> None:
-        """Create the members in order."""
+        """Create the files, directories and links of these tar members under the target directory, with their
+        attributes.
+        """
         directories = []
         for member in members:
             with self._safe_path(member.name) as path:

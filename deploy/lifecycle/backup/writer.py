@@ -19,7 +19,9 @@ MAX_DIRECTORY_DEPTH: Final = 500
 
 
 class BackupWriter:
-    """Writes one tar member after the other. Every method raises OSError."""
+    """Writes files and directory trees into a backup's tar archive. Its methods raise OSError if reading or writing
+    fails.
+    """
 
     def __init__(self, file: IO[bytes]) -> None:
         self._output = checksum.HashingWriter(file)
@@ -33,7 +35,9 @@ class BackupWriter:
 
     @contextlib.contextmanager
     def open_member(self, name: str, size_bytes: int) -> Iterator[checksum.HashingWriter]:
-        """Add a file of a known size, whose content the block writes."""
+        """Add a file of `size_bytes` to the backup, and yield a writer to which the caller must write exactly that
+        many bytes.
+        """
         member = tarfile.TarInfo(name)
         member.size, member.mode = size_bytes, 0o600
         self._output.write(tar_members.encode_header(member))

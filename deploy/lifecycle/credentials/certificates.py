@@ -51,7 +51,10 @@ _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
 
 
 def ensure_certificates(layout: Layout, config: ClusterConfig, topology: Topology, host: Host) -> None:
-    """Issue the certificates that are missing or due for renewal, on a control plane only. Raises OSError."""
+    """Issue the cluster's certificates that are missing or due for renewal. Raises OSError.
+
+    Nothing is done on a machine without a control plane.
+    """
     if not config.has_control_plane:
         return
     ca = _ensure_ca(layout, "ca", f"argosy-{config.name}", host)

@@ -19,7 +19,10 @@ from argosy.wire import pki
 
 
 def build_join_bundle(layout: Layout, config: ClusterConfig) -> ControlPlaneBundle:
-    """Collect the files for a joining control plane. Raises EtcdMembershipError or OSError."""
+    """Collect the keys, configuration and list of control planes that a joining control plane needs.
+
+    Raises EtcdMembershipError or OSError.
+    """
     paths = dict(cluster_files.files_to_back_up(layout, config, with_images=False))
     paths[os.path.basename(layout.config_file)] = layout.config_file
     files = {name: Path(path).read_bytes() for name, path in paths.items()}

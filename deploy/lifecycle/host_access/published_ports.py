@@ -42,7 +42,9 @@ class PublishedPort:
     """Specific advice to show if the port is in use."""
 
     def conflicts_with(self, other: PublishedPort) -> bool:
-        """Return whether the two ports conflict."""
+        """Return whether both ports cannot be bound at once, because they have the same number and protocol on
+        overlapping addresses.
+        """
         both = (self.address, other.address)
         is_alike = ip_family(self.address) == ip_family(other.address)
         shares = self.address == other.address or (ANY_ADDRESS in both and is_alike) or "::" in both

@@ -63,7 +63,9 @@ class PortForwardTarget:
 
 @dataclass(frozen=True)
 class HostAccess:
-    """How this machine reaches a cluster."""
+    """The facts that decide which Service URLs work from this machine: the cluster's configuration, nodes and
+    reachability.
+    """
 
     config: ClusterConfig
     can_reach_lan: bool

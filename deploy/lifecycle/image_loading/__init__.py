@@ -54,7 +54,9 @@ def locked_catalog(
 
 
 def forget_node_images(layout: Layout, node: str) -> None:
-    """Drop what was loaded into this node only, so that a later node of the same name does not get it."""
+    """Forget the images that were loaded into this node only, so that a later node of the same name does not get
+    them.
+    """
     if node in catalog.read_catalog(layout.loaded_images_dir).nodes:
         with locked_catalog(layout, exclusive=True) as found:
             catalog.write_catalog(layout.loaded_images_dir, found.without_node(node))
@@ -93,7 +95,9 @@ def sync_node_images(layout: Layout, nodes: Sequence[str], should_abort: Callabl
 
 
 def run_on_nodes(nodes: Sequence[str], work: Callable[[str], list[ImportFailed]]) -> list[ImportFailed]:
-    """Run `work` for several nodes at once and return all their failures."""
+    """Call `work` with each node's name in parallel, and return all the failed image imports that the calls
+    report.
+    """
     with ThreadPoolExecutor(max_workers=MAX_PARALLEL_NODES) as pool:
         return [failure for failures in pool.map(work, nodes) for failure in failures]
 
@@ -147,7 +151,9 @@ def call_with_containerd(
 
 
 def known_archives(layout: Layout) -> list[str]:
-    """Return the built-in archive and the loaded ones, oldest first."""
+    """Return the paths of a cluster's image archives: that of the built-in images, then those loaded by users, oldest
+    first.
+    """
     from argosy.deploy.images import archives
 
     return [builtin_archive_path(layout), *archives.list_saved_archives(layout.loaded_images_dir)]

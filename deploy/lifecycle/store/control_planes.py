@@ -33,7 +33,9 @@ REQUEST_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True)
 class ControlPlaneMachine:
-    """One control-plane machine."""
+    """A machine that runs one of the cluster's control planes: its address, its etcd member's name, and whether it is
+    still joining.
+    """
 
     address: str
     member: str

@@ -44,7 +44,9 @@ class CompactedError(EtcdReadError):
 
 
 class EtcdReader:
-    """Reads from the first member that serves a linearizable read. Any method may raise EtcdReadError."""
+    """Reads keys from the first etcd member that serves a linearizable read. Its methods raise EtcdReadError on
+    failure.
+    """
 
     def __init__(self, members: Mapping[str, Channel], name: str = DEFAULT_CLUSTER_NAME) -> None:
         """Take a channel for each member, and the cluster's `name` for error messages."""

@@ -1,4 +1,4 @@
-"""Lists every check of a host, and runs those that apply to a plan."""
+"""Lists all checks of whether a host can run clusters, and runs those that apply to a given kind of cluster."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckSt
 
 @dataclass(frozen=True)
 class HostCheck:
-    """A subject and the function that checks it."""
+    """One check of whether a host can run clusters: its name, the function that performs it, and when it applies."""
 
     name: str
     run: Callable[[CheckScope], Iterable[CheckResult]]

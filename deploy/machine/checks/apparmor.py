@@ -17,7 +17,7 @@ PARSER_PATH: Final = "/sbin/apparmor_parser"
 
 
 def check(_plan: CheckScope) -> Iterator[CheckResult]:
-    """Report what keeps profiles from being enforced."""
+    """Report whether AppArmor is enabled on the host and, if so, whether anything prevents loading profiles."""
     is_enabled = False
     with contextlib.suppress(OSError):
         is_enabled = Path(ENABLED_FILE).read_text("ascii").startswith("Y")

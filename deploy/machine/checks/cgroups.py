@@ -14,7 +14,9 @@ REQUIRED_CONTROLLERS: Final = ("cpu", "cpuset", "memory", "pids")
 
 
 def check(plan: CheckScope) -> Iterator[CheckResult]:
-    """Report the cgroup version, or what is missing."""
+    """Report the host's cgroup version, or a problem if cgroups are unmounted, read-only or lack controllers that
+    nodes need.
+    """
     found = cgroups.node_hierarchies(cgroups.list_hierarchies())
     if not found:
         fix = f"run `sudo mount -t cgroup2 none {cgroups.CGROUP_ROOT}`"

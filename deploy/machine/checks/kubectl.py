@@ -1,4 +1,4 @@
-"""Checks the kubectl on the PATH."""
+"""Checks that the PATH has a kubectl that is new enough for Argosy's documented commands and has not been altered."""
 
 from __future__ import annotations
 

@@ -10,7 +10,7 @@ from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckSt
 
 
 def check(plan: CheckScope) -> Iterator[CheckResult]:
-    """Report what `argosy setup` or pip would have to install."""
+    """Report the required system programs and Python libraries that this machine lacks, and how to install them."""
     missing = (
         packages.missing_requirements(uplink=plan.needs_uplink)
         if plan.has_nodes

@@ -22,7 +22,9 @@ class CheckScope:
 
 
 class CheckStatus(StrEnum):
-    """The outcome of a check."""
+    """The outcome of checking whether a host can run clusters: fine, a warning, a problem that prevents a start, or
+    not checked.
+    """
 
     OK = "ok"
     WARNING = "warning"
@@ -34,7 +36,9 @@ class CheckStatus(StrEnum):
 
 @dataclass(frozen=True)
 class CheckResult:
-    """One thing that a check found. Every warning and problem has a fix."""
+    """One finding about whether a host can run clusters. Every warning and problem comes with advice on how to fix
+    it.
+    """
 
     status: CheckStatus
     message: str

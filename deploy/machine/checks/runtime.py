@@ -15,7 +15,9 @@ MIN_CONTAINERD_VERSION: Final = (1, 6)
 
 
 def check(_plan: CheckScope) -> Iterator[CheckResult]:
-    """Report the runtime that nodes will use, or which versions clash."""
+    """Report which OCI runtime (crun or runc) nodes will use, or why the installed containerd and runtimes cannot run
+    pods.
+    """
     if programs.find_program("containerd") is None or not any(map(programs.find_program, packages.OCI_RUNTIMES)):
         yield CheckResult(CheckStatus.NOT_CHECKED, "containerd, or both crun and runc, are not installed")
         return
