@@ -159,6 +159,7 @@ def _controllers(environment: Mapping[str, str]) -> tuple[str, ...]:
 
 
 def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
+    """Run Argosy's API server with kube-apiserver's command-line arguments, and return the exit code."""
     flags, host = FlagSet(PROGRAM, FLAGS), real_host()
     try:
         flags.parse(arguments)
