@@ -247,8 +247,10 @@ class AuthStore:
         self._changed()
 
     def check_login(self, login: users_pb2.Login) -> None:
-        """Raise EtcdError if authentication is disabled, or if the user's credentials changed after this login's
-        password check.
+        """Raise EtcdError if authentication is disabled or a user's login is out of date.
+
+        It is out of date if the user no longer exists, or if the password was checked before it last changed or
+        before authentication was enabled.
         """
         if not self.enabled:
             raise errors.auth_not_enabled()
