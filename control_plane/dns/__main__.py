@@ -16,6 +16,7 @@ from argosy.host import real_host
 
 
 async def main(config: Config) -> None:
+    """Run the cluster DNS server, its Lease heartbeat and its metrics servers until a termination signal arrives."""
     host = real_host()
     calls = ApiCallMetrics(host.clock)
     async with build_client(config, "dns", calls) as client:

@@ -37,6 +37,8 @@ DROPPED_ZONE_LABEL: Final = "dropped"
 
 
 class DnsMetrics:
+    """The DNS server's Prometheus metrics for queries, forwarding and caching, modelled on those of CoreDNS."""
+
     def __init__(self, clock: Clock) -> None:
         self._clock = clock
         self._started_at = clock.now()
@@ -59,6 +61,7 @@ class DnsMetrics:
         """One callback per cache, which returns its numbers of success and denial entries."""
 
     def record_response(self, exchange: QueryContext, reply: bytes) -> None:
+        """Record a query and its reply in the request, response, size and latency metrics."""
         question = exchange.question
         zone, kind = exchange.zone or DROPPED_ZONE_LABEL, "other" if question is None else question.type
         proto = "udp" if exchange.is_udp else "tcp"

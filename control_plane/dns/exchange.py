@@ -9,6 +9,8 @@ from argosy.control_plane.dns.wire import Question
 
 @dataclass(slots=True)
 class QueryContext:
+    """One DNS query and its client, with the state that plugins share while they answer it."""
+
     data: bytes
     """The query as received, in wire format."""
     is_udp: bool

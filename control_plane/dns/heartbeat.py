@@ -21,6 +21,8 @@ LEASE_DURATION_S = 10
 
 
 class Heartbeat:
+    """Renews a Lease in kube-system to show that the cluster DNS server is listening."""
+
     def __init__(self, client: Client, clock: Clock, listening: asyncio.Event) -> None:
         self._leases = client.resource("coordination.k8s.io", "v1", "leases")
         self._clock = clock

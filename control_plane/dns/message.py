@@ -55,6 +55,8 @@ class QuestionEntry(NamedTuple):
 
 @dataclass(slots=True)
 class ResourceRecord:
+    """A DNS resource record, whose data is either parsed or in wire format."""
+
     name: Name
     type: int
     ttl: int
@@ -64,6 +66,8 @@ class ResourceRecord:
 
 @dataclass(slots=True)
 class Message:
+    """A DNS query or response: its header fields and its four sections."""
+
     id: int
     flags: int
     """The header's second word, including the opcode and the response code."""
@@ -74,10 +78,12 @@ class Message:
 
     @property
     def opcode(self) -> int:
+        """The operation code in the DNS header, which is 0 for a standard query."""
         return self.flags >> 11 & 15
 
     @property
     def rcode(self) -> int:
+        """The response code in the DNS header, which is 0 for NOERROR."""
         return self.flags & _RCODE
 
     @rcode.setter

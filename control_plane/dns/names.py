@@ -7,6 +7,7 @@ from collections.abc import Collection
 
 
 def normalize_name(name: str) -> str:
+    """Return a DNS name in lowercase and without its trailing dot."""
     return name.rstrip(".").lower()
 
 

@@ -33,10 +33,12 @@ class Record:
 
 
 def address_record(name: str, ip: str) -> Record:
+    """Build an A record for an IPv4 address, or an AAAA record for an IPv6 address."""
     return Record(name, "AAAA" if ":" in ip else "A", ip)
 
 
 def service_domain(service: JsonObject, domain: str) -> str:
+    """Return the Service's DNS name, `NAME.NAMESPACE.svc.DOMAIN`."""
     metadata = service["metadata"]
     return names.normalize_name(f"{metadata['name']}.{metadata.get('namespace', '')}.svc.{domain}")
 

@@ -24,6 +24,8 @@ REPEAT_REJECTION_S: Final = 1800.0
 
 
 class CorefileReloader:
+    """Watches the ConfigMaps that hold the Corefile, and rebuilds the DNS server's plugin chains when they change."""
+
     def __init__(self, client: Client, env: PluginEnvironment) -> None:
         self._env = env
         self._events = EventRecorder(client, env.host, EVENT_SOURCE)
@@ -42,6 +44,8 @@ class CorefileReloader:
         self.chains = PluginChains(config_maps.cluster_only_corefile(env.zone.domain), env)
 
     async def run(self) -> None:
+        """Load the Corefile from its ConfigMaps and reload it on every change, until cancelled."""
+
         def changed(*_: JsonObject) -> None:
             self._changed.set()
 

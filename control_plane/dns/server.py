@@ -72,6 +72,7 @@ class DnsServer:
         return f"dns://[{host}]:{port}" if ":" in host else f"dns://{host}:{port}"
 
     async def run(self) -> None:
+        """Wait for the informers to sync and the Corefile to load, and then answer DNS queries until cancelled."""
         for informer, key_of in ((self._services, meta.key), (self._slices, service_key)):
             _add_refresh_handlers(informer, key_of, self._refresh)
         async with asyncio.TaskGroup() as group:
@@ -145,6 +146,8 @@ class DnsServer:
         return any(target[:2] == self.address for target in self._addresses.resolve_endpoints(server, "UDP"))
 
     def handle_datagram(self, data: bytes, address: tuple[str, int], transport: asyncio.DatagramTransport) -> None:
+        """Start a task that answers the UDP query in `data` and sends the reply to the client's `address`."""
+
         async def answer() -> None:
             reply = await self._respond(data, address, udp=True)
             if reply and not transport.is_closing():

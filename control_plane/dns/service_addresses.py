@@ -18,6 +18,10 @@ CLUSTER_IP_INDEX: Final = "address"
 
 
 class ClusterIpResolver:
+    """Translates an upstream DNS server's address into the ready endpoints behind it, if it is a Service's cluster
+    IP.
+    """
+
     def __init__(self, services: Informer, slices: Informer) -> None:
         self._services, self._slices = services, slices
         services.add_index(CLUSTER_IP_INDEX, index_by_cluster_ip)

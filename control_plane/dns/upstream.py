@@ -30,6 +30,8 @@ HEADER_BYTES: Final = 12
 
 
 class UpstreamServer(NamedTuple):
+    """The address of a DNS server that queries are forwarded to."""
+
     host: str
     port: int
     tls_name: str = ""
@@ -67,6 +69,8 @@ class _Exchange(asyncio.DatagramProtocol):
 
 
 class UpstreamClient:
+    """Forwards DNS queries to upstream servers. Servers that failed recently are tried last."""
+
     def __init__(self, host: Host, on_response: ResponseCallback, resolve_targets: TargetResolver) -> None:
         """Create the client. `on_response` is called with every response."""
         self._clock, self._rng = host.clock, host.rng

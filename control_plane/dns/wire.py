@@ -90,6 +90,7 @@ class Question:
 
 @lru_cache(64)
 def type_name(number: int) -> str:
+    """Return the mnemonic of a DNS record type number, such as `AAAA` for 28."""
     return RdataType.to_text(number)
 
 
@@ -99,14 +100,17 @@ def is_record_type(name: str) -> bool:
 
 
 def response_code(message: bytes) -> str:
+    """Return the name of the response code, such as NXDOMAIN, of a DNS message in wire format."""
     return RCODES[message[3] & 15]
 
 
 def is_truncated(message: bytes) -> bool:
+    """Return whether a DNS message in wire format has its TC (truncated) flag set."""
     return bool(message[2] & 2)
 
 
 def answer_count(message: bytes) -> int:
+    """Return the number of answer records that the header of a wire-format DNS message declares."""
     return int.from_bytes(message[6:8], "big")
 
 
@@ -118,6 +122,7 @@ def classify_response(message: bytes) -> str:
 
 
 def try_parse_message(data: bytes) -> Message | None:
+    """Parse a DNS message in wire format, or return None if it is malformed."""
     try:
         return Message.parse(data)
     except PARSE_ERRORS:
@@ -167,6 +172,10 @@ def empty_response(question: Question, *, recursion: bool, authoritative: bool =
 def render_response(
     question: Question, found: LookupResult, zone: ClusterZone, rng: Rng, ttl_s: int, *, recursion: bool
 ) -> bytes:
+    """Encode the result of a lookup in the cluster's zone as a wire-format DNS response to `question`.
+
+    `recursion` says whether the response advertises that recursion is available.
+    """
     reply = empty_response(question, recursion=recursion)
     if found.outcome is LookupOutcome.NODATA and question.type == "SOA" and question.normalized_name == zone.domain:
         reply.answer.append(soa_record(zone, ttl_s))
@@ -227,6 +236,7 @@ def truncate_for_udp(data: bytes, question: Question) -> bytes:
 
 
 def soa_record(zone: ClusterZone, ttl_s: int) -> ResourceRecord:
+    """Build the SOA record of the cluster's DNS zone."""
     return ResourceRecord(
         _name(zone.domain), RdataType.SOA, min(ttl_s, MAX_SOA_TTL_S), _soa_data(zone.domain, zone.serial, ttl_s)
     )

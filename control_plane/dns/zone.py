@@ -24,6 +24,10 @@ DNS_SPEC_VERSION: Final = "1.1.0"
 
 
 class LookupOutcome(Enum):
+    """Whether a DNS lookup found records, found a name without such records, found no name, or was outside the
+    zone.
+    """
+
     ANSWER = "answer"
     NODATA = "no data"
     NXDOMAIN = "no such name"
@@ -32,6 +36,8 @@ class LookupOutcome(Enum):
 
 @dataclass(frozen=True)
 class LookupResult:
+    """The outcome of a lookup in the cluster's DNS zone, and the records that it found."""
+
     outcome: LookupOutcome
     records: Sequence[Record] = ()
     additional: Sequence[Record] = ()
@@ -84,6 +90,7 @@ class ClusterZone:
         return True
 
     def is_in_domain(self, name: str) -> bool:
+        """Return whether `name` is the cluster domain or a name under it."""
         return name == self.domain or name.endswith("." + self.domain)
 
     def lookup(self, name: str, kind: str) -> LookupResult:
@@ -163,6 +170,7 @@ class ClusterZone:
         return next((record for record in entry.records if record.type == "CNAME"), None) if entry else None
 
     def address_records(self, name: str) -> list[Record]:
+        """Return the A and AAAA records of a name in the cluster's zone, or an empty list if the name is unknown."""
         entry = self._entries.get(names.normalize_name(name))
         return [record for record in entry.records if record.type in ADDRESS_TYPES] if entry else []
 

@@ -15,6 +15,7 @@ from argosy.host import real_host
 
 
 async def main(config: Config) -> None:
+    """Run the ingress controller and its nginx until a termination signal arrives."""
     async with build_client(config, FIELD_MANAGER) as client:
         await run_until_signal(IngressController(config, real_host(), client, NginxProcess(config.folder)).run())
 

@@ -9,6 +9,8 @@ from argosy.daemon.flags import option
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the ingress controller."""
+
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
     folder: str = option(help="directory for nginx's configuration and certificates; its contents are deleted")
     ca: str = option("", "PEM file of the cluster CA")

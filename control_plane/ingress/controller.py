@@ -84,6 +84,9 @@ class IngressController:
         return self._ingresses, self._classes, self._services, self._slices, self._secrets
 
     async def run(self) -> None:
+        """Run nginx and keep its configuration in sync with the cluster until cancelled, while taking part in leader
+        election.
+        """
         self._nginx.remove_directory()
         self._informers.start()
         lease = LeaseConfig(LEASE_NAME, self._config.identity or f"ingress_{self._host.rng.uuid()}")

@@ -62,6 +62,7 @@ class NginxProcess:
 
     @property
     def config_file(self) -> str:
+        """The path of nginx.conf."""
         return f"{self.directory}/nginx.conf"
 
     @property
@@ -70,6 +71,7 @@ class NginxProcess:
 
     @property
     def is_running(self) -> bool:
+        """Whether the nginx process has been started and has not exited."""
         return self._process is not None and self._process.poll() is None
 
     @property
@@ -203,6 +205,7 @@ class NginxProcess:
                         os.unlink(f"{folder}/{name}")
 
     def remove_directory(self) -> None:
+        """Delete the directory that holds nginx's configuration and certificates, ignoring errors."""
         shutil.rmtree(self.directory, ignore_errors=True)
 
 

@@ -83,6 +83,8 @@ class VirtualHost:
 
 @dataclass(frozen=True)
 class RoutingTable:
+    """The virtual hosts and upstreams computed from all Ingresses, from which nginx's configuration is rendered."""
+
     servers: Mapping[str, VirtualHost]
     upstreams: Mapping[str, tuple[str, ...]]
     """The `IP:PORT` of each ready endpoint, by upstream name."""

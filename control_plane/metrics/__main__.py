@@ -23,6 +23,7 @@ from argosy.wire.http_pool import PooledHttpClient
 
 
 def main() -> int:
+    """Run the metrics server and return its exit code, which is 2 if the configuration is invalid."""
     options = flags.parse(Config, "argosy-metrics", "Argosy's metrics server.")
     logs.setup(options.log_level, options.log_file)
     process_memory.reduce_gc_frequency()

@@ -9,6 +9,8 @@ from argosy.daemon.flags import option
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the metrics server."""
+
     api_servers: tuple[str, ...] = option(help="API servers' gRPC addresses, host:port,…")
     ca: str = option("", "PEM file of the cluster CA")
     certificate: str = option(

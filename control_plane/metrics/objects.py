@@ -11,6 +11,7 @@ API_VERSION = "metrics.k8s.io/v1beta1"
 
 
 def build_node_metrics(node: JsonObject, usage: ResourceUsage) -> JsonObject:
+    """Build the metrics.k8s.io NodeMetrics object that reports a node's CPU and memory usage."""
     metadata = {"name": meta.name(node), **_common(node, usage)}
     return {
         "kind": "NodeMetrics",

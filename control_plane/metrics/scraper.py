@@ -42,6 +42,8 @@ def kubelet_address(node: JsonObject) -> str:
 
 
 class Scraper:
+    """Fetches CPU and memory samples from each kubelet's `/metrics/resource` endpoint."""
+
     def __init__(
         self, http: HttpClient, tls: ssl.SSLContext | None, clock: Clock, window: UsageWindow, timeout_s: float
     ) -> None:

@@ -20,6 +20,9 @@ log = logs.get("scheduler")
 
 
 async def serve(config: Config) -> None:
+    """Run the scheduler, and its metrics and health server if one is configured, until a termination signal
+    arrives.
+    """
     host = real_host()
     calls = ApiCallMetrics(host.clock)
     async with build_client(config, "kube-scheduler", calls) as client:
@@ -30,6 +33,7 @@ async def serve(config: Config) -> None:
 
 
 def main() -> None:
+    """Parse the flags and run the scheduler. The process exits with code 2 if the configuration is invalid."""
     config = flags.parse(Config, "scheduler", "Assign pods to nodes.")
     logs.setup(config.log_level, config.log_file)
     process_memory.reduce_gc_frequency()

@@ -9,6 +9,8 @@ from argosy.daemon.flags import option
 
 @dataclass(frozen=True)
 class Config:
+    """The command-line flags of the scheduler."""
+
     api_servers: tuple[str, ...] = option(help="gRPC addresses of the API servers, host:port or unix:PATH")
     identity: str = option("", "name in the leader election, unique among the replicas (default: a random one)")
     scheduler_name: str = option("default-scheduler", "schedule the pods that have this spec.schedulerName")

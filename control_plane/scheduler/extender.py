@@ -116,6 +116,7 @@ class Extender:
         return await self._post(self.settings.preempt_verb, payload, read)
 
     async def bind(self, info: PodInfo, node_name: str) -> None:
+        """Ask the scheduler extender to bind the pod to the node."""
         pod = {"PodName": meta.name(info.pod), "PodNamespace": info.namespace, "PodUID": info.uid}
         await self._post(self.settings.bind_verb, {**pod, "Node": node_name}, _result)
 

@@ -95,6 +95,7 @@ class ExtenderChain:
         return found
 
     def has_binder_for(self, info: PodInfo) -> bool:
+        """Return whether a scheduler extender, and not the scheduler itself, binds this pod."""
         return self._binder is not None and self._binder.is_interested(info)
 
     async def bind(self, info: PodInfo, node_name: str) -> None:

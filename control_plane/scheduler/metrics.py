@@ -16,6 +16,8 @@ MAX_ATTEMPTS_LABEL: Final = 15
 
 
 class SchedulerMetrics:
+    """The scheduler's Prometheus metrics for scheduling attempts, latencies and pending pods."""
+
     def __init__(self, queue: SchedulingQueue) -> None:
         self._queue = queue
         self.algorithm_duration = Histogram(ATTEMPT_BUCKETS_S)
@@ -33,6 +35,7 @@ class SchedulerMetrics:
         )
 
     def metric_families(self) -> Iterator[MetricLines]:
+        """Yield each of the scheduler's metric families in the Prometheus text format."""
         attempts, labels = self.attempt_duration.counts(), self.attempt_duration.labels
         yield render_family(
             "counter", "scheduler_schedule_attempts_total", "Attempts to schedule pods", attempts, labels

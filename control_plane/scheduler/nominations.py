@@ -34,6 +34,7 @@ class Nominations:
         return uid in self._nominated
 
     def put(self, info: PodInfo, node_name: str) -> None:
+        """Record that the pod is nominated to run on the node, replacing any earlier nomination of the pod."""
         self.drop(info.uid, new_node=node_name)
         self._nominated[info.uid] = (info, node_name)
 

@@ -131,6 +131,7 @@ def _helpful(fit_failure: FitFailure, snapshot: Snapshot) -> RowMask:
 
 
 def can_preemption_help(node_name: str, fit_failure: FitFailure, snapshot: Snapshot) -> bool:
+    """Return whether the node rejected the pod for a reason that evicting other pods might resolve."""
     row = snapshot.rows.get(node_name)
     return row is not None and bool(_helpful(fit_failure, snapshot)[row])
 

@@ -181,6 +181,7 @@ class SchedulingQueue:
             self.put(info)
 
     def remove(self, key: str) -> None:
+        """Remove the pod with this key from the scheduling queue, whatever state it is in."""
         for place in (self._in_active, self._in_backoff, self._unschedulable, self._in_flight, self._gated):
             place.pop(key, None)
 

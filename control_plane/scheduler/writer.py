@@ -36,6 +36,7 @@ A change of nomination is never dropped, because no later attempt would repeat i
 
 
 def build_binding(info: PodInfo, node_name: str) -> JsonObject:
+    """Build the Binding object that assigns the pod to the node."""
     return {
         "apiVersion": "v1",
         "kind": "Binding",
@@ -164,6 +165,9 @@ class SchedulerWriter:
             self._event(info, info, "Normal", "Scheduled", f"Successfully assigned {info.key} to {node_name}")
 
     def report_waiting_for_devices(self, info: PodInfo, node_name: str) -> None:
+        """Record an Event which says that the pod is waiting for the binding conditions of its devices on the
+        node.
+        """
         message = f"waiting for binding conditions for device on node {node_name}"
         self._event(info, info, "Normal", "BindingConditionsPending", message)
 

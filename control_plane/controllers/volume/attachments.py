@@ -39,10 +39,14 @@ def pv_unique_name(volume: JsonObject) -> str:
 
 
 def driver_from_unique_name(unique_volume_name: str) -> str:
+    """Return the CSI driver's name from a unique volume name, which has the form
+    `kubernetes.io/csi/DRIVER^HANDLE`.
+    """
     return unique_volume_name.removeprefix(f"{storage.CSI_PLUGIN}/").partition("^")[0]
 
 
 def attachment_name(unique_volume_name: str, node: str) -> str:
+    """Return the name of the VolumeAttachment that attaches this CSI volume to the node."""
     return storage.attachment_name(
         driver_from_unique_name(unique_volume_name), unique_volume_name.partition("^")[2], node
     )
@@ -88,6 +92,8 @@ def _by_handle(volume: JsonObject) -> tuple[str, ...]:
 
 
 class AttachmentIndex:
+    """Looks up in the informer caches which CSI volumes each node needs and which VolumeAttachments it has."""
+
     def __init__(
         self, *, pods: Informer, claims: Informer, volumes: Informer, drivers: Informer, attachments: Informer
     ) -> None:
@@ -127,6 +133,7 @@ class AttachmentIndex:
                 yield unique_volume_name, volume
 
     def is_attachable(self, unique_volume_name: str) -> bool:
+        """Return whether the volume's CSI driver requires a VolumeAttachment before the volume can be mounted."""
         return storage.needs_attachment(self._drivers.get(driver_from_unique_name(unique_volume_name)))
 
     def is_needed_by(self, node: JsonObject, unique_volume_name: str) -> bool:
@@ -157,6 +164,7 @@ class AttachmentIndex:
         }
 
     def nodes_using_pvc(self, key: str) -> set[str]:
+        """Return the names of the nodes that run a pod which uses the PVC with this key."""
         return {node for pod in self._pods.by_index(CLAIM_INDEX, key) for node in index_pvc_pods_by_node(pod)}
 
     def nodes_of_volume(self, volume: JsonObject) -> set[str]:
@@ -165,9 +173,11 @@ class AttachmentIndex:
         return {*self.nodes_using_pvc(storage.bound_pvc_key(volume)), *having}
 
     def nodes_of_driver(self, name: str) -> set[str]:
+        """Return the names of the nodes that are associated with any PV of the named CSI driver."""
         return {
             node for volume in self._volumes.by_index(DRIVER_INDEX, name) for node in self.nodes_of_volume(volume)
         }
 
     def nodes_with_pvcs(self) -> list[str]:
+        """Return the names of the nodes that run a pod which uses a PVC."""
         return self._pods.index_values(ON_NODE_INDEX)

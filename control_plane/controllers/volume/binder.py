@@ -72,6 +72,7 @@ class VolumeBinder(Controller):
         self._classes.add_handler(added=self._class_changed, updated=lambda _old, new: self._class_changed(new))
 
     def metrics(self) -> Iterator[MetricLines]:
+        """Yield the Prometheus metric families that count bound and unbound PVs and PVCs."""
         return binder_metrics.metric_families(
             self.informer(PERSISTENT_VOLUME_CLAIMS).list(), self.informer(PERSISTENT_VOLUMES).list()
         )
@@ -117,6 +118,7 @@ class VolumeBinder(Controller):
             self._claim_changed(claim)
 
     async def reconcile(self, key: str) -> float | None:
+        """Sync the PV or PVC that `key` names: try to bind an unbound PVC, or check an existing binding."""
         if key.startswith(PV_KEY_PREFIX):
             volume = self._volumes.get(key.removeprefix(PV_KEY_PREFIX))
             if volume is not None:

@@ -23,6 +23,7 @@ def _plugin(volume: JsonObject) -> str:
 
 
 def metric_families(claims: Sequence[JsonObject], volumes: Sequence[JsonObject]) -> Iterator[MetricLines]:
+    """Yield Prometheus gauges that count the PVs and PVCs, both bound and unbound."""
     sorts = Counter((_plugin(volume), storage.volume_mode(volume)) for volume in volumes)
     yield render_family(
         "gauge", "pv_collector_total_pv_count", "Persistent volumes", sorts, ("plugin_name", "volume_mode")

@@ -14,6 +14,7 @@ from argosy.objects.types import JsonObject
 
 
 def build_ephemeral_pvc(pod: JsonObject, volume: JsonObject) -> JsonObject:
+    """Build the PVC for a pod's generic ephemeral volume from its `volumeClaimTemplate`. The pod owns the PVC."""
     template = volume["ephemeral"].get("volumeClaimTemplate") or {}
     metadata: JsonObject = {
         "name": storage.ephemeral_pvc_name(pod, volume),
@@ -32,6 +33,8 @@ def build_ephemeral_pvc(pod: JsonObject, volume: JsonObject) -> JsonObject:
 
 
 class EphemeralVolumeController(Controller):
+    """The controller that creates a PVC for each generic ephemeral volume of a pod."""
+
     name = "ephemeral-volume-controller"
     event_source = "ephemeral_volume"
     watches = (PODS, PERSISTENT_VOLUME_CLAIMS)
@@ -54,6 +57,7 @@ class EphemeralVolumeController(Controller):
             self._pod_added(pod)
 
     async def reconcile(self, key: str) -> float | None:
+        """Create any missing PVCs for the pod's generic ephemeral volumes."""
         pod = self.informer(PODS).get(key)
         if pod is None or meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed"):
             return None

@@ -13,6 +13,10 @@ from argosy.objects.types import JsonObject
 
 
 class VolumeExpander(Controller):
+    """The controller that reports in an Event that a PVC is waiting for an external resizer. It resizes nothing
+    itself.
+    """
+
     name = "persistentvolume-expander-controller"
     event_source = "volume_expand"
     watches = (PERSISTENT_VOLUME_CLAIMS,)
@@ -31,6 +35,7 @@ class VolumeExpander(Controller):
             self._added(new)
 
     async def reconcile(self, key: str) -> float | None:
+        """Record an ExternalExpanding event on the PVC if it needs to be expanded."""
         claim = self.informer(PERSISTENT_VOLUME_CLAIMS).get(key)
         if claim is not None and storage.needs_expansion(claim):
             about = {**claim, "apiVersion": "v1", "kind": "PersistentVolumeClaim"}

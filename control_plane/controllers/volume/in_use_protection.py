@@ -79,6 +79,8 @@ class _Protection(Controller):
 
 
 class PvcProtectionController(_Protection):
+    """The controller that keeps a finalizer on each PVC, so that it cannot be deleted while a pod uses it."""
+
     name = "persistentvolumeclaim-protection-controller"
     watches = (PERSISTENT_VOLUME_CLAIMS, PODS)
     writes = (PERSISTENT_VOLUME_CLAIMS,)
@@ -127,6 +129,8 @@ class PvcProtectionController(_Protection):
 
 
 class PvProtectionController(_Protection):
+    """The controller that keeps a finalizer on each PV, so that it cannot be deleted while it is bound."""
+
     name = "persistentvolume-protection-controller"
     watches = (PERSISTENT_VOLUMES,)
     writes = (PERSISTENT_VOLUMES,)
@@ -142,6 +146,10 @@ class PvProtectionController(_Protection):
 
 
 class AttributesClassProtectionController(_Protection):
+    """The controller that keeps a finalizer on each VolumeAttributesClass, so that it cannot be deleted while in
+    use.
+    """
+
     name = "volumeattributesclass-protection-controller"
     watches = (VOLUME_ATTRIBUTES_CLASSES, PERSISTENT_VOLUME_CLAIMS, PERSISTENT_VOLUMES)
     writes = (VOLUME_ATTRIBUTES_CLASSES,)

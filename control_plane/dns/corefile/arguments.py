@@ -38,6 +38,9 @@ def unsupported_error(item: Directive, supported: str) -> CorefileError:
 
 
 def parse_zones(item: Directive, words: Sequence[str], default: Zones = ALL_ZONES) -> Zones:
+    """Parse the arguments `words` of the Corefile directive `item` as DNS zones, or return `default` if there are
+    none.
+    """
     return tuple(zone for word in words for zone in _zones(item, word)) or default
 
 
@@ -57,12 +60,18 @@ def _zones(item: Directive, word: str) -> list[str]:
 
 
 def parse_number(item: Directive, word: str, minimum: int = 0, maximum: int = MAX_TTL_S) -> int:
+    """Parse `word`, an argument of the directive `item`, as an integer in a range. Raises CorefileError if it is not
+    one.
+    """
     if not (word.isascii() and word.isdigit() and len(word) < 12 and minimum <= int(word) <= maximum):
         raise item.error(f"{word} is not a number from {minimum} to {maximum}")
     return int(word)
 
 
 def parse_duration_s(item: Directive, word: str) -> float:
+    """Parse `word`, an argument of the directive `item`, as a Go duration in seconds. Raises CorefileError if it is
+    invalid.
+    """
     try:
         found = durations.parse_go_duration(word)
     except ValueError:
@@ -73,6 +82,7 @@ def parse_duration_s(item: Directive, word: str) -> float:
 
 
 def parse_rcode(item: Directive, word: str) -> int:
+    """Parse `word`, an argument of the directive `item`, as a DNS response code given by name or number."""
     if word.upper() in RCODES:
         return RCODES.index(word.upper())
     if not word.isdigit():
@@ -81,6 +91,9 @@ def parse_rcode(item: Directive, word: str) -> int:
 
 
 def parse_regex(item: Directive, word: str) -> Pattern:
+    """Compile `word`, an argument of the directive `item`, as a regular expression. Raises CorefileError if it is
+    invalid.
+    """
     try:
         return compile_pattern(word)
     except PatternError:

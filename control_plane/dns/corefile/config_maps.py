@@ -43,6 +43,7 @@ _CLUSTER_ONLY: Final = ".:53 {\n kubernetes DOMAIN in-addr.arpa ip6.arpa {\n pod
 
 
 def default_config_map(domain: str) -> JsonObject:
+    """Build the ConfigMap that holds the default Corefile for the cluster domain `domain`."""
     metadata = {"name": MAIN_CONFIG_MAP, "namespace": NAMESPACE}
     data = {"Corefile": _DEFAULT.replace("DOMAIN", domain)}
     return {"apiVersion": "v1", "kind": "ConfigMap", "metadata": metadata, "data": data}

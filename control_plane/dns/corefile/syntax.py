@@ -44,17 +44,21 @@ class Directive:
 
     @property
     def name(self) -> str:
+        """The directive's first word, which names a plugin or an option."""
         return self.tokens[0]
 
     @property
     def arguments(self) -> tuple[str, ...]:
+        """The words that follow the directive's name."""
         return self.tokens[1:]
 
     @property
     def options(self) -> tuple[Directive, ...]:
+        """The directives nested in this directive's braces, if any."""
         return self.block or ()
 
     def error(self, message: str) -> CorefileError:
+        """Build a CorefileError whose message starts with this directive's location and name."""
         return CorefileError(f"{self.location}: {self.name}: {message}")
 
 

@@ -49,6 +49,8 @@ class _Store:
 
 
 class CachePlugin:
+    """The Corefile's `cache` plugin, which caches successful and negative DNS responses."""
+
     def __init__(self, setup: PluginSetup) -> None:
         self._env, self._next_handler = setup.env, setup.next_handler
         item = setup.single_directive()

@@ -24,6 +24,8 @@ In a CoreDNS pod that file has nothing useful to clients, and the host machine's
 
 
 class HostsPlugin:
+    """The Corefile's `hosts` plugin, which answers queries from entries in the format of /etc/hosts."""
+
     def __init__(self, setup: PluginSetup) -> None:
         self._next_handler = setup.next_handler
         item = setup.single_directive()

@@ -15,6 +15,8 @@ _UNKNOWN: Final = LookupResult(LookupOutcome.NXDOMAIN)
 
 
 class KubernetesPlugin:
+    """The Corefile's `kubernetes` plugin, which answers queries for the names of Services and pods."""
+
     def __init__(self, setup: PluginSetup) -> None:
         self._env, self._next_handler = setup.env, setup.next_handler
         item, domain = setup.single_directive(), setup.env.zone.domain

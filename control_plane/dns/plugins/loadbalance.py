@@ -10,6 +10,9 @@ from argosy.control_plane.dns.plugins.base import Handler, PluginSetup
 
 
 def build_loadbalance_handler(setup: PluginSetup) -> Handler:
+    """Build the handler for the Corefile's `loadbalance` plugin, which randomly rotates a response's A and AAAA
+    records.
+    """
     item = setup.single_directive()
     if item.arguments not in ((), ("round_robin",)) or item.options:
         raise item.error("only `round_robin` is supported")

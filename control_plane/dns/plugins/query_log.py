@@ -34,6 +34,8 @@ class _Rule:
 
 
 class QueryLogPlugin:
+    """The Corefile's `log` plugin, which logs DNS queries and their responses."""
+
     def __init__(self, setup: PluginSetup) -> None:
         self._clock, self._next_handler = setup.env.host.clock, setup.next_handler
         self._rules = [_rule(item) for item in setup.directives]

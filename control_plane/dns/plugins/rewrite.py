@@ -47,6 +47,8 @@ RewriteRule = Callable[[_RewrittenQuery], bool]
 
 
 class RewritePlugin:
+    """The Corefile's `rewrite` plugin, which changes a query's name or type before later plugins see it."""
+
     def __init__(self, setup: PluginSetup) -> None:
         self._next_handler = setup.next_handler
         self._rules = [_rule(item) for item in setup.directives]

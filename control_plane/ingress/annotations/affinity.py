@@ -25,6 +25,8 @@ _SECONDS: Final = re.compile(r"0|-?[1-9][0-9]{0,9}")
 
 @dataclass(frozen=True)
 class AffinityCookie:
+    """The settings of the cookie that keeps a client's requests on the same pod (session affinity)."""
+
     name: str = "INGRESSCOOKIE"
     path: str = ""
     """The cookie's path. If empty, it is derived from the route's path."""
@@ -49,6 +51,7 @@ class SessionAffinity:
 
 
 def parse_affinity(reader: AnnotationReader) -> AffinityCookie | None:
+    """Parse an Ingress's cookie affinity annotations, or return None if affinity is off or of an unsupported type."""
     kind = reader.get_str("affinity")
     if not kind:
         return None

@@ -16,6 +16,8 @@ _PAGE: Final = re.compile(r"https?://[\w.-]+(:[0-9]{1,5})?(/[\w.-]+)*/?|(/[\w.-]
 
 @dataclass(frozen=True)
 class ClientCertAuth:
+    """The settings for verifying the TLS client certificates of requests to an Ingress host."""
+
     directives: tuple[str, ...]
     """The nginx directives for the host's server block."""
     subject_pattern: str = ""

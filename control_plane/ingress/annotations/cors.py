@@ -28,6 +28,8 @@ _EXPOSED: Final = re.compile(r"[A-Za-z0-9_, *-]*")
 
 @dataclass(frozen=True)
 class CorsPolicy:
+    """The allowed origins and the CORS response headers that an Ingress's annotations configure."""
+
     origins: tuple[str, ...]
     """The allowed origins. Empty means any origin."""
     headers: tuple[tuple[str, str], ...]
@@ -40,6 +42,7 @@ class CorsPolicy:
 
 
 def parse_cors(reader: AnnotationReader) -> CorsPolicy | None:
+    """Parse an Ingress's CORS annotations, or return None if `enable-cors` is off."""
     if not reader.get_bool("enable-cors"):
         return None
     origins = [part.strip() for part in reader.get_str("cors-allow-origin", "*").split(",") if part.strip()]

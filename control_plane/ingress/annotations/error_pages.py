@@ -17,6 +17,8 @@ CLIENT_CLOSED_STATUS: Final = 499
 
 @dataclass(frozen=True)
 class ErrorPages:
+    """The Service that serves an Ingress's custom error pages, and the HTTP status codes that it handles."""
+
     service: str
     codes: tuple[int, ...]
 
@@ -31,6 +33,9 @@ class ResolvedErrorPages:
 
 
 def parse_error_pages(reader: AnnotationReader) -> ErrorPages | None:
+    """Parse an Ingress's `default-backend` and `custom-http-errors` annotations, or return None without a default
+    backend.
+    """
     codes = reader.get_matching("custom-http-errors", "", _CODES, "list of codes from 400 to 599")
     service = reader.get_matching("default-backend", "", _SERVICE, "Service name")
     if not service:

@@ -32,6 +32,10 @@ MAX_ESCAPED_CHARS: Final = 40
 
 @dataclass(frozen=True)
 class ExternalAuth:
+    """The settings for asking an external HTTP server to authorize each request, from an Ingress's `auth-url`
+    annotation.
+    """
+
     scheme: str
     host: str
     """The auth server's host. If empty, the request's own host is used."""
@@ -47,6 +51,7 @@ class ExternalAuth:
 
 
 def parse_external_auth(reader: AnnotationReader) -> ExternalAuth | None:
+    """Parse an Ingress's external authentication annotations, or return None if `auth-url` is unset or invalid."""
     url = reader.get_str("auth-url")
     if not url:
         return None

@@ -40,6 +40,8 @@ _PROTOCOLS: Final = re.compile(r"TLSv1\.[23](\s+TLSv1\.[23])*")
 
 @dataclass(frozen=True)
 class ProxySettings:
+    """How nginx proxies an Ingress's requests to its pods: the protocol, nginx directives and load balancing key."""
+
     scheme: str = "http"
     directives: tuple[str, ...] = ()
     """The nginx directives for the route."""
@@ -68,6 +70,9 @@ class ProxySettings:
 
 
 def parse_proxy_settings(reader: AnnotationReader) -> ProxySettings:
+    """Parse the annotations that control how nginx proxies to an Ingress's pods, such as protocol, buffering and
+    TLS.
+    """
     protocol = reader.get_str("backend-protocol", "HTTP").upper()
     if protocol not in SCHEME_BY_PROTOCOL:
         reader.reject("backend-protocol", f"{protocol!r} is not supported, only {', '.join(SCHEME_BY_PROTOCOL)}")

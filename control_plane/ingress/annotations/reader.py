@@ -53,6 +53,7 @@ class AnnotationReader:
         self.rejections.setdefault(ANNOTATION_PREFIX + name, what)
 
     def has_annotation(self, name: str) -> bool:
+        """Return whether the Ingress has the annotation `name`, which is given without the ingress-nginx prefix."""
         return ANNOTATION_PREFIX + name in self.annotations
 
     def get_str(self, name: str, default: str = "") -> str:
@@ -60,12 +61,18 @@ class AnnotationReader:
         return self.annotations.get(ANNOTATION_PREFIX + name, "").strip() or default
 
     def get_bool(self, name: str, default: bool = False) -> bool:
+        """Return an annotation as a boolean, or `default` if it is unset or invalid. An invalid value adds a
+        warning.
+        """
         text = self.get_str(name)
         if text and text not in BOOLEAN_VALUES:
             self.warn(name, f"{text!r} is neither true nor false")
         return BOOLEAN_VALUES.get(text, default)
 
     def get_int(self, name: str, default: int, minimum: int = 0, maximum: int = MAX_NUMERIC_VALUE) -> int:
+        """Return an annotation as an integer in a range, or `default` if it is unset or invalid. An invalid value
+        adds a warning.
+        """
         text = self.get_str(name)
         if not text:
             return default
@@ -75,6 +82,9 @@ class AnnotationReader:
         return int(text)
 
     def get_enum(self, name: str, default: str, choices: Collection[str]) -> str:
+        """Return an annotation that must be one of `choices`, or `default` if it is unset or invalid. An invalid
+        value adds a warning.
+        """
         text = self.get_str(name)
         if text and text not in choices:
             self.warn(name, f"{text!r} is not one of {', '.join(choices)}")

@@ -12,6 +12,10 @@ from typing import Final
 
 
 class SupportLevel(enum.Enum):
+    """How the controller treats an ingress-nginx annotation: it supports it, ignores it, or refuses to serve the
+    Ingress or host.
+    """
+
     SUPPORTED = "supported"
     IGNORED = "ignored, with an event"
     REJECTED = "the Ingress returns 503"

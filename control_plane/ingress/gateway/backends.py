@@ -19,6 +19,8 @@ _TLS_ONLY: Final = ("kubernetes.io/wss", "https", "wss")
 
 @dataclass
 class BackendTlsPolicy:
+    """A BackendTLSPolicy object, with its resolved CA certificates and any problems to report in its status."""
+
     obj: JsonObject
     ca_path: str = ""
     """The path of the PEM file with the trusted CA certificates."""
@@ -29,11 +31,14 @@ class BackendTlsPolicy:
 
     @property
     def hostname(self) -> str:
+        """The hostname that the backend's certificate is validated against."""
         return str(meta.spec(self.obj)["validation"]["hostname"])
 
 
 @dataclass(frozen=True)
 class Backend:
+    """A Service port that a Gateway API route sends traffic to, with its ready endpoints and protocol settings."""
+
     name: str
     """A name built from the namespace, Service and port."""
     addresses: tuple[str, ...]

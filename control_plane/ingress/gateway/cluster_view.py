@@ -100,16 +100,24 @@ class InformerClusterView:
         self._requested, self.file_contents = set(), {}
 
     def list_objects(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
+        """Return the cached Gateway API objects of a kind, in one namespace or, by default, in all."""
         return self.gateway_informers[kind].list(namespace)
 
     def get(self, kind: str, key: str) -> JsonObject | None:
+        """Return a cached object by kind and key, or None, and remember that the Gateway configuration depends on
+        it.
+        """
         self._requested.add((kind, key))
         return self._others[kind].get(key)
 
     def get_endpoint_slices(self, service: str) -> Sequence[JsonObject]:
+        """Return the EndpointSlices of the Service with the key `namespace/name`."""
         return self._slices.by_index(SERVICE_INDEX, service)
 
     def get_file_path(self, kind: str, content: bytes) -> str:
+        """Request a file with this content for nginx to read, and return its path, or "" if it has not been written
+        yet.
+        """
         want = SecretFile(kind, "", hashlib.sha256(content).hexdigest())
         self.file_contents[want] = content
         return self.file_paths.get(want, "")

@@ -77,6 +77,7 @@ class GatewayController:
             informer.add_handler(updated=lambda _old, new: self._queue_status(new), deleted=self._forget)
 
     async def wait_synced(self) -> None:
+        """Wait until the informers for the Gateway API have synced."""
         await self._watched.wait_synced()
 
     def _changed(self) -> None:

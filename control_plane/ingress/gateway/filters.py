@@ -24,6 +24,8 @@ _RESERVED_RESPONSE_HEADERS: Final = (*_FRAMING, "date", "server")
 
 
 class HeaderChange(NamedTuple):
+    """The change that a route's filters make to one HTTP header: its new values, and whether the old ones stay."""
+
     name: str
     keeps_existing: bool
     """Whether the header's existing values are kept, ahead of `values`."""
@@ -31,6 +33,8 @@ class HeaderChange(NamedTuple):
 
 
 class RequestMirror(NamedTuple):
+    """A backend that receives copies of a fraction of a route's requests."""
+
     backend: Backend
     fraction: float
     """The fraction of requests to mirror, up to 1."""
@@ -38,6 +42,8 @@ class RequestMirror(NamedTuple):
 
 @dataclass
 class RouteFilters:
+    """The parsed filters of a Gateway API route: header changes, redirect, path rewrite, CORS and mirroring."""
+
     request_headers: dict[str, HeaderChange] = field(default_factory=dict)
     response_headers: dict[str, HeaderChange] = field(default_factory=dict)
     """The header changes. Both dicts are keyed by lowercase header name."""

@@ -28,6 +28,8 @@ INSECURE_FALLBACK_MODE: Final = "AllowInsecureFallback"
 
 @dataclass
 class Listener:
+    """A listener of a Gateway or ListenerSet, with its resolved certificates, attached routes and any problems."""
+
     owner: JsonObject
     """The Gateway or ListenerSet that defines the listener."""
     spec: JsonObject
@@ -59,10 +61,12 @@ class Listener:
 
     @property
     def hostname(self) -> str:
+        """The hostname that the listener matches, or "" if it matches all."""
         return str(self.spec.get("hostname") or "")
 
     @property
     def terminates_tls(self) -> bool:
+        """Whether the listener decrypts TLS itself, because its protocol is HTTPS or its TLS mode is Terminate."""
         return self.protocol == "HTTPS" or (self.spec.get("tls") or {}).get("mode") == "Terminate"
 
     @property

@@ -36,6 +36,10 @@ class RegexTest(NamedTuple):
 
 @dataclass(frozen=True)
 class RouteMatch:
+    """One match of a Gateway API route rule, compiled to regular expression tests on the request, with its
+    precedence.
+    """
+
     tests: tuple[RegexTest, ...]
     """The tests, all of which must pass."""
     rank: tuple[int, ...]

@@ -35,6 +35,10 @@ class DataPlaneInfo:
 
 @dataclass
 class ListenerSet:
+    """A ListenerSet object, which adds listeners to a Gateway, with its parsed listeners and any reason for rejecting
+    it.
+    """
+
     obj: JsonObject
     listeners: list[Listener] = field(default_factory=list)
     rejection: Problem | None = None
@@ -42,6 +46,8 @@ class ListenerSet:
 
 @dataclass
 class Gateway:
+    """A Gateway object that this controller manages, with its parsed listeners, address and any problems."""
+
     obj: JsonObject
     own_listeners: list[Listener]
     listener_sets: list[ListenerSet] = field(default_factory=list)
@@ -58,11 +64,16 @@ class Gateway:
 
     @property
     def listeners(self) -> list[Listener]:
+        """The Gateway's own listeners, followed by those of its ListenerSets."""
         return [*self.own_listeners, *(listener for each in self.listener_sets for listener in each.listeners)]
 
 
 @dataclass(frozen=True)
 class GatewayPlan:
+    """The resolved GatewayClasses, Gateways, routes and policies from which nginx's configuration and the statuses
+    are built.
+    """
+
     classes: Sequence[tuple[JsonObject, Problem | None]] = ()
     gateways: Sequence[Gateway] = ()
     routes: Sequence[Route] = ()

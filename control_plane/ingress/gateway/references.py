@@ -38,6 +38,7 @@ def age_sort_key(obj: JsonObject) -> tuple[str, str]:
 
 
 def format_object_name(obj: JsonObject) -> str:
+    """Return the object's kind and key for use in messages, such as `HTTPRoute default/web`."""
     return f"{obj['kind']} {meta.key(obj)}"
 
 

@@ -39,6 +39,8 @@ class WeightedTarget:
 
 @dataclass
 class RouteRule:
+    """A parsed rule of a Gateway API route: the requests that it matches and the weighted targets that serve them."""
+
     matches: list[RouteMatch] = field(default_factory=list)
     targets: list[WeightedTarget] = field(default_factory=lambda: [WeightedTarget()])
     timeout_s: float | None = None
@@ -47,6 +49,10 @@ class RouteRule:
 
 @dataclass
 class Route:
+    """A Gateway API route object, such as an HTTPRoute, with its parsed rules and any problems to report in its
+    status.
+    """
+
     obj: JsonObject
     rules: list[RouteRule] = field(default_factory=list)
     unresolved_ref: Problem | None = None
@@ -73,6 +79,7 @@ class Route:
 
 
 def parse_route(obj: JsonObject, backends: BackendResolver) -> Route:
+    """Parse a Gateway API route and resolve its backends. Unsupported rules are listed in `dropped_rule_reasons`."""
     route = Route(obj)
     reader = _Reader(route, backends)
     for number, spec in enumerate(meta.spec(obj).get("rules") or ()):

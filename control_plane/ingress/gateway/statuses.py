@@ -39,12 +39,15 @@ _TIMEOUTS: Final = (
 
 
 class DesiredStatus(NamedTuple):
+    """A Gateway API object and the status that this controller wants it to have."""
+
     obj: JsonObject
     status: JsonObject
     """The desired status. Its conditions lack time and generation, and SHARED lists hold only our entries."""
 
 
 def compute_statuses(plan: GatewayPlan, machine: DataPlaneInfo) -> Iterator[DesiredStatus]:
+    """Yield the desired status of each GatewayClass, Gateway, ListenerSet, route and BackendTLSPolicy in the plan."""
     features = [
         {"name": name}
         for name in sorted((*SUPPORTED_FEATURES, *(STREAM_FEATURES if machine.has_stream_module else ())))

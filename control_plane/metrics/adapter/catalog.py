@@ -28,6 +28,8 @@ class MetricSource:
 
 @dataclass(frozen=True)
 class MetricCatalog:
+    """The custom and external metrics that are available, each with its source in Prometheus."""
+
     custom: Mapping[tuple[str, str], MetricSource] = field(default_factory=dict)
     """The sources of custom metrics, by (resource, metric)."""
     external: Mapping[str, MetricSource] = field(default_factory=dict)

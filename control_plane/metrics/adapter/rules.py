@@ -33,6 +33,10 @@ class RuleError(ValueError):
 
 @dataclass(frozen=True, eq=False)
 class Rule:
+    """A prometheus-adapter rule, which says how to name and query a set of Prometheus series as Kubernetes
+    metrics.
+    """
+
     series_query: str
     """The Prometheus selector for the series that this rule applies to."""
     include_patterns: tuple[re.Pattern[str], ...]
@@ -51,6 +55,7 @@ class Rule:
     namespaced: bool = True
 
     def accepts_series(self, series: str) -> bool:
+        """Return whether a Prometheus series name passes the rule's `seriesFilters`."""
         return all(pattern.search(series) for pattern in self.include_patterns) and not any(
             pattern.search(series) for pattern in self.exclude_patterns
         )
@@ -93,6 +98,8 @@ class Rule:
 
 @dataclass(frozen=True)
 class AdapterRules:
+    """The parsed prometheus-adapter configuration: the rules for custom metrics and those for external metrics."""
+
     custom: tuple[Rule, ...] = ()
     external: tuple[Rule, ...] = ()
     ignored_settings_warning: str = ""

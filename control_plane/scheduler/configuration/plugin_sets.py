@@ -97,6 +97,7 @@ def _check(findings: ValidationReport, path: FieldPath, point: str, listed: Json
 
 
 def unknown_plugin_message(name: str) -> str:
+    """Return the error message for an unknown scheduler plugin, suggesting a similar name if there is one."""
     hint = suggest_name(name, list(PLUGINS)) or (
         "; a plugin that is compiled into another scheduler runs only in that scheduler"
     )

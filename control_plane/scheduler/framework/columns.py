@@ -54,6 +54,7 @@ class ColumnTable:
         return self._arrays.get(key)
 
     def drop_column(self, key: Hashable) -> None:
+        """Delete the array of per-node values that is stored under `key`, if there is one."""
         self._arrays.pop(key, None)
         self._fills.pop(key, None)
 

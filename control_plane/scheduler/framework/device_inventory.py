@@ -157,9 +157,15 @@ class DeviceInventory:
     # Claims
 
     def get_claim(self, key: str) -> JsonObject | None:
+        """Return a ResourceClaim by key, preferring a version that the scheduler wrote to the one in the informer
+        cache.
+        """
         return self._written.get(key) or (self._claims.get(key) if self._claims is not None else None)
 
     def claims_owned_by(self, uid: str) -> list[JsonObject]:
+        """Return the ResourceClaims owned by the object with this UID, preferring versions that the scheduler
+        wrote.
+        """
         listed = self._claims.by_owner(uid) if self._claims is not None else ()
         return [self._written.get(meta.key(claim), claim) for claim in listed]
 
@@ -190,6 +196,7 @@ class DeviceInventory:
             self._claim_changed(key)
 
     async def wait_for_claim_change(self) -> None:
+        """Wait until any ResourceClaim changes."""
         event = asyncio.Event()
         self._waiters[event] = None
         try:

@@ -34,10 +34,12 @@ class PodSelectorIndex(Generic[T]):
         self._others: dict[T, PodGroup] = {}
 
     def add(self, item: T, group: PodGroup) -> None:
+        """Index `item` so that it is found for the pods that `group` selects."""
         for place in self._places(group):
             place[item] = group
 
     def remove(self, item: T, group: PodGroup) -> None:
+        """Remove `item` from the index. `group` must be the pod selector that it was added with."""
         pairs = self._pairs(group)
         if pairs is None:
             self._others.pop(item, None)

@@ -28,6 +28,7 @@ class PodInfo:
 
     @staticmethod
     def from_pod(pod: JsonObject) -> PodInfo:
+        """Wrap a Pod object, whose scheduling-related fields are then parsed on demand."""
         return PodInfo(pod, meta.key(pod), meta.uid(pod))
 
     @property
@@ -40,6 +41,7 @@ class PodInfo:
 
     @property
     def node_name(self) -> str:
+        """The pod's `spec.nodeName`, or "" if it is unset."""
         return str(self.spec.get("nodeName") or "")
 
     @property
@@ -70,6 +72,7 @@ class PodInfo:
 
     @cached_property
     def requests(self) -> resources.ResourceAmounts:
+        """The pod's total resource requests, by resource name."""
         return resources.pod_requests(self.pod)
 
     @cached_property
@@ -83,10 +86,12 @@ class PodInfo:
 
     @cached_property
     def pvc_keys(self) -> list[str]:
+        """The `namespace/name` keys of the PVCs that the pod uses."""
         return storage.pod_pvc_keys(self.pod)
 
     @cached_property
     def affinity_terms(self) -> AffinityTerms:
+        """The pod's parsed pod affinity and anti-affinity terms, which are empty if a selector is invalid."""
         try:
             return pod_affinity.parse_terms(self.pod)
         except SelectorError:
@@ -94,6 +99,7 @@ class PodInfo:
 
     @cached_property
     def spread_constraints(self) -> tuple[SpreadConstraint, ...]:
+        """The pod's parsed topology spread constraints, which are empty if a selector is invalid."""
         try:
             return topology_spread.parse_constraints(self.pod)
         except SelectorError:

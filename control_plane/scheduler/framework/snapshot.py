@@ -98,6 +98,7 @@ class Snapshot:
         return self.columns.bool_column("unschedulable")
 
     def allocatable(self, resource: str) -> IntArray:
+        """Return an array with each node's allocatable amount of the resource."""
         return self.columns.int_column(("allocatable", resource))
 
     def requested_column(self, resource: str) -> IntArray:
@@ -112,6 +113,7 @@ class Snapshot:
 
     @property
     def pod_counts(self) -> IntArray:
+        """An array with the number of pods on each node."""
         return self.columns.int_column("pods")
 
     def rows_with_taint(self, taint: Taint) -> RowMask:
@@ -230,11 +232,13 @@ class Snapshot:
         return True
 
     def put_namespace(self, name: str, labels: Mapping[str, str]) -> None:
+        """Record a namespace's labels, which the namespace selectors of pod affinity terms are matched against."""
         if self.namespace_labels.get(name) != labels:
             self.namespace_labels[name] = dict(labels)
             self._groups.forget_namespace_selectors()
 
     def remove_namespace(self, name: str) -> None:
+        """Forget the labels of a deleted namespace."""
         if self.namespace_labels.pop(name, None) is not None:
             self._groups.forget_namespace_selectors()
 

@@ -29,18 +29,22 @@ def _given(**keywords: Any) -> JsonObject:
 
 
 def string_schema(minimum: int | None = None, maximum: int | None = None, pattern: str | None = None) -> JsonObject:
+    """Build the OpenAPI schema of a string. `minimum` and `maximum` limit its length."""
     return _given(type="string", minLength=minimum, maxLength=maximum, pattern=pattern)
 
 
 def enum_schema(*values: str) -> JsonObject:
+    """Build the OpenAPI schema of a string that must be one of `values`."""
     return {"type": "string", "enum": list(values)}
 
 
 def integer_schema(minimum: int | None = None, maximum: int | None = None) -> JsonObject:
+    """Build the OpenAPI schema of a 32-bit integer with optional bounds."""
     return _given(type="integer", format="int32", minimum=minimum, maximum=maximum)
 
 
 def object_schema(*required: str, **properties: JsonObject) -> JsonObject:
+    """Build the OpenAPI schema of an object with these properties, of which those named in `required` must be set."""
     return _given(type="object", properties=properties, required=sorted(required) or None)
 
 
@@ -54,14 +58,17 @@ def array_schema(
 
 
 def set_schema(items: JsonObject, maximum: int) -> JsonObject:
+    """Build the OpenAPI schema of a list of at most `maximum` unique items."""
     return array_schema(items, maximum) | {"x-kubernetes-list-type": "set"}
 
 
 def map_schema(values: JsonObject, maximum: int | None = None) -> JsonObject:
+    """Build the OpenAPI schema of a map with at most `maximum` entries, whose values match the schema `values`."""
     return _given(type="object", additionalProperties=values, maxProperties=maximum)
 
 
 def with_default(schema: JsonObject, value: object) -> JsonObject:
+    """Return a copy of an OpenAPI schema with `value` as its default."""
     return {**schema, "default": value}
 
 
@@ -143,6 +150,9 @@ _CONDITION: Final = object_schema(
 
 
 def conditions_schema(minimum: int | None = None) -> JsonObject:
+    """Build the OpenAPI schema of a status's list of conditions, which has at least `minimum` entries and at most
+    8.
+    """
     return array_schema(_CONDITION, 8, minimum, key="type")
 
 
@@ -174,10 +184,12 @@ def per_controller_status_schema(field: str, ref_field: str, maximum: int) -> Js
 
 
 def printer_column(name: str, path: str) -> JsonObject:
+    """Build a CRD printer column that shows the string at the JSONPath `path`."""
     return {"name": name, "type": "string", "jsonPath": path}
 
 
 def condition_column(name: str) -> JsonObject:
+    """Build a CRD printer column that shows the status of the condition whose type is `name`."""
     return printer_column(name, f'.status.conditions[?(@.type=="{name}")].status')
 
 

@@ -13,6 +13,7 @@ WEIGHT_RESOLUTION: Final = 10_000
 
 
 def short_hash(*parts: object) -> str:
+    """Return 16 hexadecimal digits that identify `parts`, for use in nginx names."""
     return hashlib.sha256(repr(parts).encode()).hexdigest()[:16]
 
 
@@ -24,6 +25,7 @@ class SharedDefinitions:
 
     @property
     def lines(self) -> Iterable[str]:
+        """Return the text of the collected nginx configuration blocks."""
         return self._blocks.values()
 
     def define_upstream(self, name: str, addresses: Sequence[str], *more: str) -> str:

@@ -21,6 +21,9 @@ _HOSTS_A_BLOCK: Final = 250
 
 
 def render_stream_preamble(client_address: str) -> Iterator[str]:
+    """Yield the opening lines of nginx's `stream` block. `client_address`, if set, is the source IP for connecting to
+    pods.
+    """
     yield "stream {"
     yield "  map_hash_max_size 8192; map_hash_bucket_size 512;"
     yield "  variables_hash_max_size 4096; variables_hash_bucket_size 256;"

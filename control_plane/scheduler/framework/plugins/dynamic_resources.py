@@ -71,9 +71,11 @@ class RejectPodsWithClaims:
     name = "DynamicResources"
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a mask that rejects every node if the pod uses ResourceClaims, and otherwise None to accept all."""
         return np.zeros(snapshot.columns.capacity, np.bool_) if claims.has_claims(info.pod) else None
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: device allocation is not simulated."""
         return [(FailureReason(NOT_SIMULATED_MESSAGE, preemption_may_help=False, is_per_node=False), rows)]
 
 
@@ -103,6 +105,7 @@ class DynamicResources:
         return None if found is None else self._outcomes(info, found, snapshot) >= OUTCOME_ERROR
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Group the rejected nodes in `rows` by the reason why the pod's devices cannot be allocated on them."""
         found = collect_pod_devices(info, self._inventory) or PodDevices()
         if found.unschedulable_reason:
             return [(FailureReason(found.unschedulable_reason, preemption_may_help=False, is_per_node=False), rows)]
@@ -113,6 +116,9 @@ class DynamicResources:
         ]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Score the nodes in `rows` by how well they satisfy the pod's device requests, or return None for no
+        preference.
+        """
         found = collect_pod_devices(info, self._inventory)
         return None if found is None else normalize_scores(np.maximum(self._outcomes(info, found, snapshot)[rows], 0))
 

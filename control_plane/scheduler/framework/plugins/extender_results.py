@@ -36,15 +36,18 @@ class ExtenderResults:
     weight: int = 1
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that the scheduler extenders accepted."""
         return node_names_mask(self.accepted_nodes, snapshot)
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Group the rejected nodes in `rows` by the reason that the scheduler extenders gave."""
         found: dict[FailureReason, list[int]] = {}
         for row in rows:
             found.setdefault(self.rejection_reasons.get(snapshot.names[row], REASON_NOT_ACCEPTED), []).append(row)
         return [(reason, np.array(some, np.intp)) for reason, some in found.items()]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Return the scores that the scheduler extenders gave to the nodes in `rows`, or None if they gave none."""
         return (
             np.array([self.node_scores[snapshot.names[row]] for row in rows], np.int64) if self.node_scores else None
         )

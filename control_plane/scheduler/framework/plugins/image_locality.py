@@ -19,6 +19,8 @@ def normalize_image_name(image: str) -> str:
 
 
 class ImageLocality:
+    """The scheduler plugin that prefers nodes which already have the pod's container images."""
+
     name = "ImageLocality"
     weight = 1
 

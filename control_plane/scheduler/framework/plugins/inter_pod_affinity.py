@@ -33,6 +33,8 @@ def _pods_in_domain(term: AffinityTerm, counts: IntArray, snapshot: Snapshot) ->
 
 
 class InterPodAffinity:
+    """The scheduler plugin that filters and scores nodes by pod affinity and anti-affinity."""
+
     name = "InterPodAffinity"
     weight = 2
 
@@ -80,6 +82,9 @@ class InterPodAffinity:
         return near & with_keys
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that satisfy required pod affinity and anti-affinity, or None if no term
+        applies.
+        """
         mask: RowMask | None = None
         for own in (self._affinity(info, snapshot), self._anti(info, snapshot), self._existing(info, snapshot)):
             if own is not None:
@@ -87,6 +92,9 @@ class InterPodAffinity:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Group the rejected nodes in `rows` by cause: the pod's affinity, its anti-affinity, or an existing pod's
+        anti-affinity.
+        """
         found: ReasonsWithRows = []
         undecided: RowMask = np.ones(len(rows), np.bool_)
         for reason, mask in (
@@ -102,6 +110,9 @@ class InterPodAffinity:
         return found
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Score the nodes in `rows` by the weighted affinity terms of this pod and of existing pods, or return None
+        if they tie.
+        """
         if (
             self._ignores_existing_preferences
             and not info.affinity_terms.preferred

@@ -81,17 +81,25 @@ class NodeAffinityPreFilter:
     name = "NodeAffinity"
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that the pod's required node affinity lists by name, or None if it does
+        not use names.
+        """
         selector = required_selector(info.pod)
         names = selected_node_names(selector) if selector else None
         return None if names is None else node_names_mask(sorted(names), snapshot)
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return why the nodes in `rows` were rejected: the pod's node affinity names other nodes, or its terms
+        conflict.
+        """
         if not selected_node_names(required_selector(info.pod) or {}):
             return [(FailureReason(REASON_TERMS_CONFLICT, preemption_may_help=False, is_per_node=False), rows)]
         return [(FailureReason(REASON_NOT_NAMED, preemption_may_help=False), rows)]
 
 
 class NodeAffinity:
+    """The scheduler plugin that filters and scores nodes by the pod's node selector and node affinity."""
+
     name = "NodeAffinity"
     weight = 2
 
@@ -104,6 +112,9 @@ class NodeAffinity:
         self._preferred: list[JsonObject] = added.get(PREFERRED_FIELD, [])
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that match the required node affinity of the pod and the profile, or
+        None if all do.
+        """
         own = node_affinity_mask(info, snapshot)
         if self._required is None:
             return own
@@ -111,6 +122,9 @@ class NodeAffinity:
         return added if own is None else added & own
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Group the rejected nodes in `rows` by whether they fail the profile's `addedAffinity` or the pod's own node
+        affinity.
+        """
         if self._required is None:
             return [(FailureReason(fit.REASON_NODE_AFFINITY, preemption_may_help=False), rows)]
         allowed = selector_mask(self._required, snapshot)[rows]
@@ -118,6 +132,9 @@ class NodeAffinity:
         return [(FailureReason(text, preemption_may_help=False), some) for text, some in parts if len(some)]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Score the nodes in `rows` by the weights of the preferred node affinity terms they match, or return None
+        for no preference.
+        """
         total: IntArray | None = None
         for term in (*preferred_terms(info.pod), *self._preferred):
             mask = term_mask(term.get("preference") or {}, snapshot)[rows]

@@ -15,9 +15,12 @@ from argosy.scheduling.fit import REASON_NODE_NAME
 
 
 class NodeName:
+    """The scheduler plugin that limits a pod with `spec.nodeName` to that node."""
+
     name = "NodeName"
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask that selects only the node in the pod's `spec.nodeName`, or None if that is unset."""
         if not info.node_name:
             return None
         mask = np.zeros(snapshot.columns.capacity, np.bool_)
@@ -27,4 +30,7 @@ class NodeName:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: they are not the node that the pod
+        names.
+        """
         return [(FailureReason(REASON_NODE_NAME, preemption_may_help=False), rows)]

@@ -13,9 +13,14 @@ from argosy.scheduling.ports import ANY_ADDRESS
 
 
 class NodePorts:
+    """The scheduler plugin that rejects nodes on which a host port that the pod needs is taken."""
+
     name = "NodePorts"
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes on which the pod's host ports are free, or None if they are free
+        everywhere.
+        """
         mask: RowMask | None = None
         for port in info.host_ports:
             for row, holders in snapshot.ports.get((port.protocol, port.port), {}).items():
@@ -27,4 +32,5 @@ class NodePorts:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: a host port that the pod needs is taken."""
         return [(FailureReason(fit.REASON_NODE_PORTS, preemption_may_help=True), rows)]

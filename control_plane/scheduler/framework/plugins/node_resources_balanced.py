@@ -15,6 +15,10 @@ from argosy.objects.types import JsonObject
 
 
 class NodeResourcesBalancedAllocation:
+    """The scheduler plugin that prefers nodes on which the pod would even out the usage of resources such as CPU and
+    memory.
+    """
+
     name = "NodeResourcesBalancedAllocation"
     weight = 1
 

@@ -15,6 +15,10 @@ from argosy.scheduling.resources import PODS, ResourceAmounts
 
 
 class NodeResourcesFit:
+    """The scheduler plugin that rejects nodes without room for the pod's requests, and scores the rest by resource
+    usage.
+    """
+
     name = "NodeResourcesFit"
     weight = 1
 
@@ -49,6 +53,7 @@ class NodeResourcesFit:
         return room
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that have room for one more pod and for this pod's resource requests."""
         mask = snapshot.pod_counts < snapshot.allocatable(PODS)
         for resource, amount in self._needs(info).items():
             if amount > 0 and resource != PODS:
@@ -74,4 +79,5 @@ class NodeResourcesFit:
         return found
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Score the nodes in `rows` by their resource usage, with the configured scoring strategy."""
         return self._strategy.score(info, snapshot, rows)

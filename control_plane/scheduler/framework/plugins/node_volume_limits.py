@@ -11,12 +11,17 @@ from argosy.scheduling.volume_binding import REASON_TOO_MANY_VOLUMES
 
 
 class NodeVolumeLimits:
+    """The scheduler plugin that rejects nodes on which the pod would exceed the limit on attached volumes."""
+
     name = "NodeVolumeLimits"
 
     def __init__(self, limits: VolumeLimits) -> None:
         self._limits = limits
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes on which the pod's volumes stay within the attachment limit, or None if
+        all do.
+        """
         full = self._limits.rows_over_limit(info, snapshot)
         if not full:
             return None
@@ -25,4 +30,5 @@ class NodeVolumeLimits:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: they would have too many volumes."""
         return [(FailureReason(REASON_TOO_MANY_VOLUMES, preemption_may_help=True), rows)]

@@ -60,6 +60,8 @@ def _counted_nodes(
 
 
 class PodTopologySpread:
+    """The scheduler plugin that filters and scores nodes by the pod's topology spread constraints."""
+
     name = "PodTopologySpread"
     weight = 2
 
@@ -95,6 +97,9 @@ class PodTopologySpread:
         return result
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that satisfy the pod's DoNotSchedule spread constraints, or None if it
+        has none.
+        """
         constraints = self._constraints(info, hard=True)
         if not constraints:
             return None
@@ -104,6 +109,7 @@ class PodTopologySpread:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Group the rejected nodes in `rows` by whether they lack a topology label or would exceed `maxSkew`."""
         found: ReasonsWithRows = []
         undecided: RowMask = np.ones(len(rows), np.bool_)
         for item in self._skews(self._constraints(info, hard=True), info, snapshot):
@@ -119,6 +125,11 @@ class PodTopologySpread:
         return found
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Score the nodes in `rows` by the pod's ScheduleAnyway spread constraints, favouring domains with fewer
+        matching pods.
+
+        Return None if the pod has no such constraints.
+        """
         constraints = self._constraints(info, hard=False)
         if not constraints:
             return None

@@ -34,16 +34,27 @@ def tolerated_nodes_mask(info: PodInfo, snapshot: Snapshot) -> RowMask | None:
 
 
 class TaintToleration:
+    """The scheduler plugin that filters and scores nodes by the taints that the pod does not tolerate."""
+
     name = "TaintToleration"
     weight = 3
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes whose NoSchedule and NoExecute taints the pod tolerates, or None to
+        accept all.
+        """
         return tolerated_nodes_mask(info, snapshot)
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: they have a taint that the pod does not
+        tolerate.
+        """
         return [(FailureReason(fit.REASON_TAINTS, preemption_may_help=False), rows)]
 
     def score(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> IntArray | None:
+        """Score the nodes in `rows` lower for each untolerated PreferNoSchedule taint, or return None if there is no
+        such taint.
+        """
         unliked: IntArray | None = None
         for taint in snapshot.soft_taints():
             if not taints.is_tolerated(_taint(taint), info.tolerations):

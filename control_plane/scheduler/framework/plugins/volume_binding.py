@@ -38,12 +38,19 @@ def _none(snapshot: Snapshot) -> RowMask:
 
 
 class VolumeBinding:
+    """The scheduler plugin that accepts only nodes on which all of the pod's PVCs can be used, bound or
+    provisioned.
+    """
+
     name = "VolumeBinding"
 
     def __init__(self, claims: PvcTracker) -> None:
         self._claims = claims
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that can reach the pod's bound PVs and satisfy its unbound PVCs, or None
+        to accept all.
+        """
         found = self._claims.classify_pvcs(info)
         if found is None:
             return None
@@ -92,6 +99,7 @@ class VolumeBinding:
         return mask
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Group the rejected nodes in `rows` by the reason why the pod's PVCs cannot be used on them."""
         found = self._claims.classify_pvcs(info)
         if found is None:
             return []
@@ -118,6 +126,9 @@ class VolumeBindingPreFilter(VolumeBinding):
     """VolumeBinding's PreFilter step, which rejects all nodes if one of the pod's PVCs is missing or unusable."""
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a mask that rejects every node if one of the pod's PVCs makes it unschedulable, and otherwise None
+        to accept all.
+        """
         found = self._claims.classify_pvcs(info)
         return _none(snapshot) if found is not None and found.unschedulable_reason else None
 
@@ -144,6 +155,9 @@ class VolumeZone:
         self._claims = claims
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a boolean mask of the nodes that match the zone labels of the pod's bound PVs, or None if the PVs
+        have none.
+        """
         found = self._claims.classify_pvcs(info)
         mask: RowMask | None = None
         for claim in found.bound if found is not None else ():
@@ -161,6 +175,9 @@ class VolumeZone:
         return mask | unlabelled
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: they are outside the zone of one of the
+        pod's PVs.
+        """
         return [(FailureReason(REASON_ZONE_CONFLICT, preemption_may_help=False), rows)]
 
 
@@ -173,9 +190,13 @@ class VolumeRestrictions:
         self._claims = claims
 
     def filter(self, info: PodInfo, snapshot: Snapshot) -> RowMask | None:
+        """Return a mask that rejects every node if another pod uses one of this pod's ReadWriteOncePod PVCs, and
+        otherwise None.
+        """
         if any(snapshot.node_of_pod(uid) for uid in self._claims.read_write_once_pod_users(info)):
             return _none(snapshot)
         return None
 
     def explain(self, info: PodInfo, snapshot: Snapshot, rows: RowIndexes) -> ReasonsWithRows:
+        """Return one failure reason for all the rejected nodes in `rows`: another pod uses a ReadWriteOncePod PVC."""
         return [(FailureReason(REASON_RWOP_CONFLICT, preemption_may_help=True), rows)]
