@@ -7,6 +7,7 @@ crash tests can substitute their own. Ruff ensures that no other module imports 
 
 from __future__ import annotations
 
+import errno
 import os
 import random
 import time
@@ -161,6 +162,22 @@ class SeededRng:
         return str(uuid.UUID(bytes=self.token(16), version=4))
 
 
+def sync_to_disk(fd: int, *, data_only: bool = False) -> None:
+    """Make a file or directory survive a power failure. With `data_only`, its timestamps may be lost."""
+    if hasattr(os, "fdatasync"):
+        (os.fdatasync if data_only else os.fsync)(fd)
+        return
+    import fcntl  # Windows has no fcntl, and imports this module for the SDK.
+
+    try:
+        # On macOS, fsync leaves the data in the drive's cache.
+        fcntl.fcntl(fd, fcntl.F_FULLFSYNC)  # type: ignore[attr-defined]
+    except OSError as error:
+        if error.errno != errno.ENOTSUP:
+            raise
+        os.fsync(fd)  # Network file systems offer nothing stronger.
+
+
 class RealFile:
     def __init__(self, fd: int) -> None:
         self._fd = fd
@@ -189,7 +206,7 @@ class RealFile:
         os.ftruncate(self._fd, size_bytes)
 
     def datasync(self) -> None:
-        os.fdatasync(self._fd)
+        sync_to_disk(self._fd, data_only=True)
 
     def close(self) -> None:
         os.close(self._fd)
@@ -218,7 +235,7 @@ class RealDisk:
     def sync_dir(self, path: str) -> None:
         fd = os.open(path, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
         try:
-            os.fsync(fd)
+            sync_to_disk(fd)
         finally:
             os.close(fd)
 

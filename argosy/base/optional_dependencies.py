@@ -69,6 +69,12 @@ def require_cluster_extra() -> None:
         raise ValueError(message)
 
 
+def require_linux(feature: str, alternative: str = "run it in a Linux VM or container") -> None:
+    """Raise ValueError, naming the feature and what to do instead, unless this is Linux."""
+    if sys.platform != "linux":
+        raise ValueError(f"{feature} needs Linux; {alternative}")
+
+
 def require_cloud_extra(name: str) -> None:
     """Raise ValueError with the install command if a cloud's extra is missing. The library itself is not imported."""
     for module in CLOUD_MODULES[name]:

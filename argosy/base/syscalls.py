@@ -4,9 +4,13 @@ from __future__ import annotations
 
 import ctypes
 import os
+import socket
+import sys
 from typing import Final
 
-TCP_NOTSENT_LOWAT: Final = 25
+IS_LINUX: Final = sys.platform == "linux"
+"""API-only clusters and envtest also run on macOS, where they must avoid /proc and the calls in this module."""
+TCP_NOTSENT_LOWAT: Final[int] = getattr(socket, "TCP_NOTSENT_LOWAT", 25)
 _MFD_CLOEXEC: Final = 1
 _CLONE_NEWNET: Final = 0x40000000
 # These system call numbers are the same on every architecture.

@@ -7,6 +7,7 @@ node's PID 1 imports this module too, so pathlib is imported only where it is ne
 from __future__ import annotations
 
 import os
+import sys
 from collections.abc import Mapping
 from typing import TYPE_CHECKING, Final
 
@@ -37,7 +38,7 @@ def _user_state_dir(kind: str) -> str:
     return os.path.join(state, "argosy", kind)
 
 
-_IS_ROOT: Final = hasattr(os, "geteuid") and os.geteuid() == 0  # Windows has no user IDs.
+_IS_ROOT: Final = sys.platform == "linux" and hasattr(os, "geteuid") and os.geteuid() == 0  # Only Linux has /run.
 STATE_ROOT: Final = "/var/lib/argosy" if _IS_ROOT else _user_state_dir("clusters")
 RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _user_state_dir("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _user_state_dir("logs")

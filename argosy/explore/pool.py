@@ -110,6 +110,8 @@ def open_pool(jobs: int) -> Iterator[Pool]:
 
     On exit, wait until the helper has cleaned up after all runs. Raises SetupError if it cannot start.
     """
+    if sys.platform != "linux":
+        raise SetupError("exploring faults needs Linux; run it in a Linux VM or container")
     ours, theirs = socket.socketpair()
     with theirs:
         # The command line sets PYTHONSAFEPATH for its own children, which would break an operator's imports.

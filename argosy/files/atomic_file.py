@@ -12,6 +12,8 @@ import stat
 from collections.abc import Iterator
 from typing import BinaryIO
 
+from argosy.host import sync_to_disk
+
 
 @contextlib.contextmanager
 def rename_on_success(temporary: str, path: str) -> Iterator[None]:
@@ -69,6 +71,6 @@ def sync_parent(path: str) -> None:
 def _sync(path: str) -> None:
     fd = os.open(path, os.O_RDONLY | os.O_CLOEXEC)
     try:
-        os.fsync(fd)
+        sync_to_disk(fd)
     finally:
         os.close(fd)

@@ -14,7 +14,7 @@ from typing import Final
 
 from argosy.base.syscalls import check_libc_result, libc
 
-PATH_ONLY_FLAGS: Final = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
+PATH_ONLY_FLAGS: Final = getattr(os, "O_PATH", os.O_RDONLY) | os.O_NOFOLLOW | os.O_CLOEXEC
 """Flags for a descriptor that refers to a file of any type without opening it."""
 
 

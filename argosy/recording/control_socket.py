@@ -77,6 +77,9 @@ def notify_all_processes(directory: str) -> list[str]:
 @contextlib.contextmanager
 def _address(directory: str, name: str) -> Iterator[str]:
     """Yield the socket's path through /proc, because the real path may exceed the limit of 107 bytes."""
+    if not hasattr(os, "O_PATH"):  # macOS has no /proc, so the real path has to fit.
+        yield f"{directory}/{name}{_SUFFIX}"
+        return
     fd = os.open(directory, os.O_PATH | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         yield f"/proc/self/fd/{fd}/{name}{_SUFFIX}"

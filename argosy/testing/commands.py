@@ -4,10 +4,12 @@ from __future__ import annotations
 
 import bisect
 import contextlib
+import io
 import os
 import shlex
 import signal
 import subprocess
+import sys
 import tempfile
 import threading
 from collections import deque
@@ -105,6 +107,10 @@ class Spawned:
 
     def _has_exited(self) -> bool:
         """Return whether the program has exited. It is not reaped, so that its process group's ID stays reserved."""
+        if not hasattr(os, "waitid"):  # On macOS, it needs Python 3.13.
+            from argosy.base import portable_processes
+
+            return portable_processes.read_start_ticks(self.process.pid) == 0
         try:
             return os.waitid(os.P_PID, self.process.pid, os.WEXITED | os.WNOHANG | os.WNOWAIT) is not None
         except ChildProcessError:
@@ -145,8 +151,14 @@ class Spawned:
         """Write what the program has printed to a private file, without credentials."""
         from argosy.recording import log_files, private_files
 
-        output = f"/proc/self/fd/{self._output.fileno()}"
-        with open(output, "rb") as source, open(file, "wb", opener=private_files.private_opener) as target:
+        # Reading the descriptor itself would move the offset at which the program writes.
+        fd = self._output.fileno()
+        with (
+            open(f"/proc/self/fd/{fd}", "rb")
+            if sys.platform == "linux"
+            else io.BytesIO(self.output().encode()) as source,
+            open(file, "wb", opener=private_files.private_opener) as target,
+        ):
             log_files.copy_redacted(source, target)
 
     def stop(self) -> None:
@@ -155,7 +167,7 @@ class Spawned:
             return
         self._had_ended, self.is_stopped = self.process.poll() is not None, True
         for number in (signal.SIGTERM, signal.SIGKILL):
-            with contextlib.suppress(ProcessLookupError):
+            with contextlib.suppress(ProcessLookupError, PermissionError):  # macOS refuses a group of zombies.
                 os.killpg(self.process.pid, number)
             with contextlib.suppress(subprocess.TimeoutExpired):
                 self.process.wait(STOP_GRACE_PERIOD_S)

@@ -18,7 +18,7 @@ _AT: Final = 120
 
 def acknowledged_bytes(transport: asyncio.BaseTransport | None) -> int:
     """Return the bytes acknowledged since the connection began, or 0 if that is unknown."""
-    if transport is None or transport.is_closing():
+    if transport is None or transport.is_closing() or not hasattr(socket, "TCP_INFO"):
         return 0
     found = transport.get_extra_info("socket")
     if found is None or found.family == socket.AF_UNIX:

@@ -14,7 +14,10 @@ from argosy.deploy.envtest.command_line import FlagSpec, help_text
 
 PYTHON_ARGS_BY_PROGRAM: Final = {
     etcd_flags.PROGRAM: ("-P", "-m", "argosy.deploy.envtest.etcd"),
-    api_flags.PROGRAM: ("-I", "-S", launcher.__file__),
+    # The launcher reaches the standby API server through an abstract socket, which only Linux has.
+    api_flags.PROGRAM: ("-I", "-S", launcher.__file__)
+    if sys.platform == "linux"
+    else ("-P", "-m", launcher.APISERVER_MODULE),
 }
 
 

@@ -45,8 +45,10 @@ def start_standby(port: int) -> int | None:
     `port`.
 
     Return the write end of a pipe, which the caller must keep open because the standby exits when it closes. Return
-    None if it cannot start, as when that port already has a standby.
+    None if it cannot start, as when that port already has a standby or the system has no abstract sockets.
     """
+    if sys.platform != "linux":
+        return None
     listening = socket.socket(socket.AF_UNIX, socket.SOCK_STREAM)
     reader, writer = os.pipe()
     try:

@@ -13,6 +13,7 @@ import shutil
 import signal
 from collections.abc import Callable
 
+from argosy.base import portable_processes, syscalls
 from argosy.base.errors import UserError
 from argosy.deploy.linux import cgroups, children, netns
 from argosy.deploy.linux.polling import wait_until
@@ -33,6 +34,8 @@ class CleanupError(UserError):
 
 def find_cluster_pids(layout: Layout) -> list[int]:
     """Return the PIDs of all of a cluster's running processes."""
+    if not syscalls.IS_LINUX:
+        return [pid for pid, line in portable_processes.list_command_lines() if _logs_to(line, layout)]
     if os.geteuid() != 0:
         return _own_processes(layout)
     namespaces = set()
@@ -63,14 +66,15 @@ def remove_cluster(layout: Layout) -> None:
         for pid in left:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)
-        cgroups.thaw(layout.cgroup)
+        if syscalls.IS_LINUX:
+            cgroups.thaw(layout.cgroup)
         return not left
 
     if not wait_until(gone, KILL_TIMEOUT_S):
         raise CleanupError(
             f"these processes did not exit: {', '.join(str(pid) for pid in find_cluster_pids(layout))}"
         )
-    if os.geteuid() == 0:
+    if syscalls.IS_LINUX and os.geteuid() == 0:
         _remove_host_resources(layout)
     _mark_logs(layout)
     for folder in (layout.run_dir, layout.state_dir):
@@ -134,7 +138,7 @@ def has_any_remains(layout: Layout) -> bool:
     """Return whether any file, process or namespace of the cluster exists."""
     if os.path.exists(layout.state_dir) or os.path.exists(layout.run_dir) or find_cluster_pids(layout):
         return True
-    return os.geteuid() == 0 and bool(_namespaces(layout))
+    return syscalls.IS_LINUX and os.geteuid() == 0 and bool(_namespaces(layout))
 
 
 def _namespaces(layout: Layout) -> list[str]:
@@ -177,4 +181,4 @@ def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
 
 def _logs_to(line: list[str], layout: Layout) -> bool:
     """Return whether a command line names one of the cluster's log files."""
-    return "--log-file" in line and line[line.index("--log-file") + 1].startswith(layout.log_dir + "/")
+    return "--log-file" in line[:-1] and line[line.index("--log-file") + 1].startswith(layout.log_dir + "/")

@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base import syscalls
+from argosy.base import portable_processes, syscalls
 from argosy.base.errors import UserError
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
@@ -84,6 +84,8 @@ def reap_orphans(pids: Iterable[int]) -> None:
 
 def read_start_ticks(pid: int) -> int:
     """Return a process's start time in clock ticks since boot, or 0 if it is not running. This detects PID reuse."""
+    if not syscalls.IS_LINUX:
+        return portable_processes.read_start_ticks(pid)
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
             fields = file.read().rpartition(b")")[2].split()

@@ -13,6 +13,7 @@ import socket
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
+from argosy.base import portable_processes, syscalls
 from argosy.deploy.linux import netns, time_limits
 from argosy.deploy.nodes import containerd
 from argosy.deploy.nodes.services import map_to_host_pids, read_service_statuses
@@ -20,6 +21,7 @@ from argosy.deploy.spec.cluster import NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.deploy.spec.processes import TlsProbe
 from argosy.deploy.supervisor.unit import BACKOFF_RESET_S, UnitState
+from argosy.host import RealClock
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.supervisor import Supervisor
@@ -159,7 +161,9 @@ def _line(name: str, pid: int, state: str, problem: str, restarts: int, ended: s
 
 
 def read_pss_bytes(pid: int) -> int:
-    """Return a process's proportional set size, or 0 if it has exited."""
+    """Return a process's proportional set size (on macOS, its resident set size), or 0 if it has exited."""
+    if not syscalls.IS_LINUX:
+        return portable_processes.read_resident_bytes(pid)
     with contextlib.suppress(OSError, StopIteration), open(f"/proc/{pid}/smaps_rollup", encoding="ascii") as file:
         return int(next(line for line in file if line.startswith("Pss:")).split()[1]) << 10
     return 0
@@ -167,6 +171,8 @@ def read_pss_bytes(pid: int) -> int:
 
 def read_cpu_and_uptime(pid: int) -> tuple[float, float]:
     """Return a process's CPU time and uptime in seconds, or zeros if it has exited."""
+    if not syscalls.IS_LINUX:
+        return portable_processes.read_cpu_and_uptime(pid, RealClock.now())
     cpu_s, up_s = 0.0, 0.0
     with contextlib.suppress(OSError), open(f"/proc/{pid}/stat", "rb") as stat, open("/proc/uptime", "rb") as uptime:
         fields = stat.read().rpartition(b")")[2].split()

@@ -32,11 +32,13 @@ def backup(
     The backup holds the cluster's objects, configuration and loaded images. It also holds its private keys and
     Secrets, so keep it safe.
     """
+    from argosy.base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.backup import create
     from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.spec.layout import Layout
 
+    require_linux("`argosy backup`")
     *names, file = words
     if len(names) > 1:
         raise ValueError(f"expected one backup file, got {', '.join(words)}")

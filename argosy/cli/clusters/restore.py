@@ -26,6 +26,7 @@ def restore(
     """
     import asyncio
 
+    from argosy.base.optional_dependencies import require_linux
     from argosy.base.well_known import cluster_name_flag
     from argosy.cli.cluster_config.up_options import UpOptions
     from argosy.cli.clusters.up import up
@@ -35,6 +36,7 @@ def restore(
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
 
+    require_linux("`argosy restore`")
     layout = Layout(name)
     with (
         launch.lock_cluster(layout),

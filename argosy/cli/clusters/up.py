@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import contextlib
 import os
+import sys
 from collections.abc import Iterator, Sequence
 from dataclasses import asdict, replace
 from typing import TYPE_CHECKING, Any
@@ -49,7 +50,12 @@ def up(options: UpOptions) -> None:
 
 def _prestart_supervisor(options: UpOptions) -> contextlib.AbstractContextManager[PrestartedSupervisor | None]:
     """Start the supervisor's process early to save time, unless it is clear that none will be needed."""
-    if options.api_only or os.geteuid() != 0 or well_known.api_sockets(options.name or DEFAULT_NAME):
+    if (
+        options.api_only
+        or sys.platform != "linux"
+        or os.geteuid() != 0
+        or well_known.api_sockets(options.name or DEFAULT_NAME)
+    ):
         return contextlib.nullcontext()
     from argosy.deploy.lifecycle import head_start
 
@@ -57,6 +63,7 @@ def _prestart_supervisor(options: UpOptions) -> contextlib.AbstractContextManage
 
 
 def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
+    from argosy.base.optional_dependencies import require_linux
     from argosy.cli.cluster_config import changes
     from argosy.cli.startup import manifests, other_cni, resume
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
@@ -78,6 +85,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
         return
     if options.in_memory:
         raise ValueError("--in-memory requires --api-only")
+    require_linux("a cluster with nodes", "use `argosy up --api-only`, or a Linux VM or container")
     files = external_etcd.EtcdTlsFiles(options.etcd_ca, options.etcd_certificate, options.etcd_key)
     if os.geteuid() != 0:
         with progress.step("check"):

@@ -121,8 +121,9 @@ def explore(options: Options) -> None:
 
 
 def _run(options: Options) -> Report:
-    from argosy.base.optional_dependencies import require_cluster_extra
+    from argosy.base.optional_dependencies import require_cluster_extra, require_linux
 
+    require_linux("`argosy explore`")
     require_cluster_extra()
     from argosy.explore import explorer
     from argosy.explore.core.points import parse_point

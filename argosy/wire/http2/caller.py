@@ -210,7 +210,8 @@ def _keep_alive(transport: asyncio.BaseTransport) -> None:
     sock = transport.get_extra_info("socket")
     if sock is not None:
         sock.setsockopt(socket.SOL_SOCKET, socket.SO_KEEPALIVE, 1)
-        for option, value in ((socket.TCP_KEEPIDLE, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 120)):
+        idle = getattr(socket, "TCP_KEEPALIVE", None) or socket.TCP_KEEPIDLE  # The first is its name on macOS.
+        for option, value in ((idle, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 120)):
             sock.setsockopt(socket.IPPROTO_TCP, option, value)
 
 

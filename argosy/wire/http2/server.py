@@ -6,6 +6,7 @@ import asyncio
 import contextlib
 import os
 import ssl
+import tempfile
 from collections.abc import Iterator, Sequence
 from typing import Any, Final
 
@@ -162,7 +163,15 @@ def load_certificate(context: ReloadingTlsContext, tls: Tls) -> None:
 
 @contextlib.contextmanager
 def in_memory_file(content: bytes) -> Iterator[str]:
-    """Yield the path of an in-memory file with `content`. ssl reads only files, and keys must stay off disk."""
+    """Yield the path of an in-memory file with `content`. ssl reads only files, and keys must stay off disk.
+
+    macOS has no such files, so there it is a temporary file that only its owner can read.
+    """
+    if not syscalls.IS_LINUX:
+        with tempfile.NamedTemporaryFile(buffering=0) as file:
+            file.write(content)
+            yield file.name
+        return
     fd = syscalls.memfd_create("pem")
     try:
         os.write(fd, content)

@@ -47,9 +47,9 @@ def _ssl_ctx(openssl: ctypes.CDLL, context: ssl.SSLContext) -> int:
     """
     pointer = ctypes.c_size_t.from_address(id(context) + _SSL_CTX_OFFSET).value
     # Reading through the kernel turns an invalid address into an error instead of a crash.
-    with open("/proc/self/mem", "rb", buffering=0) as memory:
-        memory.seek(pointer)
-        is_readable = len(memory.read(_PROBE_BYTES)) == _PROBE_BYTES
+    reader, writer = os.pipe()
+    with open(reader, "rb"), open(writer, "wb"):
+        is_readable = os.write(writer, (ctypes.c_char * _PROBE_BYTES).from_address(pointer)) == _PROBE_BYTES
     get_options = openssl.SSL_CTX_get_options
     get_options.argtypes, get_options.restype = [ctypes.c_void_p], ctypes.c_uint64
     if not is_readable or get_options(pointer) != context.options:
