@@ -1,0 +1,16 @@
+# An image that runs full Argosy clusters. Untested: it has not been built with Docker.
+#   docker build --build-arg ARGOSY_REPOSITORY=URL -t argosy templates/devcontainer
+#   docker run --rm -it --init --privileged argosy
+FROM debian:13
+# The address of Argosy's Git repository. Append @COMMIT to pin a version.
+ARG ARGOSY_REPOSITORY
+RUN : "${ARGOSY_REPOSITORY:?must be the address of the Git repository}" \
+ && apt-get update \
+ && apt-get install --yes --no-install-recommends ca-certificates git python3-venv \
+ && python3 -m venv /opt/argosy \
+ && /opt/argosy/bin/pip install --no-cache-dir "argosy[cluster] @ git+$ARGOSY_REPOSITORY" \
+ && ln -s /opt/argosy/bin/argosy /usr/local/bin/ \
+ && argosy setup --yes \
+ && rm -rf /var/lib/apt/lists/*
+# Nodes cannot keep their files on the container's own overlay file system.
+VOLUME /var/lib/argosy
