@@ -38,7 +38,7 @@ def backup(
     from argosy.deploy.lifecycle.crash_safety import transitions
     from argosy.deploy.spec.layout import Layout
 
-    require_linux("`argosy backup`")
+    require_linux("creating a backup")
     *names, file = words
     if len(names) > 1:
         raise ValueError(f"expected one backup file, got {', '.join(words)}")

@@ -36,7 +36,7 @@ def restore(
     from argosy.deploy.spec.layout import Layout
     from argosy.host import RealClock
 
-    require_linux("`argosy restore`")
+    require_linux("restoring a backup")
     layout = Layout(name)
     with (
         launch.lock_cluster(layout),

@@ -85,7 +85,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
         return
     if options.in_memory:
         raise ValueError("--in-memory requires --api-only")
-    require_linux("a cluster with nodes", "use `argosy up --api-only`, or a Linux VM or container")
+    require_linux("a cluster with nodes", "add --api-only, or use a Linux VM or container")
     files = external_etcd.EtcdTlsFiles(options.etcd_ca, options.etcd_certificate, options.etcd_key)
     if os.geteuid() != 0:
         with progress.step("check"):
