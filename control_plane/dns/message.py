@@ -46,7 +46,7 @@ which is faster and keeps dnspython from caching a class for every unknown type 
 
 
 class QuestionEntry(NamedTuple):
-    """An entry of the question section."""
+    """The name, record type and class that a DNS message's question section asks about."""
 
     name: Name
     type: int

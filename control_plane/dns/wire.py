@@ -59,7 +59,7 @@ RCODES: Final = (
 
 
 class Question:
-    """One parsed query."""
+    """A parsed DNS query: the name and record type that it asks for, and its EDNS options."""
 
     def __init__(self, message: Message, data: bytes) -> None:
         self.message = message

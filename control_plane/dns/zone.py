@@ -57,7 +57,7 @@ class _Entry:
 
 
 class ClusterZone:
-    """The records of one cluster."""
+    """The in-memory DNS zone that holds the records of the cluster domain."""
 
     def __init__(self, domain: str, namespace_exists: Callable[[str], bool] = lambda _: True) -> None:
         """Create an empty zone. Pod names resolve only in namespaces for which `namespace_exists` is true."""

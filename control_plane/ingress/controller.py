@@ -43,7 +43,7 @@ MAX_WORKER_GENERATIONS: Final = 5
 
 
 class IngressController:
-    """The ingress controller. `run` serves until it is cancelled."""
+    """The controller that serves Ingresses and Gateways by running nginx and keeping its configuration up to date."""
 
     def __init__(self, config: Config, host: Host, client: Client, nginx: NginxProcess) -> None:
         self._config = config

@@ -19,7 +19,9 @@ _VARIABLE: Final = re.compile(r"\$(?:\{(\w+)\}|(\w+))|(\$)", re.ASCII)
 
 
 class TemplateError(Exception):
-    """A text uses a variable that is not allowed. The message names it."""
+    """A string meant for nginx's configuration uses a variable that is not allowed. The message names the
+    variable.
+    """
 
 
 def substitute_variables(text: str, variables: Mapping[str, str]) -> str:

@@ -50,14 +50,14 @@ def required_substitutes(version: NginxVersion) -> list[DirectiveSubstitute]:
 
 
 def adapt_config(text: str, version: NginxVersion) -> str:
-    """Return the configuration without the directives that this version lacks."""
+    """Return an nginx configuration in which the directives that this nginx version lacks are replaced or removed."""
     for item in required_substitutes(version):
         text = re.sub(item.pattern, item.replacement, text, flags=re.MULTILINE)
     return text
 
 
 def check_min_version(version: NginxVersion) -> str:
-    """Return why this version cannot be used, or an empty string if it can."""
+    """Return an error message if this nginx version is too old, or "" if it is recent enough or unknown."""
     if not version or version >= MIN_NGINX_VERSION:
         return ""
     found, oldest = (".".join(map(str, item)) for item in (version, MIN_NGINX_VERSION))

@@ -38,7 +38,7 @@ _SERVICE_HOST: Final = re.compile(r"([a-z0-9-]+)\.([a-z0-9-]+)\.svc(?:\.cluster\
 
 @dataclass(frozen=True)
 class Location:
-    """How the requests for one path are handled."""
+    """The nginx location for one Ingress path: where its requests are proxied, rewritten or redirected to."""
 
     path_match: PathMatch
     upstream: str = ""

@@ -19,7 +19,7 @@ PodKey = tuple[str, str]
 
 @dataclass(frozen=True, slots=True)
 class MetricsPoint:
-    """One measurement of a container or a node."""
+    """The cumulative CPU time and the memory usage of a container or node at one moment."""
 
     timestamp_s: float
     cpu_s: float
@@ -29,7 +29,7 @@ class MetricsPoint:
 
 @dataclass(frozen=True)
 class NodeScrape:
-    """One scrape of one node."""
+    """The CPU and memory measurements of a node and its containers, from one request to its kubelet."""
 
     node: MetricsPoint | None
     containers: dict[tuple[str, str, str], MetricsPoint]

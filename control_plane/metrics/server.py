@@ -76,7 +76,7 @@ class MetricsServer:
         """Whether the first round of scrapes has finished."""
 
     async def run(self) -> None:
-        """Scrape the nodes and refresh the catalogue until cancelled."""
+        """Scrape the kubelets and refresh the list of metrics available from Prometheus, until cancelled."""
         self._informers.start()
         tasks = [
             background.spawn(each, "metrics server") for each in (self._scrape(), self._relist(), self._events.run())

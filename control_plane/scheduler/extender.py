@@ -34,7 +34,7 @@ class ExtenderError(Exception):
 
 
 class Extender:
-    """The client of one extender. Every request raises ExtenderError on failure."""
+    """The HTTP client for one scheduler extender. A failed request raises ExtenderError."""
 
     def __init__(self, settings: ExtenderSettings, http: HttpClient, resolve: AddressResolver) -> None:
         self.settings = settings

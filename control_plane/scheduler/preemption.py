@@ -45,7 +45,7 @@ class CandidateLimits:
 
     @staticmethod
     def from_arguments(arguments: JsonObject) -> CandidateLimits:
-        """Build the limits from the DefaultPreemption plugin's arguments."""
+        """Read from the DefaultPreemption plugin's arguments how many candidate nodes preemption should look for."""
         return CandidateLimits(
             arguments.get("minCandidateNodesPercentage", CandidateLimits.percent),
             arguments.get("minCandidateNodesAbsolute", CandidateLimits.min_nodes),

@@ -108,7 +108,9 @@ class NodeGroup:
 
 
 class NodeProvider(Protocol):
-    """A source of nodes. Every method raises ProviderError on failure."""
+    """The interface through which the node autoscaler lists and resizes node groups. Failures are raised as
+    ProviderError.
+    """
 
     async def refresh(self) -> None:
         """Refresh any cached state. This is called before each scan."""

@@ -24,7 +24,7 @@ def config_map_reference(name: str) -> JsonObject:
 
 @dataclass
 class ScanReport:
-    """The outcome of one scan."""
+    """The cluster health and scaling activity found by one scan of the node autoscaler, for its status ConfigMap."""
 
     healthy: bool = True
     problem: str = ""

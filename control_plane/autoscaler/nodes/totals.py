@@ -33,7 +33,9 @@ class ClusterResourceTotals:
         self._current.subtract(self._sum(nodes))
 
     def max_additional_nodes(self, template: JsonObject) -> int:
-        """Return how many more nodes like `template` fit within the maximums."""
+        """Return how many more nodes like `template` can be added before the cluster exceeds a CPU, memory or GPU
+        maximum.
+        """
         return min(self._rooms(template).values(), default=MAX_GROUP_SIZE)
 
     def scale_up_blocker(self, template: JsonObject, count: int) -> str:

@@ -41,7 +41,7 @@ def open_provider(config: Config, _host: Host) -> GrpcNodeProvider:
 
 
 class GrpcNodeProvider:
-    """A gRPC client that implements `NodeProvider`."""
+    """A `NodeProvider` that lists and resizes node groups by calling a gRPC service over a Unix socket."""
 
     def __init__(self, network: Network, address: str) -> None:
         """Create a client for `address` (`unix:PATH`). It connects on the first call."""

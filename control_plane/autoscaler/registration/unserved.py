@@ -29,7 +29,7 @@ KEDA_GROUP_VERSION: Final = ("keda.sh", "v1alpha1")
 
 @dataclass(frozen=True)
 class MonitoredKind:
-    """An upstream kind, and how to detect that it has no controller."""
+    """A kind of autoscaler object, and the status condition whose absence shows that no controller handles it."""
 
     resource: ResourceName
     config_field: str

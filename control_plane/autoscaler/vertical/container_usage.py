@@ -59,7 +59,7 @@ def parse_memory_config(policy: JsonObject) -> MemoryAggregationConfig:
 
 @dataclass
 class AggregateUsage:
-    """The combined usage histograms of all containers with the same name."""
+    """The CPU and memory usage histograms for one container name, combined over all pods of a VPA."""
 
     cpu: DecayingHistogram = field(default_factory=lambda: DecayingHistogram(CPU_BUCKETS))
     memory: DecayingHistogram = field(default_factory=lambda: DecayingHistogram(MEMORY_BUCKETS))

@@ -45,7 +45,7 @@ class InvalidCsrError(Exception):
 
 @dataclass(frozen=True)
 class CertificateRequest:
-    """A parsed certificate request."""
+    """The subject, alternative names, key usages and requester parsed from a CertificateSigningRequest."""
 
     common_name: str
     """The subject's common name. Empty if there are several, because servers disagree on which one counts."""

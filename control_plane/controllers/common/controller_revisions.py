@@ -125,7 +125,9 @@ def revisions_over_limit(revisions: Sequence[JsonObject], live: Iterable[str], l
 
 
 class RevisionWriter:
-    """Creates, renumbers and deletes the ControllerRevisions of an owner."""
+    """Creates, renumbers and deletes the ControllerRevisions that hold a DaemonSet's or StatefulSet's template
+    history.
+    """
 
     def __init__(self, writer: Resource, hash_label: str) -> None:
         self._writer = writer

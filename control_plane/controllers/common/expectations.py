@@ -41,7 +41,9 @@ class Expectations:
         self._open[key] = _Expectation(self._clock.monotonic(), creations, dict.fromkeys(deletions))
 
     def observe_creation(self, key: str) -> None:
-        """Record that one expected creation was observed or has failed."""
+        """Stop waiting for one of the creations expected for `key`, because the informer reported it or the request
+        failed.
+        """
         expectation = self._open.get(key)
         if expectation is not None and expectation.creations > 0:
             expectation.creations -= 1

@@ -55,7 +55,9 @@ def _step(daemon_set: JsonObject, name: str, nodes: int) -> int:
 def plan_node_coverage(
     daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: PodsByNode, hash_: str, now: float
 ) -> DaemonSetPlan:
-    """Plan which nodes need a pod and which pods are surplus."""
+    """Plan which nodes need a pod of the DaemonSet and which pods are surplus. `hash_` identifies its current
+    revision.
+    """
     plan = DaemonSetPlan()
     # The node count is arbitrary: this only checks whether surging is enabled.
     surging = max_surge(daemon_set, 100) > 0

@@ -18,7 +18,7 @@ MAX_CACHED_KINDS: Final = 1000
 
 
 class ScaleError(Exception):
-    """The desired replica count cannot be determined. The message explains why."""
+    """The desired replica count of a pod's owner cannot be determined. The message explains why."""
 
 
 class ScaleReader:

@@ -124,7 +124,9 @@ class OwnershipGraph:
         return work
 
     def forget_if_unused(self, uid: str) -> None:
-        """Drop a virtual node that has no dependents left."""
+        """Drop the graph node with this UID if it is known only from owner references and no object refers to it any
+        more.
+        """
         node = self._nodes.get(uid)
         if node is not None and node.is_virtual and not node.dependents:
             del self._nodes[uid]

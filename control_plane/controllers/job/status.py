@@ -26,7 +26,7 @@ MAX_UNCOUNTED_PODS: Final = 500
 
 @dataclass(frozen=True)
 class JobOutcome:
-    """A condition that ends the Job."""
+    """The type, reason and message of the status condition that declares a Job successful or failed."""
 
     type: str
     """The condition type: FailureTarget or SuccessCriteriaMet, or Failed if the Job already has FailureTarget.

@@ -31,7 +31,7 @@ MAX_FINALIZER_WAIT_S: Final = 8.5
 
 @dataclass
 class RemainingContent:
-    """What remains in a namespace after one round of deletion."""
+    """The objects, finalizers and errors that remain after one attempt to empty a terminating namespace."""
 
     waited_s: float = 0.0
     """The seconds since the namespace's deletionTimestamp."""

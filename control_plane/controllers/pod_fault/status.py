@@ -11,7 +11,7 @@ from argosy.objects.types import JsonObject
 
 
 def entry_of(pod: JsonObject) -> JsonObject:
-    """Return a pod's item for `status.pods`."""
+    """Build the entry that lists a target pod, in the pending state, in a PodFault's `status.pods`."""
     place = {"namespace": meta.namespace(pod), "name": meta.name(pod), "node": meta.spec(pod)["nodeName"]}
     return {**place, "uid": meta.uid(pod), "state": PENDING}
 

@@ -64,7 +64,7 @@ class PodGroupIndex:
 
 
 def representative_pod(group: Collection[JsonObject]) -> JsonObject:
-    """Return one pod that represents the whole group."""
+    """Return the first pod of a group of equivalent pods, to stand in for all of them."""
     return next(iter(group))
 
 

@@ -153,7 +153,11 @@ def _endpoint(address: JsonObject, ip: str, ready: bool) -> JsonObject:
 def build_slice(
     endpoints: JsonObject, group: SliceKey, wanted: list[JsonObject], old: JsonObject | None
 ) -> JsonObject:
-    """Build the desired slice, as an update of `old` if that is given."""
+    """Build an EndpointSlice that mirrors part of an Endpoints object, as an update of the slice `old` if that is
+    given.
+
+    `group` holds the slice's IP family and ports, and `wanted` holds its endpoints.
+    """
     family, ports = group
     labels = {**meta.labels(endpoints), SERVICE_NAME_LABEL: meta.name(endpoints), MANAGED_BY_LABEL: MANAGED_BY_VALUE}
     annotations = _without(meta.annotations(endpoints), UNCOPIED_ANNOTATIONS)

@@ -52,7 +52,7 @@ class ZoneAllocation:
 
 @dataclass(frozen=True)
 class HintEvent:
-    """An event to record on the Service."""
+    """An Event to record on a Service about its topology-aware routing hints."""
 
     type: str
     reason: str

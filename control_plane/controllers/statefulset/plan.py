@@ -65,7 +65,7 @@ class Revisions:
 def plan_sync(
     set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject], get_pvc: PvcGetter, now: float
 ) -> StatefulSetPlan:
-    """Plan one sync, given the pods that the StatefulSet controls."""
+    """Plan the pod and PVC operations for one sync of a StatefulSet, given the pods that it controls."""
     result = StatefulSetPlan()
     if meta.is_deleting(set_):
         return result

@@ -173,7 +173,7 @@ class AttachmentIndex:
         return {*self.nodes_using_pvc(storage.bound_pvc_key(volume)), *having}
 
     def nodes_of_driver(self, name: str) -> set[str]:
-        """Return the names of the nodes that are associated with any PV of the named CSI driver."""
+        """Return the names of the nodes that need, or have a VolumeAttachment for, any PV of the named CSI driver."""
         return {
             node for volume in self._volumes.by_index(DRIVER_INDEX, name) for node in self.nodes_of_volume(volume)
         }

@@ -38,7 +38,7 @@ class _Entry:
 
 @dataclass
 class _Store:
-    """One half of the cache: either the successes or the denials."""
+    """The cached DNS responses of one class, either successful or negative, with their TTL and capacity limits."""
 
     name: str
     max_ttl_s: int

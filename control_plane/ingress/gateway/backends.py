@@ -48,7 +48,7 @@ class Backend:
 
 
 class BackendResolver:
-    """Resolves the backends for the routes of one plan."""
+    """Resolves the backendRefs of Gateway API routes to Service endpoints and their BackendTLSPolicies."""
 
     def __init__(self, objects: ClusterView, system_ca_path: str) -> None:
         """Load the BackendTLSPolicies. `system_ca_path` is the machine's CA bundle file, or "" if it has none."""

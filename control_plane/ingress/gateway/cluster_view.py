@@ -29,7 +29,7 @@ SYNC_TIMEOUT_S: Final = 1.0
 
 
 class InformerClusterView:
-    """Implements `references.ClusterView` for a running cluster."""
+    """Reads the objects that the Gateway API configuration is built from out of informer caches."""
 
     def __init__(self, client: Client, informers: InformerFactory, on_change: Callable[[], None]) -> None:
         """Register the informers. `on_change` is called whenever the plan may have become outdated."""
@@ -115,8 +115,8 @@ class InformerClusterView:
         return self._slices.by_index(SERVICE_INDEX, service)
 
     def get_file_path(self, kind: str, content: bytes) -> str:
-        """Request a file with this content for nginx to read, and return its path, or "" if it has not been written
-        yet.
+        """Request a file with this content for nginx to read, and return its path, or "" if it is invalid or not
+        written yet.
         """
         want = SecretFile(kind, "", hashlib.sha256(content).hexdigest())
         self.file_contents[want] = content

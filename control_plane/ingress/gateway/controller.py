@@ -200,7 +200,7 @@ class GatewayController:
                 self._queue_status(obj)
 
     async def run_status_writer(self) -> None:
-        """Keep the statuses up to date until cancelled."""
+        """Write the statuses of Gateway API objects whenever they need updating, until cancelled."""
         self._queue_all_statuses()
         while True:
             await self._is_due.wait()

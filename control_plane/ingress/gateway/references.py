@@ -17,7 +17,7 @@ INVALID_CA_REF_REASON: Final = "InvalidCACertificateRef"
 
 
 class ClusterView(Protocol):
-    """The view of the cluster that a plan is built from."""
+    """The interface for reading the cluster objects from which the Gateway API configuration is built."""
 
     def list_objects(self, kind: str, namespace: str = "") -> Sequence[JsonObject]:
         """Return all objects of a Gateway API kind, optionally from one namespace."""

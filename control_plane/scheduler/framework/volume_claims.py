@@ -72,7 +72,9 @@ class PvcTracker:
     # Deciding
 
     def classify_pvcs(self, info: PodInfo) -> PodPvcs | None:
-        """Return a pod's classified PVCs, or None if it has none."""
+        """Sort a pod's PVCs into bound and unbound, noting any that makes it unschedulable. Return None if it has no
+        PVCs.
+        """
         found: PodPvcs | None = None
         for volume in info.spec.get("volumes") or ():
             name = storage.pod_pvc_name(info.pod, volume)

@@ -45,7 +45,7 @@ class ScaleDownActuator:
     """Taints unneeded nodes, starts their removal when it is due, and tracks the removals in progress."""
 
     def __init__(self, owner: Controller[Config], provider: NodeProvider) -> None:
-        """Use the informers, writers and event recorder of the `owner` controller."""
+        """Create the actuator, which shares the informers, writers and event recorder of the `owner` controller."""
         self._owner = owner
         self._settings = owner.config
         self._provider = provider

@@ -41,7 +41,7 @@ _IGNORED_BY_CLOUD: Final = {
 
 @dataclass(frozen=True)
 class NodeShape:
-    """The properties of a new node that are compared between groups."""
+    """The labels and resources of a node group's new nodes, which are compared to find similar groups."""
 
     labels: Mapping[str, str]
     capacity: Mapping[str, int]

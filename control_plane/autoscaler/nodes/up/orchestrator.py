@@ -33,7 +33,9 @@ class ScaleUpOrchestrator:
     """Chooses the node groups to grow for unschedulable pods, and requests the new nodes from the provider."""
 
     def __init__(self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry) -> None:
-        """Use the informers, writers and event recorder of the `owner` controller."""
+        """Create the orchestrator, which shares the informers, writers and event recorder of the `owner`
+        controller.
+        """
         self._owner = owner
         self._settings = owner.config
         self._events = owner.events

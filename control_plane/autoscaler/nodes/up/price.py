@@ -41,7 +41,9 @@ def node_size_penalty(option: ExpansionOption, cluster_nodes: int) -> float:
 
 
 class PriceExpander:
-    """The price `Expander`. Each instance is used for a single decision."""
+    """The Cluster Autoscaler's `price` expander, which chooses among scale-up options by cost. Each instance decides
+    once.
+    """
 
     def __init__(
         self, prices: PricingModel, cluster_nodes: int, events: EventRecorder, log_object: JsonObject

@@ -18,14 +18,14 @@ def short_hash(*parts: object) -> str:
 
 
 class SharedDefinitions:
-    """The shared definitions of one `http` or `stream` block."""
+    """The nginx definitions, such as upstreams, that all servers in one `http` or `stream` block share."""
 
     def __init__(self) -> None:
         self._blocks: dict[str, str] = {}
 
     @property
     def lines(self) -> Iterable[str]:
-        """Return the text of the collected nginx configuration blocks."""
+        """The text of the collected nginx configuration blocks."""
         return self._blocks.values()
 
     def define_upstream(self, name: str, addresses: Sequence[str], *more: str) -> str:

@@ -124,7 +124,7 @@ class ProfileSettings:
 
 @dataclass(frozen=True)
 class Profile:
-    """The filter and score plugins of one profile, ready to run."""
+    """The instantiated filter and score plugins of one scheduler profile."""
 
     filters: tuple[FilterPlugin, ...]
     scores: tuple[ScorePlugin, ...]
