@@ -20,14 +20,14 @@ from argosy.pod_network.pod_routes import PodRoutes
 
 
 def _strip_node(node: JsonObject) -> JsonObject:
-    """Strip a Node down to the fields that routes need."""
+    """Strip a Node down to its identity, pod CIDRs and addresses, which are all that routing to its pods needs."""
     metadata = {"name": meta.name(node), "uid": meta.uid(node), "resourceVersion": meta.resource_version(node)}
     status = {"addresses": meta.status(node).get("addresses")}
     return {"metadata": metadata, "spec": {"podCIDRs": pod_cidrs(node)}, "status": status}
 
 
 class NodeRoutes:
-    """Keeps the routes to the node's peers up to date until `run` is cancelled."""
+    """Keeps the routes to other nodes' pods up to date until `run` is cancelled."""
 
     def __init__(
         self,

@@ -44,7 +44,7 @@ Chain = tuple[AllowRule, ...]
 
 @dataclass(frozen=True)
 class DesiredRules:
-    """The complete desired state of a node's policy rules."""
+    """All the packet filter rules that a node needs to enforce NetworkPolicies on its pods."""
 
     chains_by_address: Mapping[Direction, Mapping[str, Chain]] = field(default_factory=dict)
     """The chains by direction and pod address. An address without one is not isolated in that direction."""

@@ -38,7 +38,7 @@ VERIFY_INTERVAL_S: Final = 30.0
 
 
 class PolicyEnforcer:
-    """Enforces the policies of one node until `run` is cancelled."""
+    """Enforces NetworkPolicies on one node's pods until `run` is cancelled."""
 
     def __init__(self, node: str, host: Host, client: Client, table: PolicyTable) -> None:
         self._table = table
@@ -67,7 +67,7 @@ class PolicyEnforcer:
         )
 
     def on_ruleset_change(self, change: RulesetChange) -> None:
-        """Schedule a rewrite of the policy table if the netfilter change removed part of it."""
+        """Schedule a rewrite of the NetworkPolicy nftables table if this netfilter change removed part of it."""
         if change == UNKNOWN_CHANGE or (change.is_removal and f"{change.family} {change.table}" == NFT_TABLE):
             self._damage.report(is_certain=change != UNKNOWN_CHANGE)
 

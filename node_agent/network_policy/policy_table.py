@@ -34,7 +34,7 @@ ElementsBySet = dict[str, dict[str, str]]
 
 
 def render_empty_table() -> list[str]:
-    """Return the statements that recreate the table without any pod."""
+    """Return the nft statements that recreate the NetworkPolicy table with no rules for any pod."""
     lines = [f"add table {NFT_TABLE}", f"delete table {NFT_TABLE}", f"add table {NFT_TABLE}"]
     rules = ["ct state established,related accept", f"icmpv6 type {{ {NEIGHBOR_DISCOVERY_TYPES} }} accept"]
     for number, ip, kind in IP_FAMILIES:
@@ -111,7 +111,9 @@ def _ports(match: AllowRule) -> list[str]:
 
 
 class PolicyTableState:
-    """Tracks the table's content in the kernel, so that `diff_to` can return only the difference."""
+    """Tracks the content of the kernel's NetworkPolicy nftables table, so that `diff_to` can return only the
+    changes.
+    """
 
     def __init__(self) -> None:
         self._sets: dict[SetDefinition, frozenset[tuple[str, int]]] = {}
@@ -204,7 +206,9 @@ def ip_version(address: str) -> int:
 
 
 def render_element_changes(name: str, old: Mapping[str, str], new: Mapping[str, str]) -> list[str]:
-    """Return the statements that delete, then add elements. A changed value needs both."""
+    """Return the nft statements that delete and then add set or map elements. An element whose value changed needs
+    both.
+    """
     gone = [key for key in old if new.get(key) != old[key]]
     come = [f"{key} : {value}" if value else key for key, value in new.items() if old.get(key) != value]
     lines = [f"delete element {NFT_TABLE} {name} {{ {', '.join(gone)} }}"] if gone else []
@@ -212,7 +216,7 @@ def render_element_changes(name: str, old: Mapping[str, str], new: Mapping[str, 
 
 
 class PolicyTable:
-    """The policy table in this process's network namespace."""
+    """The nftables table that enforces NetworkPolicies in this process's network namespace."""
 
     def __init__(self, prefix: Sequence[str] = ()) -> None:
         """Create the table's client. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
@@ -245,10 +249,10 @@ class PolicyTable:
         return "jump hold" in found
 
     def invalidate(self) -> None:
-        """Make the next `apply` rewrite the whole table."""
+        """Make the next `apply` rewrite the whole NetworkPolicy nftables table, instead of only its changes."""
         self._held = None
 
     async def remove(self) -> None:
-        """Delete the table if it exists. Raises CommandError on failure."""
+        """Delete the NetworkPolicy nftables table if it exists. Raises CommandError on failure."""
         self._held = None
         await run([*self._nft, "-f", "-"], f"add table {NFT_TABLE}\ndelete table {NFT_TABLE}\n")

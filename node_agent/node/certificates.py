@@ -33,7 +33,9 @@ RETRY_DELAY_S: Final = 10.0
 
 @dataclass(frozen=True)
 class CertificateFile:
-    """The signer, files and host names of one certificate."""
+    """One of the kubelet's certificates: its CSR signer name, its certificate and key files, and the host names that
+    it covers.
+    """
 
     signer: str
     certificate: str

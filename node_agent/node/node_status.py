@@ -88,7 +88,9 @@ class Capacity:
 
 
 class MachineInfoProvider(Protocol):
-    """A source of facts about the machine."""
+    """The interface through which the kubelet reads its machine's capacity, system information and eviction
+    signals.
+    """
 
     def capacity(self) -> Capacity:
         """Return the machine's total CPUs, memory, storage and huge pages."""
@@ -214,7 +216,9 @@ def build_node(config: Config, arch: str, *, supports_csi: bool) -> JsonObject:
 def build_node_status(
     config: Config, old: JsonObject, resources: NodeResources, system: SystemInfo, state: NodeState
 ) -> JsonObject:
-    """Return the whole status. `old` supplies transition times and the resources that others wrote."""
+    """Return the Node's complete status. The previous status `old` supplies the conditions' transition times, and the
+    resources that other components wrote.
+    """
     extended = dict(old.get("capacity") or {})
     if any(map(huge_pages.page_size_bytes, resources.capacity)):
         # Drop the huge page sizes that the machine no longer has.

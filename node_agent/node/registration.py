@@ -56,7 +56,7 @@ PINNED_IMAGES_TIMEOUT_S = 30.0
 
 @dataclass(frozen=True)
 class StatusSources:
-    """The inputs to the node's status."""
+    """The components from which the kubelet gathers the Node's status."""
 
     runtime: Runtime
     relister: Relister
@@ -143,7 +143,7 @@ class NodeStatusManager:
         return {"apiVersion": "v1", "kind": "Node", "name": name, "uid": name}
 
     def request_update(self) -> None:
-        """Trigger a status update."""
+        """Trigger an update of the Node's status."""
         self._poke.set()
 
     async def report_shutdown(self) -> None:
@@ -215,7 +215,7 @@ class NodeStatusManager:
         return await self._nodes.patch(self._config.node_name, patch) if patch else node
 
     async def run(self) -> None:
-        """Write the status whenever it changes, and periodically even if it does not."""
+        """Write the Node's status whenever it changes, and periodically even if it does not."""
         pause_s = RETRY_MIN_S
         while True:
             self._poke.clear()
@@ -357,7 +357,7 @@ class NodeStatusManager:
         return f"container runtime not ready: still loading images: {', '.join(missing)}" if missing else ""
 
     async def run_lease(self) -> None:
-        """Renew the lease every quarter of its duration, retrying failures with backoff."""
+        """Renew the node's heartbeat Lease every quarter of its duration, retrying failures with backoff."""
         lease: JsonObject | None = None
         period_s = self._config.node_lease_duration_s / 4
         pause_s = RETRY_MIN_S

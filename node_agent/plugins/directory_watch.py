@@ -38,7 +38,7 @@ class DirectoryWatch:
             self._polls = True
 
     async def wait(self) -> None:
-        """Wait until something may have changed since the last call returned."""
+        """Wait until a watched directory may have changed since the previous call returned."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(POLL_INTERVAL_S if self._polls else None):
                 await self._changed.wait()

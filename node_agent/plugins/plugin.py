@@ -12,7 +12,7 @@ class PluginError(Exception):
 
 @dataclass(frozen=True)
 class PluginInfo:
-    """A plugin's description from its registration."""
+    """The type, name, socket and API versions that a kubelet plugin reports when it registers."""
 
     type: str
     """The plugin type, such as CSIPlugin or DRAPlugin."""

@@ -56,7 +56,9 @@ class PluginRegistry:
         self._handlers[type_] = handler
 
     async def run(self) -> None:
-        """Watch the directory and register plugins until cancelled."""
+        """Watch the plugin registry directory, and register the plugins whose sockets appear there, until
+        cancelled.
+        """
         self._make_folders()
         with contextlib.closing(DirectoryWatch()) as watch:
             async with asyncio.TaskGroup() as tasks:

@@ -14,7 +14,7 @@ from argosy.objects.types import JsonObject
 
 
 class AssignmentError(Exception):
-    """A container cannot start with its assigned resources for now."""
+    """A container cannot start for now, because its assigned devices, CPUs or memory could not be prepared."""
 
 
 @dataclass(frozen=True)
@@ -32,13 +32,17 @@ class KubeletCallbacks:
 
 
 class ResourceAssigner:
-    """Exclusive resource assignments. This base class assigns nothing and is used by hollow nodes."""
+    """Assigns devices, exclusive CPUs and NUMA-pinned memory to pods. This base class assigns nothing, and hollow
+    (simulated) nodes use it as it is.
+    """
 
     def set_callbacks(self, node: KubeletCallbacks) -> None:
-        """Connect the kubelet's callbacks. Must be called before any other method."""
+        """Store the callbacks through which the resource managers query and notify the kubelet. Must be called before
+        any other method.
+        """
 
     async def run(self) -> None:
-        """Run background work until cancelled, or return if there is none."""
+        """Run the resource managers' background tasks until cancelled, or return at once if there are none."""
 
     def on_node_reboot(self) -> None:
         """Handle a node reboot, after which no earlier container runs. Raises OSError if saving the state fails."""
@@ -64,10 +68,12 @@ class ResourceAssigner:
         return None
 
     def release(self, pod_uid: str) -> None:
-        """Release what `assign` gave to a pod that a later admission check rejected."""
+        """Free the devices, CPUs and memory that were assigned to a pod which a later admission check then
+        rejected.
+        """
 
     def release_ended_pods(self) -> None:
-        """Release the resources of any pods that have ended."""
+        """Free the devices, CPUs and memory assigned to pods that have ended."""
 
     def infeasible_resize_reason(self, pod: JsonObject, granted: JsonObject) -> str:
         """Return why the pod's requested resize is infeasible, or "" if it is feasible.
@@ -85,7 +91,9 @@ class ResourceAssigner:
         return resources
 
     async def prepare_container(self, pod: JsonObject, container: JsonObject) -> None:
-        """Prepare the container's resources before each start. Raises AssignmentError on failure."""
+        """Prepare the container's assigned devices, CPUs and memory before each start. Raises AssignmentError on
+        failure.
+        """
 
     def device_environment(self, pod_uid: str, container_name: str) -> dict[str, str]:
         """Return the environment variables that device plugins set for the container."""

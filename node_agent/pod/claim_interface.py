@@ -9,7 +9,7 @@ from argosy.objects.types import JsonObject
 
 
 class ClaimError(Exception):
-    """Devices cannot be prepared or unprepared for now."""
+    """The devices of a ResourceClaim cannot be prepared or unprepared for now."""
 
 
 @dataclass(frozen=True)
@@ -40,21 +40,25 @@ class ClaimPreparer:
     """The devices of ResourceClaims. This base class, used by hollow nodes, runs pods without calling any driver."""
 
     async def prepare(self, pod: JsonObject) -> None:
-        """Prepare the pod's claims before each new sandbox. Idempotent. Raises ClaimError on failure."""
+        """Prepare the devices of the pod's ResourceClaims, as is needed before each new sandbox. Idempotent. Raises
+        ClaimError on failure.
+        """
 
     async def unprepare(self, pod_uid: str) -> None:
-        """Unprepare the claims of a pod that has fully stopped. Idempotent. Raises ClaimError on failure."""
+        """Unprepare the ResourceClaims of a pod that has fully stopped. Idempotent. Raises ClaimError on failure."""
 
     def has_prepared_claims(self, pod_uid: str) -> bool:
-        """Return whether the pod has claims to unprepare."""
+        """Return whether the pod has ResourceClaims that still need to be unprepared."""
         return False
 
     def pod_uids(self) -> list[str]:
-        """Return the UIDs of all pods that have claims to unprepare."""
+        """Return the UIDs of all pods that have ResourceClaims that still need to be unprepared."""
         return []
 
     def claims_for_container(self, pod: JsonObject, container: JsonObject) -> Sequence[PreparedClaim]:
-        """Return the claims that the container uses, each with the devices of the requests that it uses."""
+        """Return the ResourceClaims that the container uses. Each lists only the devices for the claim requests that
+        the container refers to.
+        """
         return ()
 
     def cdi_devices(self, pod: JsonObject, container: JsonObject) -> list[str]:

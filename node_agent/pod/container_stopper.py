@@ -35,7 +35,9 @@ STATE_LOST_POLLS = 20
 
 
 class ContainerStateLost(RuntimeFailure):
-    """The OCI runtime has lost a container's state, so the runtime will never be able to stop it."""
+    """The OCI runtime (such as runc) has lost a container's state, so the CRI runtime will never be able to stop the
+    container.
+    """
 
     def __init__(self, container_id: str) -> None:
         super().__init__(f"the OCI runtime has lost the state of {container_id[:12]}; killing the pod without it")

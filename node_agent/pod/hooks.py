@@ -22,7 +22,7 @@ USER_AGENT = "kube-lifecycle/1.36"
 
 
 class HookError(Exception):
-    """A lifecycle handler failed."""
+    """A container's postStart or preStop hook failed."""
 
 
 async def _send(context: PodContext, request: Request) -> None:

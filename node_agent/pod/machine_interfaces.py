@@ -88,7 +88,7 @@ class PodVolumeManager(Protocol):
     """Manages pods' volumes. `set_up` is idempotent and refreshes their contents."""
 
     async def run(self) -> None:
-        """Run any background work until cancelled."""
+        """Run the volume manager's background tasks, if it has any, until cancelled."""
 
     async def set_up(
         self, pod: JsonObject, runtime_info: PodRuntimeInfo, warn: WarningRecorder | None = None
@@ -174,10 +174,10 @@ class PodFiles(Protocol):
         """Delete a removed container's log."""
 
     def load_allocation(self, uid: str) -> JsonObject | None:
-        """Return the pod's allocation checkpoint, or None if it is missing or unreadable."""
+        """Return the saved record of the resources allocated to the pod, or None if it is missing or unreadable."""
 
     def save_allocation(self, uid: str, content: JsonObject) -> None:
-        """Write the pod's allocation checkpoint atomically. Raises OSError on failure."""
+        """Atomically save the record of the resources allocated to the pod. Raises OSError on failure."""
 
     def remove(self, uid: str) -> None:
         """Remove the files of a deleted pod. Its logs stay until a later call of `remove_expired_logs`."""

@@ -239,7 +239,7 @@ class PodRunner:
         return None
 
     async def _remove(self, container: ContainerStatus, log_attempt: int) -> None:
-        """Remove a dead container and the log of the given attempt."""
+        """Remove a dead container from the runtime, and delete the log of its run number `log_attempt`."""
         local = self._local
         await self._context.runtime.remove_container(container.id)
         self._context.files.delete_attempt_log(local.pod, container.name, log_attempt)

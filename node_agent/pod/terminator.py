@@ -44,7 +44,7 @@ class PodTerminator:
         """
 
     def wake(self) -> None:
-        """Make a terminating pod's readiness reporting read the containers' state and probe results again."""
+        """Have the task that reports a terminating pod's readiness reread the containers' state and probe results."""
         self._runtime_changed.set()
 
     async def stop_pod(self, pod_state: PodState, grace_s: int) -> None:

@@ -62,7 +62,9 @@ class Eviction:
 
 @dataclass
 class RunningSync:
-    """A sync in progress."""
+    """A pod worker's sync that is in progress, with what is needed to interrupt it if the pod's termination
+    changes.
+    """
 
     task: asyncio.Task[float]
     termination: Termination | None
@@ -124,7 +126,7 @@ class PodWorker:
 
     @property
     def is_active(self) -> bool:
-        """Whether the pod is admitted and not finished, so that its requests count."""
+        """Whether the pod is admitted and not finished, so that its resource requests count against the node."""
         return self._local.stage is PodStage.ACCEPTED and not self._local.is_terminal
 
     @property
@@ -209,7 +211,9 @@ class PodWorker:
         self._terminator.wake()
 
     def on_probe_result(self) -> None:
-        """Trigger a sync for a changed probe result, and report readiness at once if one is already running."""
+        """Trigger a sync of the pod because a probe result changed. If a sync is already running, report the pod's
+        readiness at once.
+        """
         if self._running_sync is not None:
             self._local.status.update_probe_results()
         self.wake()

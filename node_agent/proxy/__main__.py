@@ -67,7 +67,9 @@ def select_backends(config: Config) -> tuple[list[RuleBackend], list[RuleBackend
 
 
 async def remove_other_mode_rules(others: list[RuleBackend]) -> None:
-    """Remove the other mode's rules, which would still handle traffic after a mode change."""
+    """Remove the rules of the proxy mode (iptables or nftables) that is not in use, since they would still handle
+    traffic after a mode change.
+    """
     for mode in others:
         try:
             await mode.remove()

@@ -27,7 +27,7 @@ DeleteArgs = tuple[str, ...]
 
 
 def find_stale_entries(old: Iterable[ServicePort], new: Iterable[ServicePort]) -> list[DeleteArgs]:
-    """Return the deletions needed when one Service's ports change from `old` to `new`."""
+    """Return the conntrack deletions that are needed when one Service's ports change from `old` to `new`."""
     old, new = tuple(old), tuple(new)
     return [*_udp(old, new), *_lost_connections(old, new)]
 

@@ -26,7 +26,9 @@ class RuleApplier(Protocol):
     """Writes Service rules to the kernel."""
 
     async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
-        """Write all rules and remove stale ones. Raises CommandError on failure."""
+        """Write the proxy rules of all Services to the kernel, and remove stale ones. Raises CommandError on
+        failure.
+        """
 
     async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
         """Write the changed Services; no ports means deleted. After a CommandError, `sync_all` must be called."""
@@ -36,7 +38,7 @@ class RuleApplier(Protocol):
 
 
 class IptablesApplier:
-    """The iptables applier for one IP family."""
+    """Writes the Service proxy's rules to iptables for one IP family."""
 
     def __init__(
         self, family: IpFamily = "IPv4", prefix: Sequence[str] = (), which: Callable[[str], str | None] = shutil.which
@@ -100,7 +102,7 @@ class IptablesApplier:
         return not iptables_restore.missing_jumps(jumps, listed)
 
     async def remove(self) -> None:
-        """Remove all of our rules."""
+        """Remove all of the Service proxy's iptables rules and chains in this IP family."""
         saved = await run(self._save)
         text = iptables_restore.render_removal(
             iptables_rules.build_base_rules(self._family, ProxyNodeInfo("")), saved
@@ -114,7 +116,9 @@ class IptablesApplier:
 
 
 class DualStackApplier:
-    """Combines the appliers of the cluster's IP families. A failure in one does not block the other."""
+    """Writes Service proxy rules for each of the cluster's IP families. A failure in one family does not block the
+    other.
+    """
 
     def __init__(self, appliers: Sequence[RuleApplier]) -> None:
         self._appliers = appliers

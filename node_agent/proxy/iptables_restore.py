@@ -94,13 +94,17 @@ def render_full_sync(frame: BaseRules, fragments: Iterable[ServiceRules], saved:
 
 
 def missing_jumps(jumps: Iterable[JumpRule], saved: str) -> list[JumpRule]:
-    """Return the jumps that are not in this `iptables-save` output."""
+    """Return those of the proxy's jumps from built-in chains that are missing from the `iptables-save` output
+    `saved`.
+    """
     present = parse_saved_jumps(saved)
     return [jump for jump in jumps if (jump.table, jump.builtin_chain, _normalize_rule(jump.rule)) not in present]
 
 
 def render_removal(frame: BaseRules, saved: str) -> str:
-    """Return the input that removes all of our rules and chains, for a mode change or node shutdown."""
+    """Return the `iptables-restore` input that removes all of the proxy's rules and chains, for a mode change or node
+    shutdown.
+    """
     tables = {name: _Table() for name in TABLES}
     present = parse_saved_jumps(saved)
     for jump in frame.jumps:

@@ -49,7 +49,7 @@ NO_RULES: Final = ServiceRules()
 
 @dataclass(frozen=True)
 class JumpRule:
-    """A rule in a built-in chain that leads to ours."""
+    """A rule in a built-in iptables chain that jumps to one of the Service proxy's chains."""
 
     table: str
     builtin_chain: str
@@ -58,7 +58,7 @@ class JumpRule:
 
 @dataclass(frozen=True)
 class BaseRules:
-    """The rules that exist regardless of Services."""
+    """The proxy's iptables chains and jumps that exist regardless of which Services there are."""
 
     chains: Mapping[Chain, RuleLines]
     """The chains that are rewritten whole. In shared chains, these lines come after those of the Services."""
@@ -80,7 +80,7 @@ def endpoint_chain(port: ServicePort, endpoint: Endpoint) -> str:
 
 
 def build_base_rules(family: IpFamily, node: ProxyNodeInfo) -> BaseRules:
-    """Return the chains and jumps that every node has."""
+    """Return the proxy's iptables chains and jumps that exist regardless of which Services there are."""
     unused = '-m comment --comment "cluster IP or port that no service has" '
     mark = f"{MASQUERADE_MARK}/{MASQUERADE_MARK}"
     chains: dict[Chain, RuleLines] = {

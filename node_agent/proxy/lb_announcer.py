@@ -95,7 +95,7 @@ class LoadBalancerAddressManager:
             await self._run(["ip", "-batch", "-"], "\n".join(lines) + "\n")
 
     async def release(self, addresses: Sequence[str]) -> None:
-        """Remove the addresses. Raises CommandError if any remains."""
+        """Remove these load balancer addresses from the node's interface. Raises CommandError if any remains."""
         device = await self._find()
         lines = [f"addr del {_alone(ip)} dev {device}" for ip in addresses]
         if not lines:
@@ -120,7 +120,9 @@ class LoadBalancerAddressManager:
         }
 
     async def announce(self, addresses: Sequence[str]) -> None:
-        """Announce the addresses' new owner to neighbours and switches, on a best-effort basis."""
+        """Tell the LAN's hosts and switches that this node now holds these load balancer addresses. This is best
+        effort.
+        """
         floating_ip.announce_addresses(await self._find(), addresses)
 
     async def _find(self) -> str:
@@ -150,7 +152,9 @@ class NodeLease:
 
 
 class LoadBalancerAnnouncer:
-    """Maintains this node's addresses and lease until `run` is cancelled, then removes the addresses."""
+    """Maintains this node's load balancer addresses and their Lease until `run` is cancelled, then removes the
+    addresses.
+    """
 
     def __init__(
         self,

@@ -20,7 +20,7 @@ log = logs.get("node_agent.proxy.nftables")
 
 
 class NftablesApplier:
-    """The nftables applier for one IP family."""
+    """Writes the Service proxy's rules to nftables for one IP family."""
 
     def __init__(self, family: IpFamily = "IPv4", prefix: Sequence[str] = ()) -> None:
         """Create the applier. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
@@ -30,7 +30,7 @@ class NftablesApplier:
         self._held = nftables_rules.ServiceTableState(family)
 
     async def sync_all(self, services: PortsByService, node: ProxyNodeInfo) -> None:
-        """Rewrite the whole table, keeping only the session affinity sets."""
+        """Rewrite the proxy's whole nftables table, keeping only the session affinity sets."""
         held = nftables_rules.ServiceTableState(self._family)
         pieces = {key: self._piece(ports, node) for key, ports in services.items()}
         lines = nftables_rules.render_base_rules(self._family, node) + held.diff_to(pieces)

@@ -169,7 +169,7 @@ def render_selection_rules(family: IpFamily, kind: str, size: int) -> list[str]:
 
 
 def build_service_rules(ports: Sequence[ServicePort], node: ProxyNodeInfo) -> ServiceRules:
-    """Return the contribution of all of one Service's ports in one family."""
+    """Return the nftables map elements, chains and sets for all of one Service's ports in one IP family."""
     writer = _Writer(node)
     for port in ports:
         writer.add(port)
@@ -283,7 +283,9 @@ class _Writer:
 
 
 class ServiceTableState:
-    """Tracks the table's content. Elements are reference-counted, since Services may share an endpoint."""
+    """Tracks the content of the proxy's nftables table. Elements are reference-counted, since Services may share an
+    endpoint.
+    """
 
     def __init__(self, family: IpFamily) -> None:
         self._family: Final = family

@@ -101,7 +101,9 @@ class Config:
 
     @property
     def health_timeout_s(self) -> float:
-        """How long a change may stay unwritten before the proxy is unhealthy."""
+        """The seconds that a Service change may wait to reach the kernel's rules before the proxy counts as
+        unhealthy.
+        """
         return 2 * self.sync_period_s
 
 

@@ -44,7 +44,9 @@ class ProxyStatusEndpoints:
         self._calls = calls
 
     def build_servers(self, healthz: str, metrics: str) -> list[StatusServer]:
-        """Return the servers for these addresses, skipping an empty one."""
+        """Return the proxy's health and metrics HTTP servers for these addresses, leaving out a server whose address
+        is empty.
+        """
         found = ((healthz, self.serve_health), (metrics, self.serve_metrics))
         return [StatusServer(address, answer) for address, answer in found if address]
 

@@ -45,7 +45,7 @@ class ServiceHealthServer:
             await self._set(key, port, local_endpoints)
 
     async def retry_failed_ports(self) -> None:
-        """Open the ports that could not be opened."""
+        """Try again to listen on the Services' health check node ports that could not be opened earlier."""
         async with self._lock:
             for key, port in list(self.failed_ports.items()):
                 await self._set(key, port, self._local[key])

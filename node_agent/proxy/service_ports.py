@@ -28,7 +28,7 @@ MATCH_NOTHING_CIDR: Final = {"IPv4": "0.0.0.0/32", "IPv6": "::/128"}
 
 @dataclass(frozen=True)
 class ProxyNodeInfo:
-    """The facts about the node that its rules depend on."""
+    """The node's name, zone, addresses and CIDRs, on which its Service proxy rules depend."""
 
     name: str
     cluster_cidrs: tuple[str, ...] = ()

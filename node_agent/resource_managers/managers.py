@@ -163,7 +163,7 @@ class ResourceManagers(ResourceAssigner):
         return bool(gone)
 
     def _save(self) -> None:
-        """Write the checkpoints. Raises OSError on failure."""
+        """Write the resource managers' checkpoint files. Raises OSError on failure."""
         for file in self._files:
             file.save()
 

@@ -26,7 +26,9 @@ def build_list_response(managers: ResourceManagers, claims: ClaimPreparer, pods:
 def build_get_response(
     managers: ResourceManagers, claims: ClaimPreparer, pods: Iterable[JsonObject], message: bytes
 ) -> bytes:
-    """Return the serialized response to a Get request. Raises RpcError if the pod is unknown."""
+    """Return the serialized response to the pod-resources API's Get call for one pod. Raises RpcError if the pod is
+    unknown.
+    """
     request = pb.GetPodResourcesRequest.FromString(message)
     for pod in pods:
         if (meta.namespace(pod), meta.name(pod)) == (request.pod_namespace, request.pod_name):
@@ -74,7 +76,7 @@ def _topology(nodes: Iterable[int]) -> pb.TopologyInfo:
 
 
 def _devices(by_resource: Mapping[str, Mapping[str, NumaNodeSet]]) -> list[pb.ContainerDevices]:
-    """Return one entry per device and NUMA node."""
+    """Return the pod-resources API's entries for these devices, with one entry for each NUMA node of each device."""
     return [
         pb.ContainerDevices(resource_name=resource, device_ids=[name], topology=_topology([node]) if nodes else None)
         for resource, devices in by_resource.items()

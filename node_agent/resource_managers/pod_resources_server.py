@@ -37,7 +37,9 @@ class PodResourcesServer:
         self._errors: Counter[str] = Counter()
 
     async def run(self, root_dir: str, network: Network) -> None:
-        """Serve until cancelled. If the socket cannot be created, as on a full disk, that is retried."""
+        """Serve the pod-resources API until cancelled. If its socket cannot be created, as on a full disk, keep
+        retrying.
+        """
         await background.run_with_restarts(lambda: self._serve(root_dir, network), "pod resources server")
 
     async def _serve(self, root_dir: str, network: Network) -> None:

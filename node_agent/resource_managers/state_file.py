@@ -20,7 +20,9 @@ class Checkpointable(Protocol):
         ...
 
     def restore(self, state: JsonObject) -> None:
-        """Restore the whole state, or nothing if it is corrupt."""
+        """Restore the resource manager's whole state from a checkpoint, or change nothing if the checkpoint is
+        corrupt.
+        """
 
 
 class StateFile:
@@ -48,7 +50,7 @@ class StateFile:
             self._written = None
 
     def save(self) -> None:
-        """Write the state atomically if it has changed. Raises OSError on failure."""
+        """Write the resource manager's state to the file atomically, if it has changed. Raises OSError on failure."""
         state = self._manager.to_checkpoint()
         if state == self._written:
             return

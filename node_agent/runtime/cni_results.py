@@ -19,7 +19,7 @@ CACHE_ERROR_TEXT: Final = "cached result"
 
 
 def remove_corrupt_results(sandbox_id: str) -> bool:
-    """Delete the sandbox's corrupt cache files, and return whether there were any. May raise OSError."""
+    """Delete the sandbox's corrupt cached CNI results, and return whether there were any. May raise OSError."""
     found = False
     for path in glob.glob(f"{glob.escape(RESULT_CACHE_DIR)}/*{glob.escape(sandbox_id)}*"):
         with open(path, "rb") as file:

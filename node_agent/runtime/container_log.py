@@ -234,7 +234,7 @@ class _Reader:
         return b"".join(formatter.format_line(line) for line in lines)
 
     def last(self, formatter: LogFormatter) -> bytes:
-        """Return the output for a final line that has no newline."""
+        """Return the formatted output for a final log line that has no newline, or empty bytes if there is none."""
         rest, self._rest = self._rest, b""
         return formatter.format_line(rest) if rest else b""
 

@@ -66,7 +66,9 @@ class SnapshotsClient:
         return FilesystemMount(mount.type, mount.source, tuple(mount.options))
 
     async def remove_pod_views(self, pod_uid: str) -> None:
-        """Remove all of a pod's views. Raises RpcError on failure."""
+        """Remove all the read-only image snapshots that were created for a pod's volumes. Raises RpcError on
+        failure.
+        """
         for key in await self._names(f'labels."{POD_LABEL}"=={pod_uid}'):
             removal = pb.RemoveSnapshotRequest(snapshotter=self._snapshotter, key=key)
             try:

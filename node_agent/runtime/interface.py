@@ -40,7 +40,7 @@ TIMEOUT = "Timeout"
 
 
 class NamespaceMode(Enum):
-    """The owner of the Linux namespace that a container joins."""
+    """Says whose Linux namespace a container uses: the pod's, its own, the node's or another container's."""
 
     POD = 0
     CONTAINER = 1

@@ -40,7 +40,7 @@ _SHORTAGE: Final = re.compile(
 
 @dataclass(frozen=True)
 class SandboxCheckSettings:
-    """The node settings that the sandbox check needs."""
+    """The settings for checking that the container runtime can start a pod sandbox on this node."""
 
     result_file: str
     """The file that stores the check's result. It must not survive a reboot."""
@@ -87,7 +87,9 @@ class SandboxCheck:
         self._is_suspect = self._is_suspect or _is_broken(failure)
 
     async def run(self) -> None:
-        """Run the check at startup, after a runtime upgrade and after a suspicious failure, until cancelled."""
+        """Check that the runtime can start a pod sandbox, until cancelled. The check runs at startup, after a runtime
+        upgrade, and after a sandbox failure that the OCI runtime may have caused.
+        """
         retry_s = FIRST_RETRY_S
         while True:
             try:

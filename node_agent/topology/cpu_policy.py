@@ -60,7 +60,9 @@ class StaticCpuPolicy:
 
     @property
     def shared_cpus(self) -> CpuSet:
-        """The shared pool. If no CPU is free, it includes the reserved ones even under strict reservation."""
+        """The CPUs shared by containers that have no exclusive ones. If no CPU is free, the reserved CPUs are
+        included even under strict reservation.
+        """
         free = self.free_cpus
         return free if free and settings.STRICT_RESERVATION_OPTION in self.options else free | self._reserved
 

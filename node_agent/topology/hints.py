@@ -50,7 +50,7 @@ NO_PREFERENCE: Final = TopologyHint(None, preferred=False)
 
 
 def non_empty_subsets(nodes: Iterable[int]) -> Iterator[NumaNodeSet]:
-    """Yield all non-empty subsets of the nodes, smallest first."""
+    """Yield all non-empty subsets of these NUMA nodes, smallest first."""
     listed = sorted(nodes)
     for size in range(1, len(listed) + 1):
         yield from map(frozenset, itertools.combinations(listed, size))
@@ -68,7 +68,7 @@ def generate_hints(
 
 
 def narrowness_key(nodes: NumaNodeSet) -> tuple[int, int]:
-    """Return a sort key that prefers fewer nodes, then lower node numbers."""
+    """Return a sort key that prefers fewer NUMA nodes, then lower node numbers."""
     return len(nodes), sum(1 << node for node in nodes)
 
 

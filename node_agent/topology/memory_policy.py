@@ -76,7 +76,9 @@ class StaticMemoryPolicy:
         return requests.can_have_exclusive_resources(pod) and (container is None or bool(_requested(container)))
 
     def topology_hints(self, pod: JsonObject, container: JsonObject | None) -> list[list[TopologyHint]]:
-        """Return the hints. As upstream, there are none if nothing fits, and `assign` then reports the error."""
+        """Return the NUMA topology hints for the memory of the container, or of the whole pod if `container` is None.
+        As upstream, there are none if nothing fits, and `assign` then reports the error.
+        """
         found = (
             self._hints(pod, requests.requested_amounts(pod, container, _requested))
             if self.needs_allocation(pod)

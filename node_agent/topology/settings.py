@@ -50,7 +50,9 @@ class ResourceManagerSettings:
 
 
 def parse_settings(config: Config) -> ResourceManagerSettings:
-    """Parse the flags. Raises ValueError, naming the invalid flag."""
+    """Parse the kubelet's flags for reservations and for the CPU, memory and topology managers. Raises ValueError,
+    naming the invalid flag.
+    """
     reserved: dict[str, quantity.Quantity] = {}
     for flag, items in (("--kube-reserved", config.kube_reserved), ("--system-reserved", config.system_reserved)):
         for name, text in _pairs(flag, items, RESERVABLE_RESOURCES).items():

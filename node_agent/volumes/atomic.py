@@ -26,7 +26,9 @@ def is_written(volume: str) -> bool:
 
 
 def read_payload(volume: str) -> dict[str, ProjectedFile]:
-    """Return the volume's current files."""
+    """Return the files currently written in a ConfigMap, Secret or similar volume, by relative path. `volume` is its
+    directory.
+    """
     try:
         current = os.path.join(volume, os.readlink(os.path.join(volume, DATA_LINK_NAME)))
     except OSError:

@@ -24,7 +24,9 @@ from argosy.scheduling import volume_binding as matching
 
 
 class _PvcBackedVolume:
-    """The logic shared by the two PVC-based sources."""
+    """The base of the `persistentVolumeClaim` and `ephemeral` volume plugins, which both resolve a PVC to a path on
+    this node.
+    """
 
     plugin_dir = "kubernetes.io~local-volume"
 

@@ -113,7 +113,7 @@ class VolumeDirectory(Protocol):
 
 
 class LocalVolumeDirectory:
-    """The root directory of the volumes. Nothing outside it is ever created or removed."""
+    """The directory that holds a node's local-path volumes. Nothing outside it is ever created or removed."""
 
     def __init__(self, root: str) -> None:
         self.root = root
@@ -223,7 +223,7 @@ def build_persistent_volume(claim: JsonObject, storage_class: JsonObject, node: 
 
 
 class LocalPathProvisioner:
-    """Provisions and deletes these nodes' volumes until `run()` is cancelled."""
+    """Provisions and deletes the local-path volumes of one or more nodes until `run()` is cancelled."""
 
     def __init__(
         self,

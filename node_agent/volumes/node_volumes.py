@@ -47,7 +47,9 @@ USAGE_TIMEOUT_S = 2.0
 
 
 def find_volume_plugin(volume: JsonObject) -> VolumePlugin:
-    """Return the volume's source implementation. Raises VolumeError if it is unsupported."""
+    """Return the plugin that handles the volume's type, such as `configMap`. Raises VolumeError if the type is
+    unsupported.
+    """
     fields = [field for field in volume if field != "name"]
     if not fields:
         fields = ["emptyDir"]

@@ -103,7 +103,9 @@ def downward_payload(context: VolumeContext, source: JsonObject, mode: int) -> d
 
 
 async def token_payload(context: VolumeContext, source: JsonObject, mode: int) -> dict[str, ProjectedFile]:
-    """Return the token's file. It is private to the pod's user and fsGroup if either is set."""
+    """Return the file that holds a projected service account token. It is private to the pod's user and fsGroup if
+    either is set.
+    """
     expiration_s = int(source.get("expirationSeconds") or DEFAULT_TOKEN_EXPIRATION_S)
     token = await context.tokens.get(context.pod, str(source.get("audience") or ""), expiration_s)
     user = context.fs_user

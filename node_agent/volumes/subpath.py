@@ -16,11 +16,11 @@ MAX_READ_BYTES = 1 << 20
 
 
 class SubPathError(Exception):
-    """The path is outside the volume or cannot be created."""
+    """A subPath leads outside its volume or cannot be created."""
 
 
 class MissingPath(SubPathError):
-    """The path does not exist."""
+    """A path inside a volume does not exist."""
 
 
 def open_inside(base: str, relative: str, *, create: bool) -> int:
@@ -102,7 +102,9 @@ def read_inside(base: str, relative: str) -> bytes | None:
 
 
 def bind_subpath(base: str, relative: str, target: str, *, create: bool) -> None:
-    """Bind-mount `relative` of the volume at `target`. Raises SubPathError, OSError."""
+    """Bind-mount the path `relative` inside the volume directory `base` at `target`. Raises SubPathError or OSError
+    on failure.
+    """
     descriptor = open_inside(base, relative, create=create)
     try:
         os.makedirs(os.path.dirname(target), mode=0o750, exist_ok=True)

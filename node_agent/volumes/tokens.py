@@ -35,7 +35,9 @@ class TokenCache:
         self._tokens: dict[tuple[str, str, int], Token] = {}
 
     async def get(self, pod: JsonObject, audience: str, expiration_s: int) -> str:
-        """Return a valid token. Raises ApiError if the request fails and no usable one is cached."""
+        """Return a valid service account token for the pod. Raises ApiError if the request fails and no usable token
+        is cached.
+        """
         return (await self.get_with_expiry(pod, audience, expiration_s)).text
 
     async def get_with_expiry(self, pod: JsonObject, audience: str, expiration_s: int) -> Token:

@@ -31,7 +31,7 @@ CACHE_KEY_TYPES: Final = ("Image", "Registry", "Global")
 
 
 class ProviderError(Exception):
-    """The provider returned no credentials. The message says why and is safe to show to anyone."""
+    """An image credential provider returned no credentials. The message says why and is safe to show to anyone."""
 
 
 @dataclass(frozen=True)
@@ -48,7 +48,9 @@ class ProviderResponse:
 async def run_provider(
     provider: ProviderConfig, image: str, token: str = "", annotations: Mapping[str, str] | None = None
 ) -> ProviderResponse:
-    """Run the provider and return its response for an image. Raises ProviderError on any failure."""
+    """Run an image credential provider's binary and return its response for an image. Raises ProviderError on any
+    failure.
+    """
     request = {
         "apiVersion": provider.api_version,
         "kind": "CredentialProviderRequest",

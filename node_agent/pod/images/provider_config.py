@@ -35,7 +35,7 @@ _PATTERN: Final = re.compile(r"(\[[0-9a-fA-F:]+\]|[^\s/:@]+)(:[0-9]+)?(/[^\s*]*)
 
 @dataclass(frozen=True)
 class TokenAttributes:
-    """The settings of a provider that receives a token of the pod's service account."""
+    """The settings for sending a token of the pod's service account to an image credential provider."""
 
     audience: str
     requires_service_account: bool

@@ -35,7 +35,9 @@ _ALLOWED = re.compile(r"([^\s/*@:]+(:[0-9]+)?/)?([^\s/*@:]+/)*([^\s/*@:]+|(?<=/)
 
 
 class CheckpointStore(Protocol):
-    """Storage for small JSON objects, by kind and arbitrary name."""
+    """Stores small JSON records that must survive kubelet restarts, each identified by a category (`kind`) and an
+    arbitrary name.
+    """
 
     def load(self, kind: str) -> dict[str, JsonObject]:
         """Return all objects of a kind by name. Unreadable ones are returned empty."""
@@ -52,7 +54,7 @@ class NullCheckpointStore:
         return {}
 
     def save(self, kind: str, name: str, content: JsonObject | None) -> None:
-        """Do nothing, since the kubelet's in-memory state is enough."""
+        """Discard the record, since a hollow node's kubelet needs only its in-memory state."""
 
 
 class FileCheckpointStore:
@@ -142,7 +144,9 @@ class PullRecords:
                 self._write(PULLING_KIND, reference, None)
 
     def is_usable_by_all(self, image: Image, reference: str) -> bool:
-        """Return whether every pod may use the image."""
+        """Return whether any pod may use this image on the node without showing that it has credentials to pull
+        it.
+        """
         record = self._pulled.get(image.id)
         if self._policy == NEVER_VERIFY:
             return True
@@ -168,7 +172,9 @@ class PullRecords:
         )
 
     def was_pulled_with(self, image: Image, reference: str, credentials: Sequence[Credential]) -> bool:
-        """Return whether one of `credentials` has pulled the image before: the same account, Secret or login."""
+        """Return whether the image was pulled before with one of `credentials`, meaning the same service account,
+        Secret or registry login.
+        """
         known = self._names(image.id).get(repository_name(reference)) or {}
         if any(
             item.owner is CredentialOwner.ACCOUNT and _origin(item) in known.get("accounts", ())
@@ -187,7 +193,7 @@ class PullRecords:
         return False
 
     def record_pull_start(self, reference: str, present: Image | None) -> None:
-        """Record the intent to pull. Raises OSError if it cannot be saved."""
+        """Record that an image pull is about to start. Raises OSError if the record cannot be saved."""
         had = present.id if present is not None else ""
         if reference not in self._under_way:
             self._store.save(PULLING_KIND, reference, {"had": had})

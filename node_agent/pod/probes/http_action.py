@@ -58,7 +58,9 @@ def encode_url_path(path: str) -> str:
 
 
 def build_request(action: JsonObject, container: JsonObject, pod_ips: Sequence[str], user_agent: str) -> Request:
-    """Return the action's request. Raises ValueError if its port name is unknown."""
+    """Return the HTTP request for the `httpGet` action of a probe or lifecycle hook. Raises ValueError if its port
+    name is unknown.
+    """
     url = build_url(action, resolve_port(container, action.get("port")), pod_ips[0] if pod_ips else "")
     given: dict[str, str] = {}
     repeated: list[tuple[str, str]] = []

@@ -79,7 +79,7 @@ class PodResizer:
         self._actual = dict(actual) if isinstance(actual, dict) else {}
 
     def _save_checkpoint(self) -> None:
-        """Write the checkpoint. Raises OSError on failure."""
+        """Write the checkpoint of the pod's resource allocation. Raises OSError on failure."""
         self._context.files.save_allocation(self._uid, {"allocated": self._allocated, "actual": self._actual})
 
     def allocated_pod(self, pod: JsonObject) -> JsonObject:

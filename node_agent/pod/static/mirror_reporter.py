@@ -72,5 +72,7 @@ class MirrorReporter(PodStatusReporter):
                     await self._mirror.wait_written()
 
     async def delete_pod(self) -> None:
-        """Stop reporting. A static pod has no object to delete, and `Mirrors` removes its orphaned mirror."""
+        """Stop reporting the static pod's status. There is no Pod object to delete, and `MirrorPodReconciler` removes
+        the orphaned mirror pod.
+        """
         self.stop_reporting()

@@ -59,7 +59,7 @@ class ManifestSource(Protocol):
 
 
 def build_manifest_sources(config: Config, http: HttpClient) -> list[ManifestSource]:
-    """Return the configured sources. Raises ValueError if the URL flags are invalid."""
+    """Return the configured sources of static pod manifests. Raises ValueError if the URL flags are invalid."""
     found: list[ManifestSource] = []
     if config.pod_manifest_path:
         found.append(FileManifestSource(config.pod_manifest_path, config.node_name, config.file_check_frequency))

@@ -53,7 +53,9 @@ class PodStatusReporter:
         self._clean.set()
 
     def observe(self, pod: JsonObject) -> None:
-        """Accept a pod from a watch event, unless it is older than the one that a write returned."""
+        """Update the cached Pod from a watch event, unless the event is older than the Pod that a status write
+        returned.
+        """
         if pod is not self.pod and not is_newer(self.pod, pod):
             self.pod = pod
             if self._wanted is not None:
@@ -74,7 +76,7 @@ class PodStatusReporter:
         self._mark()
 
     def stop_reporting(self) -> None:
-        """Stop writing, because the object is gone or no longer ours."""
+        """Stop writing the pod's status, because the Pod object is gone or no longer belongs to this kubelet."""
         self.is_gone = True
         self._clean.set()
 
@@ -102,7 +104,7 @@ class PodStatusReporter:
         return status_patch(self.pod, self._wanted)
 
     async def run(self) -> None:
-        """Write status changes until cancelled."""
+        """Write the pod's status to the API server whenever it changes, until cancelled."""
         while True:
             await self._dirty.wait()
             if self._can_wait():
@@ -154,7 +156,7 @@ class PodStatusReporter:
         return all(meta.uid(pod) != meta.uid(self.pod) for pod in found.items)
 
     async def delete_pod(self) -> None:
-        """Delete the object with no grace period, retrying until the server accepts or the object is gone."""
+        """Delete the Pod object with no grace period, retrying until the API server accepts or the object is gone."""
         pause_s = RETRY_MIN_S
         while not self.is_gone:
             try:

@@ -27,7 +27,7 @@ EXPAND_ERROR_PREFIX: Final = "Expander.NodeExpand failed to expand the volume : 
 
 
 class NodeExpander:
-    """The expansion state of one volume while it is on the node."""
+    """Has a CSI driver expand one volume on this node when its PVC is resized, and tracks how far that has got."""
 
     def __init__(self, links: NodeContext) -> None:
         self._links = links

@@ -36,7 +36,7 @@ CHECKPOINT_FILE_NAME: Final = "vol_data.json"
 
 @dataclass(frozen=True)
 class VolumePaths:
-    """The paths of one volume on the node and in one pod."""
+    """The paths at which one CSI volume is staged on the node and published for one pod."""
 
     root: str
     driver: str

@@ -69,7 +69,9 @@ class CsiManager:
             )
 
     async def run(self) -> None:
-        """Run until cancelled. Nothing is unpublished on exit, because containers keep running."""
+        """Manage the node's CSI drivers and volumes until cancelled. Nothing is unpublished on exit, because
+        containers keep running.
+        """
         try:
             for name in self._reconcilers:
                 self._start_reconciler(name)

@@ -28,7 +28,9 @@ _SNAPSHOT: Final = re.compile(r"snapshot-[\w-]+")
 
 
 class VolumeCopier:
-    """Runs one copy or removal at a time. All methods raise OSError on failure."""
+    """Copies and removes local volumes' data for snapshots and clones, one operation at a time. Its methods raise
+    OSError if they fail.
+    """
 
     def __init__(self, root: str, freezer: PodFreezer, run_blocking: BlockingCallRunner = asyncio.to_thread) -> None:
         self._root, self._freezer, self._run_blocking = root, freezer, run_blocking
@@ -38,7 +40,7 @@ class VolumeCopier:
         """The directory that is being copied."""
 
     async def recover(self) -> None:
-        """Clean up after a kubelet that died during a copy."""
+        """If a previous kubelet died while copying a volume, thaw the frozen pods and delete the partial copy."""
         async with self._lock:
             if self.completed_at_ns(self._work) is not None:
                 log.warning("cleaning up an interrupted volume copy, which will start again")

@@ -39,7 +39,9 @@ MIN_FREE_BYTES: Final = 1 << 30
 
 
 class TreeCopy:
-    """One directory copy. All methods raise OSError on failure."""
+    """Copies a directory tree in stages, so that its writers need to be paused only for the final pass. Its methods
+    raise OSError if they fail.
+    """
 
     def __init__(self, source: str, work: str) -> None:
         """Prepare the copy. `work` is a scratch directory on the target's filesystem, which the caller removes."""
@@ -65,7 +67,9 @@ class TreeCopy:
             self._fill(root, 0)
 
     def build_tree(self) -> None:
-        """Build the tree. The source must not be written meanwhile."""
+        """Build the complete copy in the scratch directory, reusing the precopied files that are unchanged. The
+        source must not be written meanwhile.
+        """
         os.makedirs(self._pool, mode=0o700, exist_ok=True)
         with (
             open_descriptor(self._source, PATH_ONLY_FLAGS | os.O_DIRECTORY) as root,
@@ -74,7 +78,9 @@ class TreeCopy:
             self._build(root, os.path.basename(self._tree), work, 0)
 
     def commit(self, target: str) -> None:
-        """Sync the tree to disk, then rename it, so that `target` is complete even after a crash."""
+        """Sync the copied directory tree to disk, then rename it to `target`, so that `target` is complete even after
+        a crash.
+        """
         _sync_file_system(self._work)
         os.rename(self._tree, target)
         with open_descriptor(os.path.dirname(target), os.O_RDONLY) as dir_fd:
