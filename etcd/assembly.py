@@ -160,7 +160,10 @@ def assemble_member(deps: MemberDependencies, callbacks: MemberCallbacks) -> Mem
 
 
 def _open_log(deps: MemberDependencies, callbacks: MemberCallbacks) -> tuple[Wal, SnapshotManager, bool]:
-    """Open the WAL and load the snapshot into the state machine. The last result is whether there was a snapshot."""
+    """Open the member's write-ahead log (WAL), and load its Raft snapshot into the state machine.
+
+    Return (the WAL, the snapshot manager, whether a snapshot existed).
+    """
     config, disk, own = deps.config, deps.host.disk, deps.identity
     for folder in ("wal", "snapshot"):
         disk.makedirs(f"{config.data_dir}/{folder}")

@@ -136,7 +136,10 @@ class Config:
         return RequestLimits(self.max_request_bytes, self.max_txn_ops, self.quota_bytes)
 
     def cluster_id(self) -> int:
-        """Derive the cluster ID from the token and the member names, so that members must agree on both."""
+        """Return the etcd cluster ID, which is derived from the cluster token and the names of the members.
+
+        Members get the same ID only if they are configured with the same token and names.
+        """
         return _id("cluster", self.cluster_token, *sorted(self.peer_addresses()))
 
     def member_id(self, name: str) -> int:

@@ -170,7 +170,11 @@ class Member:
             await self._close()
 
     def _sleep_time_s(self, sweep_s: float) -> float:
-        """Return the time until the next tick. An idle member sleeps until the next sweep or election timeout."""
+        """Return the seconds for which the member's main loop may sleep before the next Raft tick.
+
+        `sweep_s` is the time until the next periodic housekeeping. An idle member sleeps that long, unless its
+        election timeout comes first.
+        """
         if self.raft.is_idle_single_member:
             return sweep_s
         if (waits_s := self.raft.follower_idle_s()) is not None:
@@ -197,7 +201,10 @@ class Member:
             resolve_future(self._sleeping)
 
     def _open(self) -> None:
-        """Load the data directory. Each component gets its own attribute, so that hot paths call it directly."""
+        """Load the data directory and build the member's components, such as its Raft node and write-ahead log.
+
+        The components are kept as direct attributes, which saves a lookup in frequently run code.
+        """
         given = MemberDependencies(
             config=self.config,
             host=self._host,
@@ -279,7 +286,11 @@ class Member:
             self._tick_soon()  # a long log is read and replayed in chunks
 
     def _after_step(self) -> None:
-        """Update watches, reads and pending writes after each Raft step, before anything else runs."""
+        """Send watch events and wake linearizable reads for the entries that Raft has just applied.
+
+        If the leader has changed, also retry the waiting reads and queued writes. Call this right after Raft has run,
+        before anything else does.
+        """
         raft = self.raft
         self.state_machine.raft_term = raft.term
         self.watch_hub.dispatch_changes()

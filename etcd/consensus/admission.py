@@ -236,7 +236,11 @@ class PeerAdmission:
         self._greet(peer, introduction)
 
     def _is_outdated(self, peer: str, release: int) -> bool:
-        """Return whether a peer's release is too old for the changed membership, and cut the peer off if so."""
+        """Return whether a peer must be ignored because its Argosy release does not support membership changes.
+
+        `release` is the feature level that the peer reported. An old peer is ignored only once the cluster's
+        membership has changed, and Raft is then told that the peer has disconnected.
+        """
         is_older = release < messages.FEATURE_LEVEL
         self._raft.set_peer_outdated(peer, is_older)
         if not is_older or not self._membership.table.version:
@@ -248,9 +252,10 @@ class PeerAdmission:
         return True
 
     def _handle_removal_notice(self, peer: str, voters: int) -> None:
-        """Record a peer's removal notice, and stop once a majority of the remaining voters has sent one.
+        """Record that `peer` says this member was removed from the cluster, leaving `voters` voting members.
 
-        Until then, members that have not applied the removal may still need this member's vote.
+        This member stops once a majority of those voters has said so. Until then, members that have not applied the
+        removal may still need this member's vote.
         """
         self._removal_notices[peer] = None
         if 2 * len(self._removal_notices) > voters:
@@ -291,8 +296,9 @@ class PeerAdmission:
             self._welcome(peer)
 
     def _is_stranger(self, peer: str) -> bool:
-        """Return whether this member and the peer each remember a different data directory ID for the other than the
-        one it now has.
+        """Return whether this member and `peer` both fail to recognise the other's data directory.
+
+        That is so when each has recorded a directory ID for the other that differs from the other's current ID.
         """
         introduction, own = self._introductions[peer], self._identity
         former, cluster = own.known_peers.get(peer), introduction.met.get(self._name)

@@ -14,10 +14,11 @@ PROBE_REQUEST: Final = "extensions"
 
 
 async def require_extension_support(names: Iterable[str], probe: Callable[[str], Awaitable[int]]) -> None:
-    """Check that the named members run a release that can apply the command kinds which older releases skip.
+    """Check that the etcd members in `names` can apply the newer kinds of Raft log command, which older Argosy
+    releases skip.
 
-    `probe` asks one member, and raises EtcdError if it does not confirm. Raises an EtcdError that names the first
-    such member.
+    `probe` asks one member, and raises EtcdError if that member does not confirm its support. This function then
+    raises an EtcdError that names the first member that did not confirm.
     """
     others = list(names)
     found = await asyncio.gather(*map(probe, others), return_exceptions=True)

@@ -65,7 +65,9 @@ class ReplicationFanOut:
             self._engine.send_to_all()
 
     def close(self) -> None:
-        """Send any deferred notifications, in case the leader is stopping in the middle of a step."""
+        """Send the followers any commit notifications that were postponed, so that they are not lost when the leader
+        stops.
+        """
         if self._late is not None:
             self._late.cancel()
         self._notify_all_except(set())

@@ -19,7 +19,7 @@ RETRY_DELAY_S: Final = 0.02
 
 
 class LeadershipTransfer:
-    """Transfers leadership away from this member. `kick` schedules a Raft tick."""
+    """Hands Raft leadership from this etcd member to another voter, on request or before this member stops."""
 
     def __init__(
         self, raft: Raft, membership: Membership, stopped: Callable[[], bool], kick: Callable[[], None]

@@ -99,7 +99,11 @@ class Membership:
         return {key: message for _, key in self.table.removed}
 
     def learn_contacts(self, version: int, contacts: Mapping[str, PeerContact]) -> None:
-        """Adopt the contacts from a peer's member table if it is newer than any seen so far."""
+        """Record the members' addresses that a peer reported, so that this member can connect to them.
+
+        `version` is the version of the peer's member table. The report is ignored unless that is newer than both this
+        member's own table and all earlier reports.
+        """
         if version > max(self.table.version, self._learned_version):
             self._learned_version, self._learned = version, contacts
             self._on_change()

@@ -23,7 +23,9 @@ class Message(msgspec.Struct, tag_field="type", forbid_unknown_fields=True):
 
 
 class Hello(Message, tag="hello"):
-    """The first message on a link, sent in both directions."""
+    """The first message that each etcd member sends on a peer connection, with its protocol version, cluster ID and
+    name.
+    """
 
     protocol: int
     cluster_id: int

@@ -39,7 +39,10 @@ class PeerMetrics:
         return {self._hex_id(name): traffic for name, traffic in self._peers.traffic.items()}
 
     def probe_peers(self, term: int, names: Sequence[str]) -> None:
-        """Probe the peers if it is time to, and drop the metrics of removed members. Call this periodically."""
+        """Ping the etcd members in `names` to measure their round-trip times, at most once per PROBE_PERIOD_S.
+
+        Also drop the round-trip metrics of members that are no longer in `names`. Call this periodically.
+        """
         now_s = self._clock.monotonic()
         if now_s - self._probed_s < PROBE_PERIOD_S:
             return
@@ -52,7 +55,10 @@ class PeerMetrics:
             self.round_trips.remove_row(*gone)
 
     def record_pong(self, name: str, number: int) -> None:
-        """Record the round-trip time of the latest probe. Earlier probes are ignored: a link that slow is closed."""
+        """Record the round-trip time to the member `name`, which has just answered the ping with this `number`.
+
+        Only an answer to the latest ping counts. A connection slow enough to answer an earlier one is closed anyway.
+        """
         if number == self._number:
             self.round_trips.observe(self._clock.monotonic() - self._probed_s, self._hex_id(name))
 

@@ -45,8 +45,9 @@ class PeerRequests:
             del self._waiting[number]
 
     def request_nowait(self, what: str, argument: int) -> None:
-        """Send a request to the leader without waiting. `handle_response` recognises the response to the latest
-        one.
+        """Send the request `what` to the Raft leader, without waiting for the response.
+
+        When the response to the most recent such request arrives, `handle_response` returns True for it.
         """
         self._nowait_number = self._next()
         self._send_request(self._nowait_number, what, argument)
@@ -81,7 +82,11 @@ class PeerRequests:
         self._send(peer, messages.encode(response))
 
     def handle_response(self, response: messages.PeerResponse) -> bool:
-        """Deliver a response to its waiter, and return whether it belongs to the latest `request_nowait` request."""
+        """Pass a peer's response to the `request` call that is waiting for it, if there is one.
+
+        Return True only if the response answers the most recent `request_nowait` call. The caller must then handle
+        the response itself.
+        """
         future = self._waiting.get(response.number)
         if future is None:
             return response.number == self._nowait_number

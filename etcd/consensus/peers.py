@@ -104,7 +104,10 @@ class PeerTransport(PeerSender, Protocol):
 
 
 class PeerTlsContexts:
-    """This member's TLS contexts. One certificate is used for serving and dialling, including after renewal."""
+    """The server and client TLS contexts for an etcd member's connections to the other members.
+
+    Both use the same certificate, and both reload it when it is renewed.
+    """
 
     def __init__(self, ca: str, certificate: str, key: str) -> None:
         """Load the PEM files. Raises OSError or ssl.SSLError if they are unreadable or invalid."""
@@ -488,7 +491,11 @@ class TcpPeerTransport:
                 self._dials[name] = background.spawn_restarting(functools.partial(self._dial, name), f"dial {name}")
 
     async def _until_missed(self, peer: str) -> None:
-        """Wait until there is no link to the peer and it is this member's turn to dial."""
+        """Wait until the connection to `peer` is down and this member should dial it.
+
+        The member with the greater name dials at once. The other one first waits FALLBACK_DIAL_DELAY_S for the peer
+        to connect.
+        """
         while True:
             if (link := self._links.get(peer)) is not None:
                 await asyncio.wait([link.closed])

@@ -36,7 +36,10 @@ LAZY_FLUSH_DELAY_S = 0.02
 
 
 class Raft:
-    """One member's Raft node. Call every method on the event loop; the owner's timer calls `tick`."""
+    """The Raft node of one etcd member, which takes part in elections and replicates the log.
+
+    Call all its methods on the event loop. It makes progress when the member calls `tick`.
+    """
 
     def __init__(
         self,
@@ -117,7 +120,9 @@ class Raft:
 
     @property
     def is_idle_single_member(self) -> bool:
-        """Whether this is the only member and it has nothing to do until the next request."""
+        """Whether this is the etcd cluster's only member and has no Raft or disk work to do until the next client
+        request.
+        """
         return self.is_single_member and self.is_leader and self._wal.is_idle and self._engine.is_idle()
 
     def follower_idle_s(self) -> float | None:
@@ -129,7 +134,12 @@ class Raft:
         return self._engine.follower_idle_s()
 
     def tick(self) -> None:
-        """Run one Raft step, then write the log. A sole voter steps only when its whole log is on disk."""
+        """Let Raft do its pending work, such as elections and applying entries, and then write new log entries to
+        disk.
+
+        If this member is the only voter and has entries that are not on disk yet, only flush the log. Such a member
+        commits on its own, so its entries must be durable first.
+        """
         if self._wal.failure is not None or not self.is_started:
             return
         denials, self._denials = self._denials, []
@@ -146,7 +156,11 @@ class Raft:
         self._write()
 
     def _step(self) -> None:
-        """Step the engine and, on the leader, notify the followers. Raises WalFailed if the log has failed."""
+        """Run one tick of the Raft engine. On the leader, then send the followers any new entries or new commit
+        index.
+
+        Raises WalFailed if the write-ahead log has failed.
+        """
         engine, wal = self._engine, self._wal
         if engine.resigned_term == engine.term:
             engine.send_to_all()  # the followers may not know yet that this leader's removal is committed
@@ -170,9 +184,11 @@ class Raft:
             self._lazy_flush = asyncio.get_running_loop().call_later(LAZY_FLUSH_DELAY_S, self._flush)
 
     def _is_awaited(self) -> bool:
-        """Return whether a commit may depend on this member's disk. Committed entries are already on a majority.
+        """Return whether this member's new log entries must be written to disk without delay.
 
-        A membership change is always written at once, because it defines the majority after a restart.
+        That is so on the leader, and while any entry is uncommitted, because a commit may depend on this disk. It is
+        also so for an unwritten membership change, which defines the majority after a restart. Other entries can
+        wait, because a majority already has them.
         """
         engine, wal = self._engine, self._wal
         has_change = bool(wal.member_change_indexes) and wal.member_change_indexes[-1] > wal.durable_index
@@ -185,13 +201,19 @@ class Raft:
         self._wal.flush()
 
     def close(self) -> None:
-        """Stop sending and writing. Call this while the links are still open."""
+        """Send the followers any postponed commit notifications, and cancel any delayed write of the log.
+
+        Call this at shutdown, before the connections to the other members are closed.
+        """
         self._fan_out.close()
         if self._lazy_flush is not None:
             self._lazy_flush.cancel()
 
     def on_log_synced(self) -> None:
-        """Handle the completion of a log sync by releasing the acknowledgements that waited for it."""
+        """Send and count the Raft acknowledgements that were held back until their log entries reached the disk.
+
+        Call this after each sync of the write-ahead log.
+        """
         self._guard.on_log_synced()
 
     def propose(self, command: bytes, callback: ProposalCallback) -> None:
@@ -249,7 +271,11 @@ class Raft:
         self._start_first_election()
 
     def _start_first_election(self) -> None:
-        """Start a new cluster's first election at once: there are no logs to compare and no earlier leader."""
+        """Start the first election of a new cluster without waiting for the election timeout.
+
+        Only the voter whose name sorts first does so, once it is connected to a majority. Waiting is pointless,
+        because a new cluster has no earlier leader and no logs to compare.
+        """
         if self.term == 0 and self.name == self._founder and self._engine.is_connected_to_majority():
             self._engine.elect_now()
 

@@ -98,9 +98,11 @@ class RaftGuard:
         return self._clock.monotonic() < self.reject_proposals_until_s and self.engine.is_leader
 
     def _repeats(self, peer: str, ack: Acknowledgement) -> bool:
-        """Return whether the same acknowledgement was sent recently. If not, record it as sent.
+        """Return whether the AppendEntries acknowledgement `ack` can be skipped, because the same one was sent
+        recently.
 
-        While entries await their commit it is repeated sooner, in case it was lost with a connection.
+        If not, record it as sent. While the acknowledged entries are uncommitted, it is resent after a shorter time,
+        in case a broken connection lost it.
         """
         success = (peer, ack["term"], ack["next_node_idx"]) if ack["success"] else _NO_SUCCESS
         now = self._clock.monotonic()
@@ -191,7 +193,11 @@ class RaftGuard:
         )
 
     def strip_known_entries(self, message: dict[str, Any]) -> None:
-        """Remove the entries that the log already has from a message, and clamp its commit index."""
+        """Remove from an AppendEntries message, in place, the entries that this member's log already has.
+
+        Also lower the message's commit index to its last entry, because the message proves nothing about later
+        entries.
+        """
         wal = self._wal
         previous, entries = message["prevLogIdx"], message["entries"]
         match_index = entries[-1][1] if entries else previous

@@ -100,9 +100,10 @@ class ReadIndexRounds:
 
 
 class LeadershipCheck:
-    """Confirms leadership with numbered rounds of pings. A round is complete when a majority has responded.
+    """Confirms that this member is still the Raft leader, by pinging voters until a majority has responded.
 
-    Only as many members as needed are pinged, starting with the last one to respond. The rest follow after a delay.
+    Each confirmation first pings only as many voters as a majority needs, starting with the one that completed the
+    previous confirmation. The others are pinged after a delay.
     """
 
     def __init__(self, send: Callable[[str, bytes], bool]) -> None:

@@ -113,7 +113,12 @@ class LinearizableReads:
         asyncio.get_running_loop().call_later(RETRY_DELAY_S, self.rounds.restart)
 
     def try_immediate_response(self, peer: str, request: messages.PeerRequest) -> bool:
-        """Respond to a read index request at once if it alone proves leadership, and return whether it did."""
+        """Answer a follower's ReadIndex request with the commit index at once if possible, and return whether it was
+        answered.
+
+        Normally the leader must first ping a majority to confirm that it still leads. With at most three voters, the
+        leader and a voter that asks in the current term are already a majority.
+        """
         raft, voters = self._raft, self._membership.voters
         is_majority = peer in voters and raft.name in voters and len(voters) <= 3
         if request.what != READ_INDEX_REQUEST or request.argument != raft.term or not is_majority:
@@ -130,7 +135,11 @@ class LinearizableReads:
             self.rounds.complete(self._index)
 
     def handle_response(self, response: messages.PeerResponse) -> None:
-        """Handle the response to any peer request, and end the round if it carries the read index."""
+        """Handle another member's response to any request that this member sent.
+
+        If it answers this follower's latest ReadIndex request, pass the leader's commit index to the waiting reads,
+        or retry if the response is an error.
+        """
         if not self._peer_requests.handle_response(response) or self._raft.is_leader:
             return
         if response.ok:
@@ -147,7 +156,9 @@ class _Confirmation:
         self._then = callback
 
     def done(self) -> bool:
-        """Return False: this waiter cannot be cancelled, and its round completes it only once."""
+        """Return False, because this waiter for a leadership confirmation cannot be cancelled and gets its result
+        only once.
+        """
         return False
 
     def set_result(self, index: int) -> None:

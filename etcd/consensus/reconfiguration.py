@@ -122,9 +122,10 @@ class Reconfiguration:
                 raise errors.request_timed_out() from None
 
     async def _prepare(self, change: MemberChange) -> None:
-        """Check that all members support the change, and open the peer port for an added member.
+        """Check that a membership change can go ahead and, if it adds a member, start listening for peer connections.
 
-        Raises EtcdError if a peer's release is too old or no member could join this one.
+        Raises EtcdError if a peer's Argosy release does not support membership changes. For an addition, also raises
+        it if this member's configuration lets no other member join, or if the peer port cannot be opened.
         """
         older = [peer for peer in self._older() if self._membership.member_id(peer) != change.id]
         if older:
@@ -194,7 +195,11 @@ class Reconfiguration:
                 raise errors.unhealthy_cluster()
 
     def _healthy(self) -> int:
-        """Count this member and the voters that have been connected for at least `HEALTH_INTERVAL_S`."""
+        """Return the number of healthy Raft voters.
+
+        A voter is healthy if it is this member, or has been connected to this member for at least
+        `HEALTH_INTERVAL_S`.
+        """
         before = _now() - HEALTH_INTERVAL_S
         own = self._membership.own_key
         return sum(key == own or self._linked.get(key, before + 1) <= before for key in self._membership.voters)
@@ -218,7 +223,11 @@ class Reconfiguration:
             del self._forwarded[number]
 
     async def handle_request(self, peer: str, request: messages.MemberChangeRequest) -> None:
-        """Make a change that a follower forwarded to this leader, and send the result back."""
+        """Carry out a membership change that the follower `peer` forwarded, and send it the change's log index or
+        error.
+
+        If this member is not the Raft leader, the response has index 0 and no error.
+        """
         try:
             if not self._raft.is_leader:
                 raise _NotLeader
@@ -248,7 +257,9 @@ class _NotLeader(Exception):
 
 
 def _require(started: int, members_then: int) -> None:
-    """Raise EtcdError unless the started members are a majority of the cluster after the change."""
+    """Raise EtcdError unless `started` members are a majority of `members_then`, the cluster's size after a
+    membership change.
+    """
     if started < members_then // 2 + 1:
         raise errors.not_enough_started_members()
 

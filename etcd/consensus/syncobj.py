@@ -70,7 +70,10 @@ def alias_property(path: str) -> Any:
 
 
 class RaftNode(Node):  # type: ignore[misc]  # pysyncobj ships no types
-    """A node whose hash does not depend on PYTHONHASHSEED, so that sets of nodes iterate deterministically."""
+    """pysyncobj's handle for one etcd member, identified by the member's name.
+
+    Its hash does not depend on PYTHONHASHSEED, so that sets of members iterate in the same order in every run.
+    """
 
     id: str = alias_property("_id")
 
@@ -275,7 +278,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         return index
 
     def fastest_voters(self) -> list[RaftNode]:
-        """Return as many connected voters as the leader needs for a majority, preferring recently fast ones."""
+        """Return the fewest connected voters that form a majority together with this leader.
+
+        Voters that recently acknowledged entries quickly are preferred. The list is shorter if too few voters are
+        connected.
+        """
         linked = self._SyncObj__otherNodes & self._SyncObj__connectedNodes
         return sorted(linked, key=lambda node: -self._in_time.get(node, 0))[: self._voters // 2]
 
@@ -428,9 +435,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         self._SyncObj__lastResponseTime[follower] = self._monotonic()
 
     def append_from_leader(self, leader: RaftNode, commit_index: int, entries: Sequence[LogEntry]) -> bool:
-        """Append a leader's entries at the end of the log, take its commit index and acknowledge them.
+        """Append the leader's entries to this follower's log, adopt the leader's commit index, and acknowledge the
+        entries.
 
-        Return False, having done nothing, unless this member follows that leader and no transfer is in progress.
+        Return whether that was done. Nothing is done if this member is not a follower of `leader`, or if pysyncobj
+        has a transfer in progress.
         """
         if (
             self._SyncObj__raftState != _FOLLOWER
@@ -498,7 +507,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         )
 
     def _SyncObj__onBecomeLeader(self) -> None:
-        """Become leader. A sole voter syncs its first entry, which is committed at once and sent to learners."""
+        """Make this member the Raft leader, by extending pysyncobj's method of the same name.
+
+        If this is the only voter and there are learners, also sync the log. The new leader's first entry is committed
+        at once and sent to the learners, so it must be on disk.
+        """
         SyncObj._SyncObj__onBecomeLeader(self)
         if self.is_sole_voter and not self.is_alone:
             self._wal.sync_or_fail()
@@ -526,7 +539,10 @@ def _exceeds_batch(entries: Sequence[LogEntry]) -> bool:
 
 
 def _times(is_alone: bool, heartbeat_s: float) -> dict[str, float]:
-    """Return the pysyncobj timing settings that depend on whether there are other members."""
+    """Return pysyncobj's heartbeat period and election timeouts in seconds, by setting name.
+
+    They are multiples of `heartbeat_s`, except that a single-member cluster (`is_alone`) gets short, fixed values.
+    """
     if is_alone:
         return {"appendEntriesPeriod": 0.01, "raftMinTimeout": 0.04, "raftMaxTimeout": 0.05}
     return {

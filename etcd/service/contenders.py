@@ -97,7 +97,11 @@ class ContenderQueue:
         return await self.range(_edge_key_request(name, pb.RangeRequest.ASCEND), call)
 
     async def newest_key_until(self, name: bytes, until: int, call: Call) -> pb.RangeResponse | None:
-        """Return the newest key created at or before revision `until`, or None if there is none."""
+        """Read the newest key in the queue of the lock or election `name` that was created at or before revision
+        `until`.
+
+        Return the range response that holds the key, or None if there is no such key.
+        """
         request = _edge_key_request(name, pb.RangeRequest.DESCEND)
         request.max_create_revision = until
         found = await self.range(request, call) if until > 0 else None

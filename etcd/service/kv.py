@@ -97,9 +97,10 @@ class KvService:
             raise to_rpc_error(error) from None
 
     def _plan(self, data: bytes) -> tuple[CommandKind, write_requests.TxnPlan]:
-        """Parse a transaction, and return its command kind and its plan. Raises EtcdError if it is invalid.
+        """Parse a serialized TxnRequest, and return (kind of Raft command to propose, parsed transaction).
 
-        The kind is ANY_TXN if the transaction uses features that older releases reject.
+        The kind is TXN, or ANY_TXN if older Argosy releases would reject the transaction. Raises EtcdError if the
+        transaction is invalid.
         """
         max_ops = self._store.limits.txn_ops
         try:

@@ -68,10 +68,10 @@ class NospaceAlarm:
             self._is_logged = False
 
     async def _find(self) -> None:
-        """Check whether the NOSPACE alarm was already active at startup, in which case this member may clear it
-        later.
+        """Find out whether the NOSPACE alarm was already active when this member started.
 
-        The check follows a read barrier, because the alarm may not be visible before one.
+        If it was, this member treats the alarm as its own and may clear it later. The member first catches up with
+        the leader, because it may not see the alarm until then.
         """
         try:
             await self._store.read_barrier()

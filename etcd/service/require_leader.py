@@ -83,7 +83,10 @@ class LeaderGuard:
 
     @background.essential_callback
     def _check(self) -> None:
-        """End the guarded streams if there has been no leader for too long. The timer runs only while any exist."""
+        """End the streams that require a leader, if etcd has had no leader for too long.
+
+        This check reschedules itself for as long as any such stream is open.
+        """
         self._timer = None
         if not self._streams:
             return
@@ -100,7 +103,10 @@ class LeaderGuard:
 
 
 class _GuardedStream:
-    """One guarded stream. Its task is interrupted only while it waits for the handler's next message."""
+    """A gRPC stream whose client requires an etcd leader, and which therefore fails when the leader is lost.
+
+    The stream's task is interrupted only while it is waiting for the next response from the RPC handler.
+    """
 
     def __init__(self) -> None:
         self.lost = False

@@ -26,7 +26,11 @@ PermissionCheck = Callable[[Call], Awaitable[None]]
 
 
 def add_permission_checks(methods: Methods, access: AccessControl) -> Methods:
-    """Return the methods with the restricted ones wrapped in their permission check."""
+    """Return etcd's gRPC handlers with a permission check added to the RPCs that touch no key, such as maintenance
+    calls.
+
+    While authentication is enabled, some of those RPCs need the `root` role and others need any known user.
+    """
     unary, stream = dict(methods.unary), dict(methods.stream)
 
     async def root(call: Call) -> None:

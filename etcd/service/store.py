@@ -111,15 +111,19 @@ class EtcdBackend(Protocol):
         """Propose a command and pass its result to `waiter`. Raises EtcdError if it is rejected at once."""
 
     async def require_extension_support(self) -> None:
-        """Raise EtcdError unless every member supports the command kinds that older releases skip."""
+        """Raise EtcdError unless every etcd member can apply the newer kinds of Raft log command.
+
+        Older Argosy releases skip those commands, so such a member's data would diverge.
+        """
 
     async def read_barrier(self) -> None:
         """Wait until this member has applied all earlier commits. Raises EtcdError (UNAVAILABLE) if it cannot."""
 
     def check_up_to_date(self, then: Callable[[bool], None]) -> None:
-        """Check without a task whether this member has applied all earlier commits, and pass the result to `then`.
+        """Call `then` with whether this member has applied every write that was committed before this call.
 
-        If it is False, the caller can fall back to `read_barrier`.
+        Unlike `read_barrier`, this needs no asyncio task. If the result is False, the caller can fall back to
+        `read_barrier`.
         """
 
     async def keep_alive(self, lease_id: int) -> int:

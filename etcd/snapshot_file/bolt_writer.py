@@ -113,7 +113,10 @@ class BoltWriter:
 
 
 def _tree(pairs: Iterable[tuple[bytes, bytes]], start: int) -> Iterator[tuple[_Page, int]]:
-    """Yield the pages of a tree with their kinds, numbered from `start`: the leaves first, the root last."""
+    """Pack key-value pairs into a bbolt B+ tree, and yield (page, leaf or branch flag) for each of its pages.
+
+    Pages are numbered from `start`. The leaves come first and the root comes last.
+    """
     kind = bolt.LEAF_PAGE_FLAG
     while True:
         above: list[tuple[bytes, bytes]] = []

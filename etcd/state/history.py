@@ -89,7 +89,10 @@ class MvccHistory:
         return [item for item in found.values() if item is not None and item.version]
 
     def _last(self, key: bytes, until: int) -> int | None:
-        """Return the number of a key's last superseded version or tombstone before change `until`, or None."""
+        """Return the change log position of the key's latest old version or deletion before position `until`.
+
+        The key's current version is not considered. Return None if there is no such entry.
+        """
         numbers = self.superseded.get(key)
         at = bisect_left(numbers, until) if numbers else 0
         return numbers[at - 1] if numbers and at else None
@@ -230,7 +233,11 @@ class MvccHistory:
         self.__dict__.update(other.__dict__)
 
     def _begin_with(self, item: KeyVersion) -> None:
-        """Load a version from before the compacted revision, without recording it as a change."""
+        """Make `item`, a key version from before the compacted revision, its key's initial state while loading a
+        snapshot.
+
+        It is not added to the change log. Raises ValueError if it is a deletion or the key was already loaded.
+        """
         if item.version == 0 or item.key in self.current:
             raise ValueError("a key has a tombstone or several versions before the compacted revision")
         self.current[item.key] = item

@@ -194,7 +194,11 @@ class StateMachine:
         return handler
 
     def _changing(self, message: type[M], change: Callable[[M], None]) -> CommandHandler:
-        """Build the handler of a command that changes users or roles."""
+        """Return the handler for a Raft command that changes etcd's users or roles.
+
+        The handler decodes the command as the protobuf type `message`, passes it to `change`, and returns a response
+        with only a header.
+        """
 
         def handler(data: bytes) -> bytes:
             change(message.FromString(data))
@@ -352,7 +356,11 @@ def build_alarm_member(member: int, kind: int) -> pb.AlarmMember:
 
 
 def unwrap_user_command(kind: int, request: bytes) -> tuple[int, bytes]:
-    """Return the kind and payload inside an AS_USER command. Other commands are returned unchanged."""
+    """Return (kind, serialized request) of the command inside an AS_USER command.
+
+    AS_USER wraps a command that is run on behalf of an authenticated etcd user. For any other kind, the arguments are
+    returned unchanged.
+    """
     if kind != CommandKind.AS_USER:
         return kind, request
     command = users_pb2.AsUser.FromString(request)

@@ -109,7 +109,11 @@ class MemberTable(msgspec.Struct, array_like=True, frozen=True):
         return MemberTable(rows, removed, self.version + 1)
 
     def named(self, member_id: int, name: str) -> MemberTable:
-        """Return the table with a member's published name filled in."""
+        """Return a member table in which the member with this ID is called `name`.
+
+        The name also becomes the one that the member's certificate must have, unless that is already set. An unknown
+        ID leaves the table unchanged.
+        """
         for row in self.rows:
             if row.id == member_id and row.name != name:
                 return MemberTable(

@@ -73,7 +73,10 @@ def encode_range_response(history: MvccHistory, request: pb.RangeRequest, curren
 
 
 def _plain(request: pb.RangeRequest) -> bool:
-    """Return whether the request has no filter and uses key order, so that its limit can be applied early."""
+    """Return whether a range request asks for keys in ascending order and has no revision filters.
+
+    Such a read can stop at the request's limit, instead of collecting all keys to filter or sort them.
+    """
     return not (
         request.sort_target
         or request.sort_order == pb.RangeRequest.DESCEND

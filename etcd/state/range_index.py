@@ -66,7 +66,9 @@ class RangeIndex(Generic[G]):
         return at
 
     def _join(self, at: int) -> None:
-        """Merge the segments on both sides of a bound if the same ranges cover them."""
+        """Remove the boundary at index `at` between two adjacent segments of the key space, if the same key ranges
+        cover both.
+        """
         if 0 < at < len(self._bounds) and self._cover[at].keys() == self._cover[at - 1].keys():
             del self._bounds[at]
             del self._cover[at]

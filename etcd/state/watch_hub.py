@@ -72,7 +72,11 @@ class Watcher:
         """The watcher's group while it is in the fan-out. Otherwise it is behind and in its stream's `_behind`."""
 
     def build_responses(self, header: bytes, events: list[bytes]) -> list[bytes]:
-        """Build the response for the events of whole revisions, split into fragments if requested and needed."""
+        """Return the serialized WatchResponse messages that carry `events`, which must cover complete revisions.
+
+        Normally there is one message. It is split into fragments if the client enabled `fragment` and the events
+        exceed CHUNK_BYTES.
+        """
         start = header + self._id_field
         if not self.fragment or sum(map(len, events)) <= CHUNK_BYTES:
             return [b"".join((start, *events))]
@@ -234,7 +238,11 @@ class WatchHub:
         return chunks
 
     def catch_up(self, watcher: Watcher) -> list[bytes]:
-        """Return the next responses for a watcher that is behind. It rejoins the fan-out if it has caught up."""
+        """Read the next batch of past events for a watcher that is behind, and return them as serialized watch
+        responses.
+
+        If the batch reaches the current revision, the watcher receives further events as they happen.
+        """
         changes = self.history.changes
         start = changes.first_at_revision(watcher.next_revision)
         end = min(start + CATCH_UP_CHANGES, changes.end)
@@ -377,7 +385,11 @@ class WatchStream:
         return None
 
     def deliver(self, watcher: Watcher, header: bytes, chunks: list[list[bytes]], first_revision: int) -> None:
-        """Queue a watcher's events from `first_revision` on, or let it fall behind if the queue is full."""
+        """Queue `chunks`, which are lists of encoded events that begin at `first_revision`, for sending to a
+        watcher's client.
+
+        If the stream's queue is full, queue nothing. The watcher then reads those events from the history later.
+        """
         if self._out_bytes > MAX_QUEUED_BYTES:
             self.mark_unsynced(watcher, max(first_revision, watcher.next_revision))
             return
@@ -402,7 +414,11 @@ class WatchStream:
         self._hub.add_synced_watcher(watcher)
 
     def _is_ahead(self, watcher: Watcher) -> bool:
-        """Return whether a watcher starts in the future. A progress notification would make it resume too early."""
+        """Return whether the watcher's start revision is still in the future.
+
+        Such a watcher must get no progress notification, because its client would then resume from a revision before
+        the one it asked for.
+        """
         return watcher.next_revision > self._hub.revision + 1
 
     def _read_history(self) -> None:

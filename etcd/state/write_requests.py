@@ -82,7 +82,11 @@ def parse_txn(data: bytes) -> TxnPlan:
 
 
 def parse_extended_txn(data: bytes, max_ops: int = sys.maxsize) -> TxnPlan:
-    """Parse a TxnRequest with up to `max_ops` operations, without the stricter duplicate check of older releases."""
+    """Parse a serialized TxnRequest that may have up to `max_ops` operations. Raises EtcdError if it is invalid.
+
+    Keys that are written twice are detected by upstream etcd's rules. `parse_txn` applies the stricter rules of older
+    Argosy releases instead.
+    """
     return _read(data, max_ops, is_strict=False)
 
 

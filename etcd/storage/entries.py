@@ -152,7 +152,11 @@ class LogIndex:
         return found
 
     def _evict(self) -> None:
-        """Evict the oldest written commands from memory, a quarter at a time as each eviction shifts the rest."""
+        """Drop from memory the oldest Raft commands that are already on disk, until they use three quarters of the
+        memory limit.
+
+        Many are dropped at once, because each removal shifts the rest of the list. The newest command is always kept.
+        """
         first = len(self._terms) - len(self._recent)
         count = 0
         while (

@@ -42,11 +42,11 @@ class MemberIdentity(msgspec.Struct, forbid_unknown_fields=True, frozen=True, om
     """The log index and term of the last applied membership change."""
 
     def known_commit_index(self, wal: Wal) -> int:
-        """Return an index up to which the log is certain to be committed.
+        """Return a Raft log index that this member knows to be committed at startup, without asking a leader.
 
-        Every membership change but the last is committed, because a leader proposes one only after applying the
-        earlier ones. So is the last if it was applied here. That matters because the removed member is gone, and the
-        old majority may never form again.
+        Every membership change in the log but the last is committed, because a leader proposes one only after
+        applying the earlier ones. The last is committed too if this member has applied it. This matters after a
+        member's removal, when a majority of the old membership may never form again.
         """
         known = wal.member_change_indexes[-2] if len(wal.member_change_indexes) > 1 else 1
         if self.changed_index and wal.term_at(self.changed_index) == self.changed_term:
@@ -80,9 +80,11 @@ class IdentityFile:
         rng: Rng,
         member: MemberIdentity | None = None,
     ) -> None:
-        """Load the file, or create it with `member`. A new file is durable once the caller syncs `data_dir`.
+        """Load the data directory's `identity` file, or create it with a random directory ID and the IDs in `member`.
 
-        Raises WalCorrupt if it cannot be decoded, or OSError.
+        `has_data` says that the directory already holds data, so a missing file means that an older release created
+        it. The peers named in `others` are then recorded as already met. A new file is durable once the caller syncs
+        `data_dir`. Raises WalCorrupt if the file cannot be decoded, or OSError.
         """
         path = f"{data_dir}/identity"
         self._file = disk.open(path, create=True)

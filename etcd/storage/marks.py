@@ -48,8 +48,10 @@ class MarksFileContent(msgspec.Struct, forbid_unknown_fields=True, omit_defaults
 
 
 def could_have_made_mark(own: Sequence[FreshnessMark], presented: FreshnessMark) -> bool:
-    """Return whether a directory with the marks `own` may have made `presented`. Marks older than all of them
-    pass.
+    """Return whether a data directory that holds the marks `own` could have created the mark `presented`.
+
+    A mark is a numbered random token, by which peers detect an older copy of a directory. The result is True if
+    `presented` is in `own`, or is older than all marks in a non-empty `own`.
     """
     return bool(own) and (presented in own or presented.number < own[0].number)
 
@@ -58,9 +60,10 @@ class MarksFile:
     """Stores the random marks by which peers detect that a member runs on an older copy of its data directory."""
 
     def __init__(self, disk: Disk, data_dir: str, rng: Rng, submit: SubmitDiskJob) -> None:
-        """Load or create the file. A new file is durable once the caller syncs `data_dir`.
+        """Load the `marks` file in `data_dir`, or create an empty one. `submit` runs later writes to it.
 
-        Raises WalCorrupt if it cannot be decoded, or OSError.
+        A new file is durable once the caller syncs `data_dir`. Raises WalCorrupt if the file cannot be decoded, or
+        OSError.
         """
         path = f"{data_dir}/marks"
         self._rng = rng

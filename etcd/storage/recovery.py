@@ -10,9 +10,11 @@ log = logs.get("etcd.recovery")
 
 
 def align_wal_with_snapshot(wal: Wal, header: SnapshotHeader | None) -> None:
-    """Trim the log to the snapshot, or restart it from a snapshot that the leader sent.
+    """Make the write-ahead log begin where the snapshot with this `header` ends. `header` is None if there is no
+    snapshot.
 
-    Raises WalCorrupt if there is a gap between them.
+    Normally the older entries are just dropped. If the log does not match the snapshot, which then came from the
+    leader, the log is rewritten. Raises WalCorrupt if entries are missing between the snapshot and the log.
     """
     if header is None:
         if wal.first_index > 1:

@@ -40,7 +40,11 @@ def init_slots(file: File) -> None:
 
 
 def write_slot(file: File, value: SlotValue) -> None:
-    """Write a value to its slot and sync it. Raises OSError if it is too large or the write fails."""
+    """Write `value` as JSON to one of the file's two fixed-size slots, and sync the file.
+
+    The value's write counter selects the slot, so the previous value stays intact in the other one. Raises OSError if
+    the value is too large or the write fails.
+    """
     data = msgspec.json.encode(value)
     if _HEAD.size + len(data) > SLOT_BYTES:
         raise OSError("the member names are too long to record in the data directory")

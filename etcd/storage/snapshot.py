@@ -72,7 +72,10 @@ class LoadedSnapshot:
         self._history = history
 
     def restore(self, machine: StateMachine) -> None:
-        """Replace the machine's state with this snapshot. Call this only once."""
+        """Replace the keys, leases, alarms, users and members in etcd's state machine with those of this snapshot.
+
+        Call this only once, because the state machine takes over the snapshot's data without copying it.
+        """
         header = self.header
         machine.history.replace_with(self._history)
         attached = [(item.key, item.lease) for item in machine.history.current.values() if item.lease]
@@ -230,7 +233,11 @@ class SnapshotManager:
         return state, self._id
 
     def serialize(self, data: tuple[object, LogEntry, LogEntry, object], snapshot_id: int) -> None:
-        """Start writing a snapshot. pysyncobj calls this when exactly the entries up to `data[1]` are applied."""
+        """Start writing a Raft snapshot of the state machine in the background, unless one is already being written.
+
+        pysyncobj calls this. `data[1]` is the last log entry that has been applied, and `data[2]` is the entry before
+        it.
+        """
         if self._state == _SERIALIZING:
             return
         machine = self._machine
@@ -304,7 +311,11 @@ class SnapshotManager:
             found[0].close()
 
     def setTransmissionData(self, data: tuple[bytes, bool, bool] | None) -> bool:
-        """Store a chunk from the leader. Return True once a valid snapshot newer than our state is installed."""
+        """Store one chunk of the snapshot that the Raft leader is sending. `data` is (bytes, is first, is last).
+
+        Return True if the chunk completed a valid snapshot that is newer than this member's state, and that snapshot
+        was installed.
+        """
         if data is None:
             return False
         piece, first, last = data

@@ -23,7 +23,9 @@ class WalLatencyMetrics:
         self._clock = clock
 
     def instrument(self, submit: SubmitDiskJob) -> SubmitDiskJob:
-        """Wrap the WAL writer's `submit` so that its work is timed."""
+        """Return a wrapper around `submit`, the function that queues the WAL's disk writes, that records each write's
+        latency.
+        """
 
         def measured(work: DiskJob, done: DoneCallback) -> None:
             begun_s = self._clock.monotonic()

@@ -70,7 +70,10 @@ class Segment:
     """No entry of an earlier segment has a higher index."""
 
     def location_of(self, offset: int) -> int:
-        """Return the location by which `LogIndex` refers to the record at `offset`."""
+        """Return one integer that combines this segment file's number with the byte `offset` of a record in it.
+
+        The in-memory log index keeps this integer to find the record on disk.
+        """
         return self.number << 32 | offset
 
 
@@ -257,7 +260,10 @@ class Wal(LogIndex):
         """Do nothing: the owner calls `close`."""
 
     def flush(self) -> None:
-        """Pass the buffered records to the writer as one group. If it is busy, they join the next group."""
+        """Start writing the buffered log records to disk, as one batch with one sync.
+
+        If a write is already in progress, the records stay buffered and are written when it finishes.
+        """
         if not self._buffer or self._busy or self.failure is not None:
             return
         group = self._take()
@@ -295,7 +301,11 @@ class Wal(LogIndex):
         self._vote_file.close()
 
     def _synced(self, group: _SyncGroup) -> None:
-        """Record that a group is on disk. It raises `durable_index` only if the log has not been truncated since."""
+        """Record that a batch of log records has reached the disk, and call `on_durable`.
+
+        `durable_index` advances to the batch's last entry, unless the log was truncated while the batch was being
+        written.
+        """
         self.sync_count += 1
         for index, term, offset in group.entries:
             self.record_location(index, term, group.location + offset)
@@ -482,7 +492,11 @@ class _Loader:
         self.torn = False
 
     def read(self, segment: Segment, data: bytes, offset: int) -> int:
-        """Replay a segment's complete groups and return the offset after the last. Raises WalCorrupt on damage."""
+        """Replay the records in `data`, a WAL segment file's content, from `offset` on.
+
+        Records are written in batches, and only complete batches are replayed. Return the offset after the last
+        complete batch. Raises WalCorrupt if the segment is damaged.
+        """
         path = segment.path
         complete = offset
         pending: list[tuple[int, _Record]] = []

@@ -15,7 +15,10 @@ _TYPE_FIELDS: Final = re.compile(rb'\{"apiVersion":"[^"]*","kind":"[^"]*",')
 
 
 def iter_rest_items(result: ListResult) -> Iterator[bytes]:
-    """Iterate over the JSON of a REST list's items, where only custom resources have an apiVersion and a kind."""
+    """Iterate over the JSON of each item of a list, as the REST API sends it.
+
+    Items of built-in kinds have their apiVersion and kind removed. Custom resources keep both fields.
+    """
     return result.iter_json() if result.resource.kind.custom else map(_without_type_fields, result.iter_json())
 
 

@@ -166,7 +166,11 @@ class ResourceRegistry:
         return stored
 
     def put_custom_resource(self, stored: ServedResource, served: Iterable[ServedResource]) -> None:
-        """Add or replace a custom resource. The storage version `stored` need not be among the served versions."""
+        """Start serving a custom resource, replacing all its previously registered versions.
+
+        `stored` is the resource in its storage version, and `served` holds the versions that clients can request. The
+        storage version need not be one of them.
+        """
         self.remove(stored.group, stored.plural)
         self._stored[stored.group, stored.plural] = stored
         for item in served:

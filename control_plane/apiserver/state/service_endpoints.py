@@ -79,7 +79,10 @@ def _slice_port(item: JsonObject, name: str) -> int | None:
 
 
 def _ready(item: JsonObject, accept: Callable[[JsonObject], bool]) -> list[str]:
-    """Return the addresses of a slice's ready, accepted endpoints. An unset condition means ready (discovery/v1)."""
+    """Return the first address of each ready endpoint in the EndpointSlice `item` for which `accept` is true.
+
+    An endpoint without a `ready` condition counts as ready, as discovery/v1 specifies.
+    """
     return [
         str(endpoint["addresses"][0])
         for endpoint in item.get("endpoints") or ()

@@ -118,9 +118,11 @@ _turn_locks: Final[WeakValueDictionary[tuple[asyncio.AbstractEventLoop, str], as
 
 
 async def wait_for_turn(caller: str) -> None:
-    """Yield to the event loop before heavy work, so that each user runs at most one such task per loop iteration.
+    """Wait until the user `caller` may do CPU-heavy work on the event loop, so that one user cannot starve the
+    others.
 
-    No lock is held after this returns, so a client that reads slowly blocks no other request.
+    At most one of a user's waiting tasks proceeds per event loop iteration. No lock is held after this returns, so a
+    client that reads slowly blocks no other request.
     """
     async with _turn_locks.setdefault((asyncio.get_running_loop(), caller), asyncio.Lock()):
         await asyncio.sleep(0)

@@ -101,7 +101,11 @@ class JsonGateway:
     async def _stream(
         self, request: web.BaseRequest, requests: AsyncIterator[bytes], call: Call, response_type: type[Message]
     ) -> web.StreamResponse:
-        """Serve a streaming call. An RpcError is raised before the first message, and sent as the last line after."""
+        """Serve a streaming gRPC method over HTTP, writing each response message as one line of JSON.
+
+        An RpcError that occurs before the first message is raised to the caller. A later one is written as the last
+        line, because the HTTP status has already been sent.
+        """
         response: web.StreamResponse | None = None
         try:
             async for message in self._methods.stream[call.method](requests, call):

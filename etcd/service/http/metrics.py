@@ -138,7 +138,10 @@ def _calls(store: EtcdBackend) -> Iterator[MetricLines]:
 
 
 def _handled(methods: list[tuple[tuple[str, ...], MethodStats]]) -> MetricLines:
-    """Render `grpc_server_handled_total`, the largest metric. Labels are cached, as rendering blocks clients."""
+    """Return the Prometheus text lines of `grpc_server_handled_total`, which counts RPCs by method and status code.
+
+    This is the largest metric, and clients are not served while it is rendered, so the text of its labels is cached.
+    """
     lines = header_lines(HANDLED_TOTAL_METRIC, "counter", "RPCs completed, by status code")
     for labels, method in methods:
         lines += [f"{each} {method.count_by_code(code)}" for code, each in _endings(labels)]

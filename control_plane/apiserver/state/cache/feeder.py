@@ -72,7 +72,10 @@ class KeySet:
 
 
 class CacheListener(Protocol):
-    """An observer, such as a recording, that is notified after the caches have been updated."""
+    """An observer that is notified after changes from etcd have been applied to the watch caches.
+
+    An example is a recorder of the cluster's history.
+    """
 
     def on_events(self, events: Sequence[pb.Event]) -> None:
         """Receive the etcd watch events for all keys, in etcd's order, after they have been applied to the watch
@@ -82,7 +85,10 @@ class CacheListener(Protocol):
         """
 
     def on_reload(self) -> None:
-        """Handle a full reload of the caches, before which changes may have been missed."""
+        """Handle the news that the watch caches were reloaded with a full list from etcd.
+
+        This listener may have missed changes that happened before the reload.
+        """
 
 
 class CacheFeeder:

@@ -35,7 +35,11 @@ class EndpointsFile:
         self._path = path
 
     def read(self, configured_endpoints: Sequence[str]) -> StoredEndpoints | None:
-        """Return the saved endpoints, or None if the file is missing, unreadable or was saved under other flags."""
+        """Return the etcd member addresses and cluster ID that an earlier run of the API server saved.
+
+        `configured_endpoints` holds the etcd addresses from the command line. Return None if they differ from those
+        of that run, or if the file is missing or unreadable.
+        """
         try:
             with open(self._path, encoding="utf-8") as file:
                 found = json.load(file)
@@ -49,7 +53,11 @@ class EndpointsFile:
             return None
 
     def write(self, configured_endpoints: Sequence[str], learned: StoredEndpoints) -> None:
-        """Replace the file atomically. A failure is only logged, since the next start can fall back on the flags."""
+        """Save the discovered etcd members, `learned`, together with the etcd addresses from the command line.
+
+        The file is replaced atomically. A failure is only logged, because the next start can still use the addresses
+        from its command line.
+        """
         temporary = self._path + ".new"
         content = {
             "flags": list(configured_endpoints),

@@ -126,10 +126,10 @@ class EtcdClient:
             self._fence = max(self._fence, there)
 
     async def _move_fence(self, passed: int) -> None:
-        """Write CREATE_FENCE_KEY, so that create transactions still in flight that expect it at revision `passed`
-        fail.
+        """Invalidate the create transactions that are still in flight, so that etcd cannot apply them late.
 
-        Do nothing if that key is known to be newer already. Raises ApiError on failure.
+        Those transactions succeed only while CREATE_FENCE_KEY is at revision `passed`, so this writes that key again.
+        Do nothing if the key is already known to be newer. Raises ApiError on failure.
         """
         async with self._fencing:
             if self._fence > passed:
@@ -171,9 +171,10 @@ class EtcdClient:
         return (major, minor) > (3, 5)
 
     async def watch(self, requests: WatchRequests) -> AsyncIterator[pb.WatchResponse]:
-        """Yield the responses of a watch stream on the current endpoint, and fail over when it ends.
+        """Open a watch stream to the current etcd endpoint, send it `requests`, and yield its responses.
 
-        Raises RpcError if the stream breaks or its member loses the leader.
+        When the stream ends, the client switches to the next endpoint for later calls. Raises RpcError if the stream
+        breaks or the etcd member has lost its leader.
         """
         endpoint = self.endpoints.current
         try:
@@ -258,16 +259,20 @@ def _fenced(fence: int) -> bytes:
 
 
 class WatchRequests:
-    """The request queue of a watch stream.
+    """A queue of the requests to send on an etcd watch stream, which gRPC reads as an async iterator.
 
-    It is not a generator, because grpc would close one while it is waiting.
+    An async generator would not work here, because gRPC would close it while it is waiting for the next request.
     """
 
     def __init__(self) -> None:
         self._queue: asyncio.Queue[pb.WatchRequest] = asyncio.Queue(maxsize=16)
 
     def put(self, request: pb.WatchRequest) -> None:
-        """Queue a request, or drop it if the queue is full. Only progress requests pile up, and one is enough."""
+        """Queue a request for the etcd watch stream, or drop the request if the queue is full.
+
+        Dropping is harmless: only requests for a progress notification can fill the queue, and one of those is
+        enough.
+        """
         if not self._queue.full():
             self._queue.put_nowait(request)
 

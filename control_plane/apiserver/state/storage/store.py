@@ -100,7 +100,9 @@ NO_ALLOCATIONS: Final = Allocations()
 
 
 def undecryptable_error(key: str, why: str) -> ApiError:
-    """Return upstream's error for a value that cannot be decrypted."""
+    """Return the 500 error, worded as upstream's, for an etcd key whose value cannot be decrypted for the reason
+    `why`.
+    """
     return errors.internal(f'unable to transform key "{key}": {why}')
 
 

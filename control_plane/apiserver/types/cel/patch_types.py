@@ -94,7 +94,11 @@ def to_json_patch(operations: Any) -> list[dict[str, Any]]:
 
 
 def _fields_to_json(fields: Any, path: str) -> dict[str, Any]:
-    """Convert an object to JSON, checking that its type name equals its field path. Lists and maps add no step."""
+    """Convert the fields of an object or map that a CEL mutation built to a JSON object.
+
+    `path` is the type name that an object at this position must have, such as `Object.spec`. List indices and map
+    keys are not part of that name. Raises CelError if the object was built with another type name.
+    """
     mark = fields[_TYPE_FIELD].string_value if _TYPE_FIELD in fields else ""
     if not mark:
         return {key: _json(item, path) for key, item in fields.items()}

@@ -47,7 +47,11 @@ def escape_property_name(name: str) -> str | None:
 
 
 def selectable_names(property_: str) -> tuple[str, ...]:
-    """Return all names by which an expression can select a property."""
+    """Return the field names by which a CEL expression can access a schema property.
+
+    Normally that is only the escaped name. A property named after a CEL reserved word can also be accessed unescaped.
+    The result is empty if CEL cannot express the name.
+    """
     escaped = escape_property_name(property_)
     if escaped is None:
         return ()
@@ -96,7 +100,10 @@ class CelTypeBuilder:
         self._nodes: list[SchemaNode] = []
 
     def messages(self) -> Iterator[tuple[str, SchemaNode, bool]]:
-        """Yield (message name, node, whether it is a resource) for every object type."""
+        """Yield (protobuf message name, schema node, is_resource) for each object type that has been built.
+
+        `is_resource` is true if the node is a whole Kubernetes object, with apiVersion, kind and metadata.
+        """
         for (_, is_resource), name, node in zip(self._names, self._names.values(), self._nodes, strict=True):
             yield f"{PROTO_PACKAGE}.{name}", node, is_resource
 

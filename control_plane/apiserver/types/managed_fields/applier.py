@@ -190,9 +190,11 @@ class ServerSideApply:
         return managed
 
     def _claimed_fields(self) -> FieldSetNode:
-        """Return the fields that the configuration claims, limited to those that this subresource can write.
+        """Return the fields that the applied configuration sets, limited to those that the request's subresource can
+        write.
 
-        Unowned fields such as metadata.name stay in the set until after pruning, which would otherwise remove them.
+        The result still includes fields that never have an owner, such as metadata.name. Without them, the removal of
+        fields that are no longer applied would delete those too.
         """
         return self._writable(to_field_set(self._applied, self._type))
 

@@ -121,12 +121,18 @@ def _merge_lists(live: list[Any], applied: list[Any], list_type: SchemaType) -> 
 
 
 def remove_fields(value: dict[str, Any], fields: FieldSetNode, root: SchemaType) -> dict[str, Any]:
-    """Return `value` without the members of `fields`, sharing its parts. An emptied list or map is kept."""
+    """Return the object `value` without the fields in the field set `fields`. `root` is the object's schema type.
+
+    A list or map that becomes empty is kept. The result shares its unchanged parts with `value`.
+    """
     return _remove_from_map(value, fields, root) or {}
 
 
 def _remove(value: Any, fields: FieldSetNode, value_type: SchemaType, leaf: bool) -> Any:
-    """Return a nested value without the members of `fields`, or None if nothing remains."""
+    """Return a nested JSON value without the fields in the field set `fields`, or None if nothing remains of it.
+
+    `leaf` is true if managedFields tracks the value as a whole instead of by its parts.
+    """
     if leaf or is_untyped_list(value, value_type):
         return None if isinstance(value, dict | list) else value
     if isinstance(value, dict):

@@ -68,7 +68,11 @@ def path_element(item: Any, list_type: SchemaType) -> str:
 
 
 def _default_key(list_type: SchemaType, name: str) -> object:
-    """Return the value of an omitted list key: Go's zero value if Go always writes it, or else its default."""
+    """Return the value to assume for the key field `name` when an item of a keyed list omits it.
+
+    That is the zero value, such as "" or 0, if upstream's Go type always serializes the field. Otherwise it is the
+    field's default, or None if it has none.
+    """
     if list_type.element is None:
         return MAP_KEY_DEFAULTS.get(name)
     field = list_type.element.fields.get(name)
@@ -111,7 +115,11 @@ def to_field_set(obj: dict[str, Any], root: SchemaType) -> FieldSetNode:
 
 
 def _fields_of(value: Any, value_type: SchemaType, leaf: bool) -> FieldSetNode | None:
-    """Return the node for a value, or None if it claims no field, as with an empty non-atomic list."""
+    """Return the FieldsV1 node for the fields that `value` sets in an apply configuration.
+
+    Return None if it sets no field, as with an empty list that is merged by item. `leaf` is true if the value is
+    owned as a whole.
+    """
     if leaf or value is None or not isinstance(value, dict | list) or is_untyped_list(value, value_type):
         return LEAF_NODE
     if isinstance(value, dict):

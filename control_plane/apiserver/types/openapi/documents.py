@@ -54,7 +54,9 @@ class OpenApiDocuments:
         self._v2_protobuf = b""
 
     def has_group_version(self, path: str) -> bool:
-        """Return whether there is an OpenAPI v3 document for the group version at `path`."""
+        """Return whether there is an OpenAPI v3 document for `path`, which names a group version, such as
+        `apis/apps/v1`.
+        """
         return path in self._groups
 
     def v3_root(self) -> bytes:

@@ -187,7 +187,10 @@ def with_enums(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
 
 
 def with_defaults(definitions: Mapping[str, JsonObject]) -> dict[str, JsonObject]:
-    """Return the definitions with defaults added. Like upstream, only v3 has them."""
+    """Return the OpenAPI definitions with a `default` added to each field that has a known default value.
+
+    As upstream, only the OpenAPI v3 documents include defaults.
+    """
     return {
         name: _annotate_definition(name, definition, "default", FIELD_DEFAULTS)
         for name, definition in definitions.items()

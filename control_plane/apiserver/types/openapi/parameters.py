@@ -95,7 +95,10 @@ _IN_PATH: Final = {
 
 
 def describe_parameters(parameters: Iterable[tuple[str, str]]) -> Iterator[tuple[JsonObject, JsonObject]]:
-    """Yield (OpenAPI parameter object, schema of its value) for each parameter, sorted by name."""
+    """Yield (OpenAPI parameter object, schema of its value) for each URL parameter, sorted by name.
+
+    Each item of `parameters` is a name and a location, which is `query` or `path`.
+    """
     for name, where in sorted(parameters):
         kind, text = QUERY_PARAMETERS[name] if where == "query" else ("string", _IN_PATH[name])
         parameter = {

@@ -17,7 +17,11 @@ def malformed_patch_error(message: str) -> ApiError:
 
 
 def rejected_patch_error(message: str) -> ApiError:
-    """Return the 422 error for a patch that does not apply. Unlike upstream, include the reason as a cause."""
+    """Return the 422 error for a patch that cannot be applied to the object.
+
+    Upstream sends only a generic message. This error also gives the reason, `message`, in the Status's
+    `details.causes`.
+    """
     return status.status_error(
         422,
         "Invalid",

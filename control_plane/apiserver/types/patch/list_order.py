@@ -26,7 +26,11 @@ def element_key(item: Any, merge_key: str = "") -> Any:
 
 
 def order_merged_list(merged: JsonList, order: JsonList, live: JsonList, merge_key: str) -> JsonList:
-    """Return `merged` with the items in `order` in that order, and the others interleaved in their `live` order."""
+    """Return the items of `merged`, a list produced by a strategic merge, in their final order.
+
+    Items that appear in `order` follow that list's order. The other items are placed among them according to their
+    positions in `live`, the list before the patch. Items are identified by the field `merge_key`.
+    """
     rank = _ranks(order, merge_key)
     live_rank = _ranks(live, merge_key)
     ordered: list[tuple[Any, Any]] = []
@@ -48,7 +52,10 @@ def order_merged_list(merged: JsonList, order: JsonList, live: JsonList, merge_k
 
 
 def _before(left: Any, right: Any, live_rank: dict[Any, int]) -> bool:
-    """Return whether both keys were in the live list and `left` came first."""
+    """Return whether the item with key `left` came before the one with key `right` in the list before it was patched.
+
+    `live_rank` maps each key to its position in that list. Return False if either key is missing from it.
+    """
     return left in live_rank and right in live_rank and live_rank[left] < live_rank[right]
 
 

@@ -82,7 +82,12 @@ def _with_directives(patch: JsonObject) -> JsonObject:
 
 
 def _set_new_field(original: JsonObject, key: str, change: Any) -> None:
-    """Set a field that the original lacks or has with another type, dropping nulls and directives from the value."""
+    """Set `original[key]` to the patch's value `change`, where there is no existing value of the same type to merge
+    with.
+
+    Nulls and strategic merge directives such as `$patch` are stripped from the value first. If that discards the
+    whole value, the key is removed instead.
+    """
     if _is_plain(change):
         original[key] = change
         return
@@ -213,7 +218,11 @@ def _live_order(present: JsonList, merged: JsonList, change: JsonList, merge_key
 
 
 def _validate_order(change: JsonList, order: JsonList, merge_key: str) -> None:
-    """Check that the patch's items appear in the order list, in the same relative order."""
+    """Check a list in a strategic merge patch, `change`, against its `$setElementOrder` directive, `order`.
+
+    Raises ApiError 500 unless the list's items appear in `order` in the same relative order. Items with a `$patch`
+    directive are exempt.
+    """
     if not order or not change:
         return
     items = [item for item in change if not (isinstance(item, dict) and item.get(PATCH_DIRECTIVE) == "delete")]
@@ -263,7 +272,11 @@ def _unique(items: JsonList) -> JsonList:
 
 
 def _special_elements(original: JsonList, patch: JsonList, merge_key: str) -> tuple[JsonList, JsonList]:
-    """Apply the items with a `$patch` directive, and return (remaining original items, remaining patch items)."""
+    """Carry out the `$patch: delete` and `$patch: replace` items of a list in a strategic merge patch.
+
+    Return (the list to merge into, the patch items still to be merged). After a `replace`, the first list holds the
+    patch's ordinary items and the second is empty.
+    """
     plain: JsonList = []
     gone: set[Any] = set()
     replace = False

@@ -72,7 +72,7 @@ def decode_message(data: bytes, message_type: Message, depth: int = 0) -> JsonOb
 
 
 def _decode(data: bytes, field: ProtoField, depth: int) -> Any:
-    """Decode the message in a list item or map value to JSON."""
+    """Decode one protobuf message, which is an item of the list or map `field`, and return its JSON value."""
     message_type = messages.get_message(field.message_type)
     found = decode_message(data, message_type, depth)
     return _union_value(found, message_type) if message_type.is_union else found

@@ -183,7 +183,11 @@ def _plan(message_type: Message, present_keys: frozenset[str]) -> _Plan:
 
 
 def _absent(number: int, field: ProtoField) -> bytes:
-    """Return the bytes that Go writes for an unset field."""
+    """Return the protobuf bytes that upstream's Go encoder writes for field `number` when the field is unset.
+
+    Pointers, lists, maps and bytes are omitted, so their result is empty. Other fields are written with their zero
+    value.
+    """
     if field.is_pointer or field.repeated or field.is_map:
         return b""
     match field.encoding:
@@ -243,7 +247,11 @@ def _many_writer(number: int, field: ProtoField) -> ValueEncoder:
 
 
 def _item_writer(number: int, field: ProtoField) -> ValueEncoder:
-    """Return the encoder for one tagged value in a list, map or choice, where null is encoded as zero."""
+    """Return a function that encodes one JSON value as protobuf field `number`, including the field's tag.
+
+    It is used for list items, map entries and the alternatives of a union. A JSON null is encoded as the type's zero
+    value.
+    """
     wire = _WIRES.get(field.encoding, LENGTH_DELIMITED)
     head, one = encode_tag(number, wire), _value_writer(field) or str.encode
     zero = _absent(number, replace(field, is_pointer=False, repeated=False, is_map=False)) or head + b"\0"

@@ -39,7 +39,10 @@ class DecodeProblem:
 
 
 class MapKey(str):
-    """A map key in a path. It is marked because Go's decoder omits map keys from its messages."""
+    """A segment of a field path that is a map key, such as a label's name, rather than a struct field's name.
+
+    Decoding errors must tell the two apart, because upstream's messages leave map keys out of the path.
+    """
 
     __slots__ = ()
 
@@ -152,7 +155,10 @@ class CheckCompiler:
 
 
 def zero_value_factory(value_type: SchemaType) -> Callable[[], object]:
-    """Return a factory for a type's zero value, which Go substitutes for null in a list or map."""
+    """Return a function that creates the zero value of a schema type, such as "" for a string or {} for a struct.
+
+    Upstream's JSON decoder replaces a null list item or map value with this value.
+    """
     if value_type.shape is TypeKind.SCALAR and value_type.scalar is not None:
         value = ZERO_VALUES.get(value_type.scalar)
         return lambda: value

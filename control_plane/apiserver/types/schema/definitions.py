@@ -186,7 +186,11 @@ def _table_fields(table: str, name: str) -> dict[str, ProtoField]:
 
 
 def _value(module: str, field: ModelField, typed: ProtoField | None) -> JsonObject:
-    """Return the schema of a field's value, or of its items if it is a list."""
+    """Return the OpenAPI schema of a field of a built-in type, or the schema of its items if the field is a list.
+
+    `field` comes from the lightkube-models module named `module`. `typed` is the same field's protobuf description,
+    which supplies integer sizes, bytes and the types of map values.
+    """
     if field.type in ("int", "dict"):
         assert typed is not None, f"argosy.api_types lacks the field {field.name} in {module}"
         schema = _BY_FORM.get(typed.encoding) or _reference(module, typed.message_type.rpartition(".")[2])

@@ -116,7 +116,11 @@ def validate_name(kind: Kind, name: str) -> list[str]:
 
 
 def _mask_dash(prefix: str) -> str:
-    """Mask the trailing dash of a generateName prefix, so that the prefix can be validated as a name."""
+    """Return a generateName prefix in a form that can be validated as an object name.
+
+    A prefix may end in a dash, but a name may not. So a trailing dash and the character before it are replaced by
+    `a`.
+    """
     return prefix[:-2] + "a" if len(prefix) > 1 and prefix.endswith("-") else prefix
 
 
@@ -250,9 +254,12 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def bump_generation(new: JsonObject, old: JsonObject, kind: Kind, subresource: str = "") -> None:
-    """Set `new`'s generation, incrementing it if anything but metadata and status changed.
+    """Set metadata.generation of the updated object `new`, incrementing it if anything but metadata and status
+    changed.
 
-    A kind can also count one metadata field, by `generation_metadata_field`.
+    Status counts too for a custom resource without a status subresource. If the kind's `generation_metadata_field`
+    names a metadata field, a change to that field also counts, except in a status update. Kinds without a generation
+    are left alone.
     """
     if not kind.has_generation:
         return

@@ -58,7 +58,10 @@ class ModelReader:
     """
 
     def __init__(self, *, descriptions: bool) -> None:
-        """Locate the package. Raises RuntimeError if it is not installed."""
+        """Locate the installed lightkube-models package. Raises RuntimeError if it is not installed.
+
+        `descriptions` says whether to read the documentation of the API types and their fields too.
+        """
         self._descriptions = descriptions
         self._directory = _directory()
         self._sources: dict[str, dict[str, str]] = {}
@@ -95,7 +98,11 @@ class ModelReader:
 
 
 def _directory() -> str:
-    """Return the directory of the models, without importing the lightkube client, which shares their parent."""
+    """Return the directory that holds the source files of lightkube-models. Raises RuntimeError if it is not
+    installed.
+
+    The directory is found without an import, because importing the models would also import the lightkube client.
+    """
     parent, _, child = MODELS_PACKAGE.partition(".")
     spec = importlib.util.find_spec(parent)
     for location in (spec.submodule_search_locations or ()) if spec else ():

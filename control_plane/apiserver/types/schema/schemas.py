@@ -133,7 +133,10 @@ class SchemaRegistry:
         self._kinds.pop((group, version, kind), None)
 
     def compile_definition(self, name: str) -> tuple[SchemaType, checks.CheckFunction]:
-        """Return the type and check of a struct in the catalog. Raises KeyError if there is no such definition."""
+        """Return (schema type, check function) for the OpenAPI definition `name`, which must describe a struct.
+
+        The function checks and normalizes a JSON object of that type. Raises KeyError if there is no such definition.
+        """
         with _COMPILING:
             built = self._types.type_for_definition(name)
             return built, self._checks.struct_check(built)

@@ -31,7 +31,11 @@ class EncryptionProvider(Protocol):
         """Encrypt the value of an etcd key. Raises EncryptionError if that is not currently possible."""
 
     def decrypt(self, key: str, ciphertext: bytes) -> bytes:
-        """Decrypt a value that starts with `prefix`. Raises DecryptionError if that fails."""
+        """Decrypt and return the stored value of the etcd key `key`.
+
+        `ciphertext` must start with the prefix that marks this provider's values. Raises DecryptionError if
+        decryption fails.
+        """
 
     async def fetch_key(self, ciphertext: bytes) -> None:
         """Fetch the key material needed to decrypt a value. A failure is reported later, by `decrypt`."""

@@ -200,9 +200,10 @@ class EncryptionTransformer:
             await asyncio.sleep(RELOAD_INTERVAL_S)
 
     async def run(self, on_keys_changed: Callable[[], None]) -> None:
-        """Reload the file and poll the plugins until cancelled.
+        """Poll the KMS plugins and, if enabled, reload the EncryptionConfiguration file, until cancelled.
 
-        Call `on_keys_changed` when more values may be decryptable.
+        Call `on_keys_changed` when the configuration has changed or a KMS plugin has recovered, because values that
+        could not be decrypted before may be readable now.
         """
         while True:
             await asyncio.sleep(RELOAD_INTERVAL_S)
@@ -221,7 +222,11 @@ class EncryptionTransformer:
             self._next_poll_s[each.name] = self._host.clock.monotonic() + await each.refresh()
 
     def _try_reload(self) -> bool:
-        """Reload the file and return whether it changed. An invalid file is logged once, and the old rules stay."""
+        """Reload the EncryptionConfiguration file and return whether it changed.
+
+        If the file is invalid or unreadable, keep the previous configuration and return False. The same error is not
+        logged twice in a row.
+        """
         text = self._text
         try:
             if not self.load_config():

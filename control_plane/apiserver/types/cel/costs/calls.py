@@ -92,7 +92,11 @@ def _scan(factor: float = TRAVERSAL_COST_FACTOR, *, sized: bool = False) -> _Rul
 
 
 def _scan_first(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
-    """Estimate startsWith and endsWith, whose cost depends only on the length of the argument."""
+    """Estimate the cost of CEL's `startsWith` or `endsWith`, which depends only on the length of the prefix or
+    suffix.
+
+    Return None unless the call has exactly one argument.
+    """
     return CallEstimate(arguments[0].size_range.scale(TRAVERSAL_COST_FACTOR)) if len(arguments) == 1 else None
 
 
@@ -185,7 +189,10 @@ def _validate(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _address(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
-    """Estimate `ip`, which scans a string argument, but is a constant-cost accessor on a CIDR."""
+    """Estimate the cost of CEL's `ip(string)`, which reads the whole string.
+
+    Return None for the method form, `cidr.ip()`, which only reads a field and so has the default constant cost.
+    """
     return None if target is not None else _scan()(target, arguments)
 
 
@@ -242,7 +249,10 @@ def _flatten(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _reverse(target: CallTarget, _arguments: Arguments) -> CallEstimate | None:
-    """Estimate `reverse` on a list. The string overload is newer than Kubernetes' version of the library."""
+    """Estimate the cost of CEL's `reverse` on a list, or return None for another target, such as a string.
+
+    Kubernetes' version of the CEL library does not have `reverse` for strings yet.
+    """
     return _new_list(target.size_range) if target is not None and target.kind not in _SIZED else None
 
 
@@ -263,7 +273,11 @@ def _sort(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _to_text(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
-    """Estimate string(bytes), in which up to four bytes become one character."""
+    """Estimate the cost and result length of CEL's `string(bytes)` conversion, or return None for other argument
+    types.
+
+    The result may be only a quarter as long as the input, because a UTF-8 character takes up to four bytes.
+    """
     if len(arguments) != 1 or arguments[0].kind not in ("bytes", "dyn"):
         return None
     size = arguments[0].size_range

@@ -63,7 +63,10 @@ class SizedTypeCache:
         self._known: dict[tuple[int, bool], SizedType | None] = {}
 
     def type_for_node(self, node: SchemaNode, is_resource: bool = False) -> SizedType | None:
-        """Return a node's type, or None if the node is not visible to CEL rules."""
+        """Return the CEL type and size bounds of a schema node, or None if CEL rules cannot access the node.
+
+        `is_resource` says that the node is a whole Kubernetes object, with apiVersion, kind and metadata.
+        """
         key = id(node), is_resource
         if key not in self._known:
             self._known[key] = self._build(node, is_resource)
@@ -135,7 +138,10 @@ def _string_type(schema: JsonObject) -> SizedType:
 
 
 def _characters(schema: JsonObject, default: int) -> int:
-    """Return a string's size limit in bytes, the unit of the request limit, or `default` without a maxLength."""
+    """Return the most bytes that a string with this schema can take, or `default` if the schema has no maxLength.
+
+    maxLength counts characters. It is converted to bytes because the limit on a request's size is in bytes.
+    """
     return _bound(schema, "maxLength", -1) * _CHARACTER if schema.get("maxLength") is not None else default
 
 

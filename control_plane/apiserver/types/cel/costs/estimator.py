@@ -180,10 +180,11 @@ class _Estimate:
         return costs[0].plus(costs[1].union(costs[2]))
 
     def _join_entries(self, expr: pb.Expr) -> None:
-        """Record the key and value sizes of the list or map that a call returns, as the union of its last two
-        arguments' sizes.
+        """Record the key and value sizes of a CEL call's result, for a call that combines or chooses between two
+        lists or maps.
 
-        Nothing is recorded unless both are known.
+        Those are the call's last two arguments, and the recorded size ranges cover both. Nothing is recorded unless
+        the sizes of both are known.
         """
         left, right = (self._entries_of(each) for each in expr.call_expr.args[-2:])
         joined = left and left.union(right)
@@ -346,7 +347,11 @@ class _Estimate:
             self._entries[to.id] = entries
 
     def _type(self, expr: pb.Expr) -> SizedType:
-        """Return an expression's type, preferring the schema's: unlike the compiler, it knows nested lists' types."""
+        """Return the type and size bounds of a CEL expression.
+
+        The type from the schema is used where there is one, because the CEL compiler does not know the types of
+        nested lists. The compiler's type is the last resort.
+        """
         steps = self._path(expr).steps
         if steps and steps[0] in self._values:
             found = self._schema_type(steps)
@@ -418,7 +423,10 @@ def _is_bind(fold: pb.Expr.Comprehension) -> bool:
 
 
 def _is_format_check(call: pb.Expr.Call) -> bool:
-    """Return whether a call is the wrapper that `named_formats` adds around `validate`, which upstream lacks."""
+    """Return whether a CEL call has the form `optional.ofNonZeroValue(….validate(…))`.
+
+    Argosy's `named_formats` module adds this wrapper around format checks. Upstream's expressions do not have it.
+    """
     if call.function != "optional.ofNonZeroValue":
         return False
     return call.args[0].call_expr.function == "validate"

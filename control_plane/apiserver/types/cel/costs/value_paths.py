@@ -9,7 +9,11 @@ from __future__ import annotations
 
 
 class ValuePath:
-    """A path to a value. `steps` is the true path, and `lookup_steps` is what upstream's slice would now hold."""
+    """The path from a CEL variable to a nested value, under which cost estimation looks up the value's size.
+
+    `steps` holds the path's true segments, such as field names. `lookup_steps` holds the segments that upstream would
+    use. They can differ, because upstream's paths share Go slices and can overwrite each other.
+    """
 
     __slots__ = ("_length", "_memory", "steps")
 
@@ -23,8 +27,10 @@ class ValuePath:
 
     @property
     def lookup_steps(self) -> tuple[str, ...]:
-        """The steps under which upstream would look up the value's size, which Go's slice aliasing may have
-        overwritten.
+        """The path segments under which upstream would look up this value's size.
+
+        They usually equal `steps`. But upstream's paths share memory, so extending another path can overwrite a
+        segment of this one. Argosy copies that quirk to get the same cost estimates.
         """
         return tuple(self._memory[: self._length])
 

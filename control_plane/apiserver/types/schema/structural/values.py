@@ -46,14 +46,23 @@ RULES_SKIPPED_MESSAGE: Final = (
 
 
 def validate(value: Any, node: SchemaNode, path: str = "", old: Any = MISSING) -> list[FieldError]:
-    """Return a value's validation errors. `old` is its previous value, for ratcheting."""
+    """Validate a custom resource, or a value inside one, against the schema `node`, and return up to MAX_ERRORS
+    errors.
+
+    `old` is the value before an update. Parts that are unchanged from it are not validated again (validation
+    ratcheting).
+    """
     found: list[FieldError] = []
     _walk(value, node, path, old, found, root=not path)
     return found[:MAX_ERRORS]
 
 
 def validate_subtree(value: Any, node: SchemaNode, path: str, old: Any = MISSING) -> list[FieldError]:
-    """Validate a subtree that upstream validates on its own, so that paths in messages are relative to it."""
+    """Validate the part of a custom resource at `path` against the schema `node`, and return the errors.
+
+    Each error's field is the full path, but the path in its message text is relative to `path`. That matches
+    upstream, which validates such a part separately.
+    """
 
     def shorten(error: FieldError) -> FieldError:
         name = error.field.removeprefix(f"{path}.").partition(".")[0].partition("[")[0]
@@ -313,7 +322,10 @@ def _list_checks(schema: JsonObject, node: SchemaNode) -> list[ValueCheck]:
 
 
 def _unique(node: SchemaNode) -> ValueCheck:
-    """Return the check that a set or map list has no duplicate items (`pkg/apiserver/schema/listtype`)."""
+    """Return a validator that reports duplicate items in a list whose x-kubernetes-list-type is `set` or `map`.
+
+    Items of a `map` list are duplicates if their key fields are equal. Upstream: `pkg/apiserver/schema/listtype`.
+    """
 
     def check(value: Any, path: str, found: list[FieldError]) -> None:
         if not isinstance(value, list):
