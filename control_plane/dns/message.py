@@ -91,7 +91,9 @@ class Message:
         self.copy_flags(_RCODE, code)
 
     def copy_flags(self, mask: int, flags: int) -> None:
-        """Set the bits in `mask` to their values in `flags`."""
+        """Copy the DNS header flag bits that `mask` selects from `flags` into this message, leaving its other bits
+        unchanged.
+        """
         self.flags = self.flags & ~mask | flags & mask
 
     def records(self) -> Iterator[ResourceRecord]:
@@ -134,7 +136,11 @@ def _read_record(parser: dns.wire.Parser) -> ResourceRecord:
 
 
 class _Offsets(dict[Any, int]):
-    """dnspython's compression table, keyed by labels: a name then keeps its case, and is hashed much faster."""
+    """The table of name offsets that dnspython uses for DNS name compression while it writes a message.
+
+    It is keyed by a name's tuple of labels and not by the Name object. That is much faster to hash, and is
+    case-sensitive, so compression never changes a name's letter case.
+    """
 
     def get(self, name: Name) -> int | None:  # type: ignore[override]
         return super().get(name.labels)

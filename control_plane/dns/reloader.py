@@ -65,7 +65,11 @@ class CorefileReloader:
                 await self._wait_for_change()
 
     async def _wait_for_change(self) -> None:
-        """Wait for a ConfigMap to change. Meanwhile repeat a rejection's Event, which would otherwise expire."""
+        """Wait until a ConfigMap that holds the Corefile changes.
+
+        While the current Corefile is invalid, periodically record the InvalidCorefile Warning Event again, because
+        Events expire.
+        """
         while not self._changed.is_set():
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._changed.wait(), REPEAT_REJECTION_S)

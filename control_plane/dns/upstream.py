@@ -81,9 +81,11 @@ class UpstreamClient:
     async def send_query(
         self, query: bytes, servers: Sequence[UpstreamServer], *, udp: bool, failover: Collection[str] = ()
     ) -> bytes | None:
-        """Return the first response whose code is not in `failover`, or else the last one, or None if none came.
+        """Send a DNS query to the upstream `servers` in turn, and return the first acceptable response.
 
-        Raises TooManyQueriesError if too many queries are in flight.
+        A response whose code is in `failover`, such as SERVFAIL, causes the next server to be tried. If no response
+        is acceptable, return the last one, or None if no server responded. Raises TooManyQueriesError if too many
+        queries are in flight.
         """
         if self._pending >= MAX_PENDING_QUERIES:
             raise TooManyQueriesError

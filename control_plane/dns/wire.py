@@ -82,7 +82,7 @@ class Question:
                 self.max_udp_bytes = max(NON_EDNS_UDP_BYTES, min(MAX_UDP_BYTES, extra.class_))
 
     def with_name_and_type(self, name: str, kind: str) -> Question:
-        """Return the same question for another name and type."""
+        """Return a copy of this DNS query that asks for `name` and the record type `kind`, such as `A`, instead."""
         query = QuestionEntry(_name(name), dns.rdatatype.from_text(kind), self.message.questions[0].class_)
         message = replace(self.message, questions=[query], answer=[], authority=[])
         return Question(message, message.to_wire())

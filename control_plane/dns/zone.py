@@ -94,7 +94,11 @@ class ClusterZone:
         return name == self.domain or name.endswith("." + self.domain)
 
     def lookup(self, name: str, kind: str) -> LookupResult:
-        """Look up a name. `kind` is a record type such as `A`."""
+        """Look up the records of type `kind`, such as `A`, for a DNS name in the cluster's zone.
+
+        The result holds the records, or says that the name has none of this type, does not exist, or is outside the
+        zone.
+        """
         name = names.normalize_name(name)
         if not self.is_in_domain(name):
             entry = self._entries.get(name)

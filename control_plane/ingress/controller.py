@@ -200,7 +200,11 @@ class IngressController:
                         self._events.event(ingress, "Warning", "Rejected", text)
 
     async def _publish(self, ingress: JsonObject, *, served: bool) -> None:
-        """Publish our addresses in the status of an Ingress that we serve, or remove them if it is no longer ours."""
+        """Write this controller's IP addresses to the status of an Ingress of its class, provided that `served` is
+        set.
+
+        If the Ingress now belongs to another class, remove the addresses that this controller wrote earlier.
+        """
         shown = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or []
         wanted: list[JsonObject] | None = None
         if should_serve_ingress(ingress, self._classes.list()):

@@ -12,7 +12,10 @@ COMMON_NAME: Final = "Kubernetes Ingress Controller Fake Certificate"
 
 
 def generate_fake_certificate(host: Host) -> bytes:
-    """Generate an untrusted certificate and return it with its key as PEM. It is used until the process ends."""
+    """Generate the untrusted fallback certificate for TLS hosts without their own, and return it with its key as PEM.
+
+    It is long-lived, because the ingress controller uses it until the process ends.
+    """
     made = pki.CertificateAuthority.create("Argosy ingress", host).issue(
         COMMON_NAME,
         organizations=("Acme Co",),

@@ -33,7 +33,10 @@ def should_serve_ingress(ingress: JsonObject, classes: Iterable[JsonObject]) -> 
 
 
 def has_our_status(ingress: JsonObject) -> bool:
-    """Return whether this controller last wrote the Ingress's addresses, an atomic list owned by its last writer."""
+    """Return whether this controller was the last to write the Ingress's `status.loadBalancer.ingress` addresses.
+
+    The answer comes from managedFields. The list is atomic, so only its last writer is recorded as its manager.
+    """
     managers = [
         entry.get("manager")
         for entry in meta.metadata(ingress).get("managedFields") or ()

@@ -276,7 +276,11 @@ def _name(host: str) -> str:
 
 
 def _locations(server: VirtualHost) -> list[tuple[str, Location | None]]:
-    """Return the nginx location patterns with their locations. If two patterns are equal, the first one wins."""
+    """Return a host's nginx `location` patterns, each paired with the Ingress path's settings that it serves.
+
+    If two paths produce the same pattern, the first one is kept. The pattern `/` is always included, and is paired
+    with None if no Ingress path claims it.
+    """
     found: dict[str, Location | None] = {}
     if server.uses_regex_paths:
         # nginx uses the first expression that matches, so put the longest first.

@@ -94,7 +94,10 @@ def render_proxy_directives(
 
 
 def _other_headers(location: Location, server: VirtualHost, *, tls: bool) -> dict[str, str]:
-    """Return the request headers that this route sets in addition to HEADERS, or instead of them."""
+    """Return the request headers, by name, that nginx sends to this route's pods on top of the default proxy headers.
+
+    A header with the same name as a default one, such as Host, replaces it.
+    """
     options: IngressOptions = location.options
     headers: dict[str, str] = {}
     if options.host_header:

@@ -162,7 +162,10 @@ class NginxProcess:
     # ---- files of Secrets
 
     async def write_secret_files(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:
-        """Write the files and return the paths of those whose content is valid."""
+        """Write the certificate, CA and password files that nginx needs, given the content of each in `wanted`.
+
+        Return the path of each file whose content is valid.
+        """
         return await asyncio.to_thread(self._write_files, wanted)
 
     def _write_files(self, wanted: Mapping[SecretFile, bytes]) -> dict[SecretFile, str]:

@@ -45,7 +45,10 @@ DIRECTIVE_SUBSTITUTES: Final = (
 
 
 def required_substitutes(version: NginxVersion) -> list[DirectiveSubstitute]:
-    """Return the substitutes that this version needs. An unknown version, which is empty, is taken to be new."""
+    """Return the replacements for the nginx directives that this nginx version is too old to know.
+
+    An empty `version` means that it is unknown. It is then assumed to be recent, and nothing is replaced.
+    """
     return [item for item in DIRECTIVE_SUBSTITUTES if version and version < item.added_in]
 
 

@@ -41,7 +41,10 @@ class PathMatch:
     """The regular expression that replaces the other fields if the host's paths are expressions."""
 
     def key(self, *, by_expression: bool) -> tuple[object, ...]:
-        """Return a key that is equal for paths that match the same requests."""
+        """Return a key that is equal for Ingress paths that match the same requests.
+
+        `by_expression` says that the host treats all of its paths as regular expressions.
+        """
         if by_expression:
             return self.expression, self.exact and self.path == "/"
         return self.path, self.exact, self.is_string_prefix

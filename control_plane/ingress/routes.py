@@ -300,7 +300,11 @@ class _TableBuilder:
                 parsed.warnings.append("the default backend is not used: another Ingress serves unmatched requests")
 
     def _add_root(self, parsed: _ParsedIngress, server: VirtualHost) -> None:
-        """Add the `app-root` redirect, unless `/` belongs to an Ingress with different options."""
+        """Redirect requests for exactly `/` on this host to the path in the Ingress's `app-root` annotation.
+
+        Nothing is added if the Ingress has a rejected annotation, or if another Ingress with different annotation
+        settings already serves `/`.
+        """
         there = (each for each in server.locations.values() if each.path_match.path == "/")
         if (
             parsed.options.app_root
@@ -325,7 +329,10 @@ class _TableBuilder:
             parsed.warnings.append(f"host {host!r} returns 503 because {BLOCKED_BY_OTHER_MESSAGE}")
 
     def _put(self, host: str, location: Location) -> Location:
-        """Add the location unless its path is taken, and return the location that has the path."""
+        """Add an nginx location to the host, unless an earlier location already has the same path.
+
+        Return the location that now serves the path, which is either `location` or the earlier one.
+        """
         server = self._server(host)
         return server.locations.setdefault(location.path_match.key(by_expression=server.uses_regex_paths), location)
 
@@ -429,7 +436,11 @@ class _TableBuilder:
 
 
 def _redirects(parsed: _ParsedIngress, host: str, place: PathMatch) -> bool:
-    """Return whether plain HTTP is redirected to HTTPS."""
+    """Return whether plain HTTP requests for this host and Ingress path are redirected to HTTPS.
+
+    They are if the Ingress has TLS for the host and `ssl-redirect` is on, or if `force-ssl-redirect` is on. ACME
+    challenge paths are never redirected.
+    """
     if place.path.startswith(ACME_CHALLENGE_PATH):
         return False
     return (host in parsed.secured and parsed.options.ssl_redirect) or parsed.options.force_ssl_redirect

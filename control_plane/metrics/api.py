@@ -161,7 +161,10 @@ def _not_found_error() -> errors.ApiError:
 
 
 def _usage_column(resource: str) -> Callable[[JsonObject, float], object]:
-    """Build a table column's function, which returns a node's usage or the sum over a pod's containers."""
+    """Return the function that computes the `kubectl get` table cell for the usage of `resource`, such as `cpu`.
+
+    That function returns the usage in a NodeMetrics, or the sum over the containers in a PodMetrics.
+    """
 
     def value(obj: JsonObject, _now: float) -> str:
         parts = obj.get("containers") or [obj]

@@ -23,7 +23,10 @@ def build_node_metrics(node: JsonObject, usage: ResourceUsage) -> JsonObject:
 
 
 def build_pod_metrics(pod: JsonObject, containers: dict[str, ResourceUsage]) -> JsonObject:
-    """Build a PodMetrics, timed by its oldest container measurement. `containers` must not be empty."""
+    """Build the metrics.k8s.io PodMetrics object that reports the CPU and memory usage of a pod's containers.
+
+    Its timestamp and window are those of the oldest container measurement. `containers` must not be empty.
+    """
     oldest = min(containers.values(), key=lambda usage: usage.at_s)
     metadata = {"name": meta.name(pod), "namespace": meta.namespace(pod), **_common(pod, oldest)}
     return {

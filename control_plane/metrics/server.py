@@ -173,7 +173,11 @@ class MetricsServer:
         return PrometheusClient(self._http, self._endpoint(parts), credentials, parts.hostname or "")
 
     def _endpoint(self, parts: SplitResult) -> str:
-        """Replace a Service's name in the URL with a ready endpoint. Raises PrometheusError if it has none."""
+        """Return the Prometheus URL `parts` as text, with a Service's DNS name replaced by the address of a ready
+        endpoint.
+
+        Raises PrometheusError if the Service has no ready endpoint.
+        """
         try:
             port = parts.port or (443 if parts.scheme == "https" else 80)
             host, port = self._services.resolve(parts.hostname or "", port)

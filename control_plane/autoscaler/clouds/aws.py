@@ -155,9 +155,11 @@ class AutoScalingGroups:
         return LaunchFailure(InstanceErrorClass.OTHER, "LaunchFailed", message)
 
     def _last_launch(self, group: CloudGroup) -> JsonObject:
-        """Return the newest launch that has finished, or an empty dictionary.
+        """Return the Auto Scaling group's newest finished instance launch, as an AWS scaling activity, or {} if none
+        is found.
 
-        AWS lists activities in progress first, and a large group can have more than a page of them.
+        Several pages of activities may be read, because AWS lists those in progress first and a large group can have
+        more than a page of them.
         """
         pages = self._scaling.get_paginator("describe_scaling_activities").paginate(
             AutoScalingGroupName=group.name, PaginationConfig={"MaxItems": MAX_ACTIVITIES}

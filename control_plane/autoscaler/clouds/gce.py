@@ -237,7 +237,10 @@ def _failure(code: str, message: str) -> LaunchFailure:
 
 
 def _hints(kube_env: str) -> NodeTemplateHints:
-    """Read node hints from an instance template's `kube-env` metadata. Raises ValueError if it is malformed."""
+    """Read the labels, taints, resources and autoscaling options of a group's nodes from a GCE instance template.
+
+    `kube_env` is the YAML text of the template's `kube-env` metadata. Raises ValueError if it is malformed.
+    """
     try:
         variables = yaml_io.load(kube_env, as_written=True) or {}
         own = _pairs(variables.get("AUTOSCALER_ENV_VARS") or "", ";")

@@ -35,7 +35,10 @@ class Hardware:
 
 @dataclass(frozen=True)
 class NodeTemplateHints:
-    """The labels, taints, resources and options that are set on a group, as unparsed strings."""
+    """The labels, taints, resources and autoscaling options that a cloud node group declares for its future nodes.
+
+    The values are unparsed strings from the group's cloud tags or instance template.
+    """
 
     labels: dict[str, str] = field(default_factory=dict)
     taints: dict[str, str] = field(default_factory=dict)
@@ -146,7 +149,11 @@ _OPTIONS: Final[dict[str, Callable[[str], Any]]] = {
 
 
 def _options(given: Mapping[str, str]) -> GroupOptions:
-    """Parse per-group options. Each is named like its command-line flag, without the dashes."""
+    """Parse a node group's overrides of the autoscaler's flags. Raises ValueError for an unknown key or invalid
+    value.
+
+    Each key in `given` is the name of a command-line flag without its dashes, in any letter case.
+    """
     fields = {name.replace("_", ""): name for name in _OPTIONS}
     found = {}
     for key, text in given.items():

@@ -16,7 +16,10 @@ SCALER_NAME: Final = "argosy-keda-scaler"
 
 
 def is_adopted(hpa: JsonObject) -> bool:
-    """Return whether the built-in scaler, rather than the HPA controller, scales the HPA's target."""
+    """Return whether a KEDA ScaledObject has taken over the HPA.
+
+    Argosy's ScaledObject controller then scales the HPA's workload, and the HPA controller skips it.
+    """
     owner = meta.controller_of(hpa) or {}
     return owner.get("kind") == "ScaledObject" and meta.labels(hpa).get(MANAGED_BY_LABEL) == SCALER_NAME
 

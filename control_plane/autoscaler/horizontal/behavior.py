@@ -26,7 +26,10 @@ SCALE_DOWN: Final = "scaleDown"
 
 @dataclass(frozen=True)
 class NormalizedReplicas:
-    """A replica count, with the reasons and messages for the AbleToScale and ScalingLimited conditions."""
+    """The replica count that an HPA chooses after applying its stabilization windows, rate limits and min/max bounds.
+
+    The other fields explain the choice in the HPA's AbleToScale and ScalingLimited conditions.
+    """
 
     replicas: int
     able_reason: str
@@ -132,7 +135,10 @@ def stabilize_replicas(
 
 
 def _plain_bounds(current: int) -> tuple[int, int]:
-    """Return the bounds used without a behavior: down to zero, and up to double or 4, whichever is more."""
+    """Return the (lowest, highest) replica count that an HPA without `spec.behavior` may scale to in one sync.
+
+    The lowest is 0. The highest is twice `current`, but at least 4.
+    """
     return 0, max(2 * current, 4)
 
 

@@ -260,7 +260,12 @@ class HorizontalPodAutoscalerController(Controller[Config]):
     async def _propose(
         self, autoscaler: JsonObject, kind: str, source: JsonObject, target: ScaleTarget, allowed: Tolerances
     ) -> tuple[ReplicaProposal, str]:
-        """Return one metric's proposal and display name. Raises CalculationError if it cannot be computed."""
+        """Return the replica count that one of the HPA's metrics calls for, and the metric's name for use in
+        messages.
+
+        `kind` is the metric's type, such as Pods or External, and `source` is the part of its spec for that type.
+        Raises CalculationError if the count cannot be computed.
+        """
         space, selector, current = meta.namespace(autoscaler), str(target.selector), target.replicas
         wanted = source["target"]
         now_s = self.host.clock.now()

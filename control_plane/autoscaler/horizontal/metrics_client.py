@@ -175,7 +175,10 @@ def _time(text: object) -> float:
 
 
 def _window(text: object) -> float:
-    """Parse a metric's window into seconds. An invalid one counts as 0, so that only the timestamp matters."""
+    """Parse the `window` of a metric sample, a duration such as `30s` over which it was measured, into seconds.
+
+    Return 0 if the window is missing or invalid.
+    """
     try:
         return durations.parse_go_duration(str(text or "0s"))
     except ValueError:

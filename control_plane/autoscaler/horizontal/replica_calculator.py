@@ -125,9 +125,9 @@ def replicas_for_utilization(
     readiness: ReadinessPeriods,
     now_s: float,
 ) -> ReplicaProposal:
-    """Compute the proposal for a target utilization, in percent of the pods' requests.
+    """Compute the replica count at which the pods would use `percent` percent of their requests for `resource`.
 
-    Raises CalculationError if there are no usable samples or a request is missing.
+    Raises CalculationError if there are no usable metric samples or a pod lacks the request.
     """
     groups, counted = _group_pods(pods, samples, resource, readiness, now_s)
     requests = {meta.name(pod): _request(pod, resource, container) for pod in pods}
@@ -158,9 +158,10 @@ def replicas_for_average(
     readiness: ReadinessPeriods,
     now_s: float,
 ) -> ReplicaProposal:
-    """Compute the proposal for a per-pod average target. `resource` is empty for custom metrics.
+    """Compute the replica count at which a metric's average per pod would equal `target_milli` (in thousandths).
 
-    Raises CalculationError if there are no usable samples.
+    `resource` is a resource name such as `cpu`, or empty for a custom metric. Raises CalculationError if there are no
+    usable metric samples.
     """
     groups, counted = _group_pods(pods, samples, resource, readiness, now_s)
     filled = dict.fromkeys(groups.missing, target_milli)
@@ -174,9 +175,10 @@ def replicas_for_average(
 def replicas_for_value(
     current: int, target_milli: int, usage_milli: int, pods: Sequence[JsonObject], tolerances: Tolerances
 ) -> ReplicaProposal:
-    """Compute the proposal for an object or external metric whose target is a total for all pods.
+    """Compute the replica count for an HPA's object or external metric whose target is a total (type Value).
 
-    Raises CalculationError if scaling is needed but no pods were found.
+    The number of ready pods is multiplied by `usage_milli / target_milli`, unless that ratio is within the
+    tolerances. Raises CalculationError if a workload with replicas needs scaling but `pods` is empty.
     """
     ratio = usage_milli / target_milli
     if current == 0:
@@ -192,7 +194,11 @@ def replicas_for_value(
 def replicas_for_value_per_pod(
     current: int, target_milli: int, usage_milli: int, tolerances: Tolerances
 ) -> ReplicaProposal:
-    """Compute the proposal for a single value that is divided among the pods. The result's `milli` is per pod."""
+    """Compute the replica count for an HPA's object or external metric whose target is per pod (type AverageValue).
+
+    For example, a queue length of 100 with a target of 20 calls for 5 replicas. The result also holds the metric's
+    current value per pod, in thousandths.
+    """
     replicas = current
     if current == 0 or not tolerances.is_within(usage_milli / (target_milli * current)):
         replicas = math.ceil(usage_milli / target_milli)

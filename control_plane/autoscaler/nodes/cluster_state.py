@@ -230,9 +230,11 @@ def is_node_ready(node: JsonObject) -> bool:
 
 
 def mark_unready_if_starting(node: JsonObject, settings: NodeAutoscalerConfig, gpu_label: str) -> JsonObject:
-    """Return the node, marked as not ready if it still has a startup taint or its GPUs have no driver yet.
+    """Return a copy of the node with Ready set to False if it is still starting, and otherwise the node itself.
 
-    It then counts as upcoming, so the pods it was added for do not trigger another scale-up.
+    A node is still starting if it has a startup taint, or has the label `gpu_label` but no allocatable GPUs because
+    their driver is not installed yet. The autoscaler counts such a node as on its way, so the pods that wait for it
+    do not trigger another scale-up.
     """
     is_starting = any(is_startup_taint(taint, settings) for taint in meta.spec(node).get("taints") or ())
     lacks_driver = gpu_label in meta.labels(node) and not gpus.gpu_resource_name(node)

@@ -83,7 +83,7 @@ class GroupOptions:
 
     @staticmethod
     def from_flags(flags: NodeAutoscalerConfig) -> GroupOptions:
-        """Return the options of a group that has no overrides."""
+        """Return the node group options that the command-line flags set, which apply to a group without overrides."""
         return GroupOptions(**{item.name: getattr(flags, item.name, None) for item in fields(GroupOptions)})
 
 
@@ -221,7 +221,11 @@ def _validate_template(template: JsonObject) -> str:
 
 
 def _check_instances(snapshot: ProviderSnapshot) -> None:
-    """Record a problem for groups with unnamed or duplicate instances, and for both groups that share one."""
+    """Add an error to `snapshot.problems` for each node group whose list of instances is invalid.
+
+    A list is invalid if an instance has no name or appears twice. If two groups list the same instance, both get an
+    error.
+    """
     owners: dict[str, str] = {}
     for name, instances in snapshot.instances.items():
         for instance in instances:

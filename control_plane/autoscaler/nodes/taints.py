@@ -59,7 +59,11 @@ def strip_transient_taints(node: JsonObject, settings: NodeAutoscalerConfig) -> 
 async def set_taint(
     nodes: Resource, name: str, key: str, value: str | None, effect: str, *, cordon: bool = False
 ) -> None:
-    """Add a taint, or remove it if `value` is None, retrying on conflicts. Raises ApiError on failure."""
+    """Add the taint `key` to the node `name`, or remove the taint if `value` is None.
+
+    With `cordon`, adding the taint also marks the node unschedulable, and removing the taint undoes that. Conflicts
+    are retried. Raises ApiError on failure.
+    """
     for attempt in range(MAX_ATTEMPTS):
         node = await nodes.get(name)
         if has_taint(node, key) == (value is not None):

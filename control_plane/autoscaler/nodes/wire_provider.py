@@ -96,7 +96,10 @@ class GrpcNodeProvider:
 
 
 def _template(text: bytes) -> JsonObject:
-    """Decode a template. Anything but a JSON object becomes {}, which later fails the group's validation."""
+    """Decode the JSON of a node group's template Node, as sent by the gRPC provider.
+
+    Anything other than a JSON object becomes {}, which later fails the group's validation.
+    """
     try:
         read = orjson.loads(text)
     except orjson.JSONDecodeError:

@@ -83,9 +83,10 @@ class UnservedKindReporter(Controller[Config]):
                     due_s[kind] = now_s + (SERVED_POLL_INTERVAL_S if await self._is_served(kind) else 0.0)
 
     async def _is_served(self, kind: MonitoredKind) -> bool:
-        """Return whether another controller handles any object of this kind.
+        """Return whether some controller, such as a real KEDA operator, handles any autoscaler object of this kind.
 
-        As a side effect, objects that have no status conditions are reported as not served.
+        As a side effect, objects without status conditions get a NotServed condition and an Event once they are old
+        enough. Return False if an API request fails.
         """
         try:
             found = await self.reader(kind.resource).list()

@@ -64,14 +64,20 @@ class _Container:
         return cls(str(container["name"]), _amounts(requests), _amounts(limits), (requests, limits))
 
     def limit_for(self, name: str, request: int) -> int:
-        """Return the limit that keeps the same ratio to a new request, or 0 if there is no limit."""
+        """Return the container's limit for the resource `name` if its request changed to `request`.
+
+        The ratio of limit to request stays the same. Return 0 if the container has no such limit or `request` is 0.
+        """
         limit, before = self.limits.get(name, 0), self.requests.get(name, 0)
         if not limit or not request:
             return 0
         return request if not before or before == limit else limit * request // before
 
     def request_for(self, name: str, limit: int) -> int | None:
-        """Return the request whose proportional limit would be `limit`, or None if the container has no limit."""
+        """Return the container's request for the resource `name` if its limit changed to `limit`.
+
+        The ratio of limit to request stays the same. Return None if the container has no such limit.
+        """
         own = self.limits.get(name, 0)
         if not own:
             return None

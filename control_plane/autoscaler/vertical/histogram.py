@@ -73,7 +73,10 @@ class DecayingHistogram:
         self._put(self.buckets.find_bucket(value), -weight * self._growth(at_s))
 
     def percentile(self, fraction: float) -> float:
-        """Return the end of the bucket where the cumulative weight reaches `fraction`, or 0 without samples."""
+        """Return the usage value below which `fraction` (0 to 1) of the samples lie, by weight, or 0 without samples.
+
+        The value is rounded up to the end of its histogram bucket.
+        """
         if self.is_empty:
             return 0.0
         sum_, last = 0.0, max(self._weights)
@@ -113,7 +116,12 @@ class DecayingHistogram:
         return float(2.0 ** ((at_s - self._reference_s) / self.half_life_s))
 
     def _shift(self, at_s: float) -> None:
-        """Move the reference time to a multiple of the half-life, so that equal times yield equal weights."""
+        """Move the reference time, which all sample weights are relative to, close to `at_s`, and rescale the
+        weights.
+
+        The new reference time is `at_s` rounded down to a multiple of the half-life. Buckets whose weight becomes
+        negligible are dropped.
+        """
         new_s = math.floor(at_s / self.half_life_s) * self.half_life_s
         factor = 2.0 ** ((self._reference_s - new_s) / self.half_life_s) if self._weights else 0.0
         self._weights = {

@@ -169,7 +169,12 @@ def meets_eviction_requirements(
 def should_update(
     pod: JsonObject, found: UpdatePriority, now_s: float, quick_oom_s: float = QUICK_OOM_THRESHOLD_S
 ) -> bool:
-    """Return whether the pod should be updated now. `quick_oom_s` is evictAfterOOMSeconds."""
+    """Return whether the VPA should now evict or resize the pod to apply its recommendation.
+
+    A started pod whose requests differ from the recommendation is updated at once if they are outside the recommended
+    bounds, or if a container was OOM-killed within `quick_oom_s` seconds of starting. Otherwise the pod must be old
+    enough and the difference large enough. `found` describes that difference.
+    """
     started = meta.status(pod).get("startTime")
     if not started or found.relative_change <= 0:
         return False

@@ -253,7 +253,12 @@ class Updater(Controller[Config]):
         return evicted
 
     async def _resize(self, autoscaler: JsonObject, pod: JsonObject) -> bool:
-        """Resize a pod. Return False if it can only be recreated; raise ApiError if a retry may succeed."""
+        """Request an in-place resize of the pod to the VPA's recommendation.
+
+        Return True if the request was accepted or the pod is gone. Return False if there is nothing to apply or the
+        API server rejects the resize, so that only recreating the pod can help. Raises ApiError for failures that may
+        be temporary.
+        """
         change = build_resize_patch(pod, autoscaler, self.informer(LIMIT_RANGES).list(meta.namespace(pod)))
         if change is None:
             return False

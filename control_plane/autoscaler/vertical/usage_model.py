@@ -145,7 +145,10 @@ def _request(container: JsonObject, resource: str) -> float:
 
 
 def checkpoint_name(autoscaler: str, container: str) -> str:
-    """Return a checkpoint's name. `autoscaler` is the VPA's name without its namespace."""
+    """Return the name of the VerticalPodAutoscalerCheckpoint for one container of a VPA.
+
+    `autoscaler` is the VPA's name without its namespace.
+    """
     return f"{autoscaler}-{container}"
 
 

@@ -106,7 +106,11 @@ def _tokens(name: str, text: str) -> Iterator[_Token]:
 
 
 def _block(tokens: Iterator[_Token], name: str, depth: int, opened: int = 0) -> tuple[Directive, ...]:
-    """Parse directives up to the `}` that closes the block begun in line `opened`, or to the end if that is 0."""
+    """Parse the directives of one Corefile block, consuming `tokens` up to the block's closing `}`.
+
+    `opened` is the line number of the block's `{`, or 0 to parse the top level up to the end of the file. `name` is
+    the file name for error messages. Raises CorefileError if the braces are misplaced or nested too deeply.
+    """
     found: list[Directive] = []
     words: list[str] = []
     where = ""

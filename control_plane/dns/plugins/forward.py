@@ -23,7 +23,10 @@ _OPTIONS: Final = (
 
 
 def build_forward_handler(setup: PluginSetup) -> Handler:
-    """Chain the `forward` directives, so that the first one whose zone matches handles a query."""
+    """Build the query handler for all `forward` directives of a Corefile server block.
+
+    The first directive whose zone matches a query handles it.
+    """
     handler = setup.next_handler
     for position, item in enumerate(reversed(setup.directives)):
         handler = _Forward(item, setup.env, handler, is_last=position == 0)
@@ -102,8 +105,11 @@ class _Forward:
         return reply
 
     async def _query_upstreams(self, exchange: QueryContext, question: wire.Question) -> bytes | None:
-        """Query the upstreams in policy order; None if none responds. Raises TooManyQueriesError if too many are in
-        flight.
+        """Send the query to this `forward` directive's upstream resolvers, and return the response, or None if none
+        responds.
+
+        The directive's `policy` (sequential, random or round robin) decides which resolver is tried first. Raises
+        TooManyQueriesError if too many queries are in flight.
         """
         if not self._free_slots:
             raise TooManyQueriesError

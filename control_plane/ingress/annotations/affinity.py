@@ -80,7 +80,11 @@ def parse_affinity(reader: AnnotationReader) -> AffinityCookie | None:
 
 
 def default_cookie_path(path: str) -> str:
-    """Return the cookie path for a route: its path, cut at the last "/" before any character a cookie cannot have."""
+    """Return the Path attribute of the session affinity cookie for an Ingress path.
+
+    This is normally `path` itself. If `path` has a character that a cookie path cannot hold, it is cut after the last
+    "/" before that character.
+    """
     found = _PATH.match(path)
     whole = found is not None and found[0] == path
     return path if whole else (found[0] if found else "/").rpartition("/")[0] + "/"

@@ -67,7 +67,11 @@ def parse_cors(reader: AnnotationReader) -> CorsPolicy | None:
 
 
 def render_cors_maps(cors: CorsPolicy) -> Iterator[str]:
-    """Yield the nginx maps that define the per-origin variables. None are needed if any origin is allowed."""
+    """Yield the nginx maps that choose the CORS response headers according to whether the request's Origin is
+    allowed.
+
+    Nothing is yielded if the policy allows every origin.
+    """
     if not cors.origins:
         return
     allowed = "|".join(_expression(origin) for origin in cors.origins)

@@ -50,7 +50,10 @@ def parse_error_pages(reader: AnnotationReader) -> ErrorPages | None:
 
 
 def error_location_name(number: int, code: int) -> str:
-    """Return the named location that serves the error page for `code`. `number` identifies the route."""
+    """Return the name of the nginx location that serves a route's error page for the HTTP status `code`.
+
+    `number` identifies the route, so that each route has its own locations.
+    """
     return f"@error_{number}_{code}"
 
 

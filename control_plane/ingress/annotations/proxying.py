@@ -52,9 +52,10 @@ class ProxySettings:
 
     @property
     def connection_pool_key(self) -> str:
-        """A key that is equal for routes that may share upstream connections.
+        """A key that is equal for routes that may share nginx's keepalive connections to a Service's pods.
 
-        nginx reuses any open connection, regardless of its protocol or how its certificate was verified.
+        Routes with different protocols or TLS settings must not share them, because nginx reuses any open connection
+        of an upstream without checking how it was established.
         """
         if self.scheme == "http" and not self.hash_key:
             return ""

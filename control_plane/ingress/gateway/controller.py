@@ -172,7 +172,10 @@ class GatewayController:
         raise NginxError("nginx rejected the configuration but accepted it on a retry")
 
     def mark_applied(self) -> None:
-        """Note that nginx now serves the last prepared plan, so the statuses may be updated to match it."""
+        """Record that nginx now serves the configuration that `prepare_config` last returned.
+
+        This queues status updates for the Gateway API objects whose status changes as a result.
+        """
         if self._plan is None:
             return
         before = self._desired_statuses

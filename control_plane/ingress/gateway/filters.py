@@ -115,7 +115,9 @@ def _modify(headers: dict[str, HeaderChange], modifier: JsonObject, fixed: Seque
 
 
 def get_replacement_path(path: JsonObject) -> str:
-    """Return the replacement path of an HTTPPathModifier of either type."""
+    """Return the `replaceFullPath` or `replacePrefixMatch` value of the HTTPPathModifier `path`, or "/" if it is
+    empty.
+    """
     return str(path.get("replaceFullPath") or path.get("replacePrefixMatch") or "/")
 
 
@@ -147,7 +149,11 @@ def _check_text(what: str, text: str) -> None:
 
 
 def _mirror(mirror: JsonObject, resolve_mirror: Callable[[JsonObject], Backend | None]) -> list[RequestMirror]:
-    """Return the filter's mirror, if it has any effect. Raises ProblemError for a gRPC or HTTP/2 backend."""
+    """Parse a RequestMirror filter into a one-element list with its backend and the fraction of requests to copy.
+
+    The list is empty if the backend cannot be resolved or the fraction is 0. Raises ProblemError for a gRPC or HTTP/2
+    backend.
+    """
     backend = resolve_mirror(mirror["backendRef"])
     if backend and backend.http2:
         raise ProblemError(UNSUPPORTED_VALUE_REASON, "RequestMirror is not supported for gRPC and HTTP/2 backends")

@@ -125,7 +125,10 @@ def _in_query(text: str) -> str:
 
 
 def _expression(text: str) -> str:
-    """Return a user's regular expression as a group. Raises ProblemError if its syntax is not supported."""
+    """Validate a regular expression from a route match, and return it wrapped in a non-capturing group, `(?:…)`.
+
+    Raises ProblemError if its syntax is not supported.
+    """
     if not path_expressions.is_safe_regex(text.removeprefix(_ANY_CASE)):
         limit = f"Perl and Python have in common, and at most {path_expressions.MAX_REGEX_CHARS} ASCII characters"
         raise ProblemError(
@@ -143,7 +146,11 @@ def _part(text: str) -> str:
 
 
 def _whole(expression: str, *, present: bool = False) -> str:
-    """Anchor the expression. With `present`, also reject "", which is nginx's value for a missing header."""
+    """Anchor a regular expression at both ends, so that it must match a whole value.
+
+    With `present`, the result never matches the empty string, which is nginx's value for a missing header. Raises
+    ProblemError if the result is too long for nginx.
+    """
     return _check_length(rf"^{'(?=.)' if present else ''}{expression}\z")
 
 

@@ -20,5 +20,8 @@ PLURAL_BY_KIND: Final = {
 
 
 def storage_version(kind: str) -> str:
-    """Return the kind's storage version, which the CRDs of earlier releases also serve."""
+    """Return the API version in which a Gateway API kind is stored: v1beta1 for ReferenceGrant, and otherwise v1.
+
+    The CRDs of earlier Gateway API releases serve these versions too.
+    """
     return "v1beta1" if kind == "ReferenceGrant" else "v1"

@@ -88,8 +88,10 @@ RouteParents = dict[tuple[str, str], tuple[Gateway, list[Listener]]]
 def build_plan(
     objects: ClusterView, machine: DataPlaneInfo, nginx_errors: Mapping[str, str] = MappingProxyType({})
 ) -> GatewayPlan:
-    """Build the plan. `nginx_errors` holds nginx's error, by UID, for each Gateway, ListenerSet or route to leave
-    out.
+    """Resolve the cluster's Gateway API objects into the Gateways, listeners and routes that this controller serves.
+
+    `nginx_errors` maps the UID of each Gateway, ListenerSet or route whose configuration nginx rejected to nginx's
+    error. These objects are marked as rejected and are not served.
     """
     classes = {
         meta.name(obj): (obj, _parameters(meta.spec(obj), "GatewayClass " + meta.name(obj)))

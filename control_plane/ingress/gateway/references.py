@@ -95,7 +95,11 @@ def _is_granted(objects: ClusterView, source: JsonObject, kind: str, namespace: 
 
 
 def resolve_certificate(objects: ClusterView, source: JsonObject, reference: JsonObject, reason: str) -> str:
-    """Return the path of the referenced Secret's certificate and key. Raises ProblemError if it is unusable."""
+    """Return the path of the file that holds the TLS certificate and key of the Secret that `reference` names.
+
+    `source` is the object that contains the reference. Raises ProblemError with the condition reason `reason` if the
+    Secret is missing or unusable, and with RefNotPermitted if a ReferenceGrant is missing.
+    """
     secret = resolve_reference(objects, source, reference, ("Secret",), (reason, reason))
     path = objects.get_file_path(
         CERTIFICATE_FILE, secret_files.extract_file_content(SecretFile(CERTIFICATE_FILE, "", ""), secret)
@@ -108,7 +112,11 @@ def resolve_certificate(objects: ClusterView, source: JsonObject, reference: Jso
 def resolve_ca_bundle(
     objects: ClusterView, source: JsonObject, references: Sequence[JsonObject], kind_reason: str
 ) -> tuple[str, list[ProblemError]]:
-    """Return the path of a bundle of the usable CA certificates ("" if none), and the errors for the others."""
+    """Combine the CA certificates of the ConfigMaps and Secrets in `references` into one file for nginx.
+
+    Return the file's path ("" if no certificate is usable) and an error for each unusable reference. `source` is the
+    object that contains the references, and `kind_reason` is the error's reason for a reference to any other kind.
+    """
     usable, errors = [], []
     for reference in references:
         try:

@@ -197,7 +197,11 @@ def build_cleanup_patch(obj: JsonObject) -> JsonObject:
 
 
 def build_status_patch(obj: JsonObject, desired: JsonObject, now: str) -> JsonObject:
-    """Return the top-level status fields that must be written, each in full. `now` is an RFC 3339 time."""
+    """Return the top-level status fields of a Gateway API object that must be written to reach the `desired` status.
+
+    Each changed field is returned in full, including the list entries of other controllers. `now` is the RFC 3339
+    lastTransitionTime for conditions whose status changes.
+    """
     present, generation = meta.status(obj), meta.generation(obj)
 
     def stamped(new: JsonObject, old: JsonObject) -> JsonObject:

@@ -70,7 +70,10 @@ class PrometheusAdapter:
         self.catalog = MetricCatalog()
 
     async def refresh_catalog(self) -> None:
-        """Rebuild the catalogue from Prometheus' series. Raises PrometheusError on failure, keeping the old one."""
+        """Rebuild the catalogue of available custom and external metrics from the series that Prometheus lists.
+
+        Raises PrometheusError if Prometheus cannot be queried, in which case the previous catalogue stays in use.
+        """
         prometheus, now = self._prometheus(), self._clock.now()
         rules, series_by_query = (*self.rules.custom, *self.rules.external), dict[str, list[SeriesSignature]]()
         # Run each distinct query once, since the default rules derive different metrics from the same series.
@@ -81,7 +84,12 @@ class PrometheusAdapter:
     async def get_custom_metric(
         self, version: str, target: CustomMetricTarget, metric: str, objects: Selector, labels: Selector
     ) -> JsonObject:
-        """Return a MetricValueList. `objects` selects the objects if the name is `*`, and `labels` the series."""
+        """Query Prometheus for a custom metric of the objects in `target`, and return a MetricValueList of API
+        `version`.
+
+        If `target.name` is `*`, the label selector `objects` chooses the objects. `labels` filters the metric's
+        Prometheus series. Raises ApiError if the metric is not found.
+        """
         source = self.catalog.custom.get((target.resource, metric))
         if source is None:
             raise _not_found(f"the server could not find the metric {metric} for {target.resource}")

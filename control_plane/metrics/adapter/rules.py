@@ -66,7 +66,10 @@ class Rule:
         return found.expand(self.name_replacement) if found else ""
 
     def label_for_resource(self, resource: str) -> str:
-        """Return the label that holds the names of a resource's objects, or "" if there is none."""
+        """Return the Prometheus label whose values are the names of objects of the Kubernetes `resource`.
+
+        For example, this is usually `pod` for `pods`. Return "" if the rule defines no such label.
+        """
         if resource in self.labels_by_resource:
             return self.labels_by_resource[resource]
         if not self.label_template:

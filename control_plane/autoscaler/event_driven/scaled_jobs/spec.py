@@ -68,7 +68,11 @@ def parse_scaled_job(item: JsonObject) -> ScaledJob:
 
 
 def _choice(name: str, given: object, *choices: str) -> str:
-    """Validate an enum field and return its value, which defaults to the first choice."""
+    """Return `given`, the value of the ScaledJob's spec field `name`, or the first of `choices` if the field is
+    unset.
+
+    Raises InvalidTriggerError if the value is not one of `choices`.
+    """
     if given and given not in choices:
         raise InvalidTriggerError(f"spec.{name}: {given!r} is not supported, only {', '.join(choices)}")
     return str(given or choices[0])

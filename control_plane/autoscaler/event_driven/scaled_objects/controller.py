@@ -121,7 +121,7 @@ class ScaledObjectController(Controller[Config]):
         return self.config.concurrent_scaled_object_syncs
 
     def parse_spec(self, item: JsonObject) -> ScaledObject:
-        """Parse the object's spec. Raises InvalidTriggerError if it is invalid."""
+        """Parse the spec of a scaling.argosy.io ScaledObject. Raises InvalidTriggerError if it is invalid."""
         return parse_argosy_scaled_object(item)
 
     def make_credential_resolver(self) -> CredentialResolver:
@@ -313,7 +313,11 @@ class ScaledObjectController(Controller[Config]):
         return f"{self.event_reason_prefix}ScaleTargetDeactivated" if new <= rest else "ScaleTargetScaled"
 
     async def report_not_ready(self, item: JsonObject, message: str, reason: str = CHECK_FAILED_REASON) -> None:
-        """Report in an event and in the Ready condition why the object cannot be processed."""
+        """Report why the ScaledObject `item` cannot scale its workload, in a Warning event and in its Ready
+        condition.
+
+        The state that its triggers keep between polls is also dropped.
+        """
         self.poller.forget(meta.key(item))
         self.events.event(item, "Warning", reason, message)
         now = rfc3339(self.host.clock.now())

@@ -164,9 +164,12 @@ class KedaController(ScaledObjectController):
         return min(scaled.polling_s, self.config.horizontal_pod_autoscaler_sync_period)
 
     def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> list[JsonObject]:
-        """Return the target's HPAs that the object owns or takes over (KEDA's `verifyHpas`).
+        """Check that no other autoscaler manages the workload of the ScaledObject `item`, as KEDA's `verifyHpas`
+        does.
 
-        Raises InvalidTriggerError if another HPA or an older ScaledObject has the same target.
+        Return the workload's HPAs that the ScaledObject already owns or asks to take over. Raises InvalidTriggerError
+        if an older ScaledObject targets the workload, or if any other HPA does and is not annotated to skip this
+        check.
         """
         target, (place,) = scaled.target, _by_target(item)
         workload = f"workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"

@@ -188,7 +188,9 @@ def _stabilize_like_hpa(
 
 
 def _unlimited_behavior(most: int) -> JsonObject:
-    """Return a behavior whose policies allow any change at once."""
+    """Build an HPA `behavior` that allows `most` pods to be added or removed at once, to avoid limiting the scaling
+    rate.
+    """
     policies = [{"type": "Pods", "value": most, "periodSeconds": 1}]
     return {SCALE_UP: {"policies": policies}, SCALE_DOWN: {"policies": policies}}
 

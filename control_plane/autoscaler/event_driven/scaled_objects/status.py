@@ -128,7 +128,11 @@ def _column_fields(scaled: ScaledObject) -> JsonObject:
 
 
 def _health(scaled: ScaledObject, poll: PollResult) -> JsonObject:
-    """Return the `health` status field, which is recorded only if a fallback depends on it."""
+    """Return a ScaledObject's `health` status field, which holds each trigger's number of consecutive failures.
+
+    The cpu and memory triggers are left out. The result is empty without `spec.fallback`, since only the fallback
+    needs these counts.
+    """
     if scaled.limits.fallback is None:
         return {}
     return {

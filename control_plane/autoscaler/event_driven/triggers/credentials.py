@@ -186,9 +186,10 @@ class _Environment:
         self._known: dict[tuple[str, str, int], str | None] = {}
 
     async def value(self, name: str, container: str) -> str:
-        """Return a variable of the named container, or else of the first one.
+        """Return the value of the environment variable `name` in the scaled workload's container named `container`.
 
-        Raises MissingValueError if it is not set, and TriggerReadError or ApiError if it cannot be resolved.
+        If `container` is empty, the first container is used. Raises MissingValueError if the variable is not set, and
+        TriggerReadError or ApiError if it cannot be resolved.
         """
         if self._containers is None:
             self._containers = list(meta.spec(await self._workload.template()).get("containers") or ())

@@ -52,7 +52,11 @@ class BrokerConnections:
     async def fetch_partition_offsets(
         self, group: str, topic: str, include: Callable[[int], bool]
     ) -> list[PartitionOffsets]:
-        """Return the partitions that `include` accepts, in `topic` or else in all topics the group has offsets in."""
+        """Fetch each Kafka partition's end offset and the offset that the consumer group `group` has committed in it.
+
+        Only the partitions of `topic` whose number `include` accepts are returned. If `topic` is empty, every topic
+        in which the group has committed offsets is used.
+        """
         from aiokafka.protocol.commit import OffsetFetchRequest
         from aiokafka.protocol.coordination import FindCoordinatorRequest
 

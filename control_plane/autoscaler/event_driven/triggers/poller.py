@@ -29,7 +29,10 @@ from argosy.wire.rpc import Network
 
 @dataclass(frozen=True)
 class TriggerReadings:
-    """One trigger's readings, or the reason why it failed. The cpu and memory triggers are not read here."""
+    """The metric values that one poll read from a trigger, or the reason why reading them failed.
+
+    A cpu or memory trigger has no readings, because it is evaluated separately from pod metrics.
+    """
 
     trigger: Trigger | None
     readings: Sequence[MetricReading] = ()
@@ -59,7 +62,11 @@ class TriggerPoller:
         clock: Clock,
         wake: Callable[[str, float], None] | None = None,
     ) -> None:
-        """Create a poller. `wake(key, seconds)` schedules a poll; without it, push streams are not opened."""
+        """Create the poller that reads the triggers of ScaledObjects and ScaledJobs.
+
+        `wake(key, seconds)` schedules a poll of the object with that key. Without `wake`, the poller opens no gRPC
+        streams to the servers of `external-push` triggers.
+        """
         self._credentials = credentials
         self._context = PollContext(http, network, services, clock, "", "")
         self._wake = wake

@@ -90,7 +90,12 @@ class MetricReading:
     active: bool
 
     def compute_demand(self, running: RunningReplicas = NONE_RUNNING) -> ReplicaDemand:
-        """Return the replica demand. Raises CalculationError if it depends on the pods and there are none."""
+        """Return the replica count that this metric value calls for, computed as an HPA would from the metric's
+        target.
+
+        If the target is a total for all replicas, the result depends on the number of ready pods. CalculationError is
+        then raised if a workload with replicas needs scaling but `running` lists no pods.
+        """
         target, usage = max(1, round(self.goal.amount * 1000)), math.ceil(self.value * 1000)
         if self.goal.is_total:
             found = replicas_for_value(running.replicas, target, usage, running.pods, running.tolerances)

@@ -74,7 +74,11 @@ class NodeRemoval:
         host: Host,
         settings: NodeAutoscalerConfig,
     ) -> None:
-        """Prepare a removal. `pods_on` lists a node's cached pods; `log_object` receives cluster-wide events."""
+        """Prepare to remove the unneeded node `item`, without changing anything in the cluster yet.
+
+        `pods_on` returns the cached pods on a named node, and `pdbs` returns the current PodDisruptionBudget
+        allowances. `log_object` is the object on which cluster-wide Events are recorded.
+        """
         self.item = item
         self._nodes = nodes
         self._pods = pods
@@ -136,7 +140,11 @@ class NodeRemoval:
             log.warning("cannot remove taint", node=self.item.name, error=error.message)
 
     def _check_again(self) -> None:
-        """Raise RemovalError if a pod now blocks the drain, or arrived between the decision and the taint."""
+        """Check that the node can still be drained, since its pods may have changed after it was chosen for removal.
+
+        Raises RemovalError if a pod now blocks the drain, or if a new pod was scheduled on the node before it was
+        tainted.
+        """
         uids = {meta.uid(pod) for pod in self.item.drain_plan.pods}
         now_s = self._host.clock.now()
         found = drain.plan_drain(self._pods_on(self.item.name), self._budgets(), self._settings, now_s)
@@ -148,7 +156,12 @@ class NodeRemoval:
                 raise RemovalError(f"pod {meta.key(come)} was scheduled on the node in the meantime")
 
     async def _drain(self) -> None:
-        """Evict the pods and wait for them. Raises RemovalError if one is not evicted or does not exit in time."""
+        """Evict the node's pods and wait for them to exit. Raises RemovalError if one is not evicted or does not exit
+        in time.
+
+        DaemonSet pods are evicted on a best-effort basis, if their annotation or the flags ask for it, and are not
+        waited for.
+        """
         there = [pod for pod in self.item.drain_plan.pods if self._is_still_on_node(pod)]
         settings, empty = self._settings, self.item.drain_plan.is_empty
         usual = (

@@ -84,7 +84,11 @@ class ExternalGrpcProvider:
         return await asyncio.gather(*map(in_turn, listed.groups))
 
     async def _group(self, item: pb.NodeGroup) -> NodeGroup:
-        """Fetch a group's details. An error becomes the group's problem, so that other groups keep working."""
+        """Fetch a node group's target size, options and node template from the external provider.
+
+        If fetching the size or options fails, the error message is stored in the returned group's `problem` field and
+        not raised, so that other groups keep working.
+        """
         group = NodeGroup(item.id, item.min_size, item.max_size, 0, None, gpu_label=self._gpu_label or "")
         try:
             target = await self._call("NodeGroupTargetSize", pb.OfGroup(id=item.id), pb.TargetSize)

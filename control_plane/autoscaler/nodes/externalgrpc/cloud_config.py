@@ -38,7 +38,11 @@ def load_cloud_config(path: str) -> CloudConfig:
 
 
 def _values(path: str) -> dict[str, str]:
-    """Return the file's non-empty values by lowercase key, since Go reads keys case-insensitively."""
+    """Read the externalgrpc `--cloud-config` YAML file and return its non-empty values by lowercase key.
+
+    Keys are lowercased because the upstream Cluster Autoscaler accepts them in any case. Raises ValueError if the
+    file is malformed or has an unknown key.
+    """
     with open(path, "rb") as file:
         try:
             loaded = yaml_io.load(file.read(), as_written=True)

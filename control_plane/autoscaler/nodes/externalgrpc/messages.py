@@ -107,9 +107,10 @@ def encode_options(options: GroupOptions, defaults: GroupOptions) -> pb.Options:
 
 
 def decode_options(options: pb.Options) -> GroupOptions:
-    """Decode a group's options. An omitted duration falls back to the flag.
+    """Convert an externalgrpc message to a node group's autoscaling options.
 
-    Upstream reads it as zero instead, and so gives up on new nodes immediately.
+    A duration that the message omits stays unset, so the command-line flag of the same name applies. The upstream
+    Cluster Autoscaler reads it as zero instead, and so does not wait at all for new nodes to arrive.
     """
     fields = {name: getattr(options, name) for name in _PLAIN_OPTIONS}
     message: Any = options

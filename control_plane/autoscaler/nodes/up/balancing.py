@@ -97,7 +97,11 @@ def _are_close(one: Mapping[str, int], other: Mapping[str, int], ratio: float, *
 
 
 def distribute_nodes(groups: Sequence[NodeGroup], count: int) -> dict[str, int]:
-    """Distribute `count` nodes, giving each to the smallest group with room. Ties go to the earlier group."""
+    """Spread `count` new nodes over the node groups, and return how many each group gets, by group name.
+
+    Each node goes to the smallest group that is below its maximum size. Ties go to the group that comes first in
+    `groups`.
+    """
     added: Counter[str] = Counter()
 
     def size(group: NodeGroup) -> int:

@@ -18,7 +18,10 @@ Expander = Callable[[Sequence[ExpansionOption]], Awaitable[Sequence[ExpansionOpt
 
 
 def wasted_fraction(option: ExpansionOption) -> float:
-    """Return the sum of the fractions of CPU and memory that the pods would leave unused on the new nodes."""
+    """Return how much of the new nodes' capacity a scale-up option would leave unused, as a number up to 2.
+
+    It is the fraction of allocatable CPU that the option's pods do not request, plus the same fraction for memory.
+    """
     room, total = resources.node_allocatable(option.template), 0.0
     for name in (resources.CPU, resources.MEMORY):
         there = room.get(name, 0) * option.node_count

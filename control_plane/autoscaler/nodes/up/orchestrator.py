@@ -136,9 +136,11 @@ class ScaleUpOrchestrator:
     def _candidates(
         self, cluster: ClusterSnapshot, added: Sequence[JsonObject]
     ) -> tuple[dict[str, ScaleUpCandidate], list[str]]:
-        """Return the groups that can be scaled up, and a reason for each that cannot.
+        """Return the node groups that can be scaled up, by name, and a list with the reason why each other group
+        cannot.
 
-        `added` holds the nodes already requested in this scan.
+        `added` holds the nodes already requested in this scan, which count toward the cluster's node and resource
+        limits.
         """
         coming = {
             name: max(0, state.upcoming_count - len(state.starting)) for name, state in cluster.group_states.items()

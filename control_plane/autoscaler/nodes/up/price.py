@@ -32,7 +32,11 @@ GPU_NODE_PENALTY: Final = 1000.0
 
 
 def node_size_penalty(option: ExpansionOption, cluster_nodes: int) -> float:
-    """Return the node size penalty: 1 for the preferred size, and closer to 1 the more nodes are added at once."""
+    """Return the price expander's cost factor for a scale-up whose nodes are too large or too small for the cluster.
+
+    The preferred CPU count per node grows with `cluster_nodes`, and nodes of that size get a factor of 1. For other
+    sizes the factor is higher, but approaches 1 the more nodes are added at once. GPU nodes get a fixed factor.
+    """
     if gpus.gpu_resource_name(option.template) or option.group.gpu_label in meta.labels(option.template):
         return GPU_NODE_PENALTY
     suiting = 1000 << bisect.bisect_left(NODE_SIZE_DOUBLING_THRESHOLDS, cluster_nodes)
@@ -41,8 +45,9 @@ def node_size_penalty(option: ExpansionOption, cluster_nodes: int) -> float:
 
 
 class PriceExpander:
-    """The Cluster Autoscaler's `price` expander, which chooses among scale-up options by cost. Each instance decides
-    once.
+    """The Cluster Autoscaler's `price` expander, which chooses among scale-up options by cost.
+
+    An instance is meant for a single scale-up decision, since it holds the cluster's node count at that time.
     """
 
     def __init__(

@@ -137,9 +137,10 @@ def plan_scale_up(
     simulation: ClusterSimulation,
     settings: NodeAutoscalerConfig,
 ) -> ScaleUpPlan:
-    """Estimate a scale-up option for each candidate, leaving the simulation unchanged.
+    """Estimate, for each candidate node group, how many new nodes the unschedulable `pods` would need.
 
-    `refusals` has a reason for each group that is not a candidate.
+    `refusals` holds the reason why each other group cannot be scaled up. The returned plan reports these reasons for
+    the pods that no candidate can help. `simulation` is left unchanged.
     """
     result = ScaleUpPlan(reasons={info.uid: Counter(refusals) for info in pods})
     alike_groups = _similar(pods, candidates, daemon_sets, simulation, settings)

@@ -121,7 +121,11 @@ def reference_schema(usual_group: str, usual_kind: str, **more: JsonObject) -> J
 def sectioned_refs_schema(
     items: JsonObject, maximum: int, minimum: int | None, field: str, target_noun: str
 ) -> JsonObject:
-    """Build an array schema in which references to the same object must have different sectionNames."""
+    """Build the schema of a list of object references, such as parentRefs, that may each have a sectionName.
+
+    CEL rules require references to the same object to have different sectionNames. `field` names the list and
+    `target_noun` the referenced object in the rules' error messages.
+    """
     one = "a.group == b.group && a.kind == b.kind && a.name == b.name"
     if "namespace" in items["properties"]:
         one += f" && {cel_same_field('__namespace__')}"
@@ -174,7 +178,12 @@ def pending_status_schema(*types: str, **more: JsonObject) -> JsonObject:
 
 
 def per_controller_status_schema(field: str, ref_field: str, maximum: int) -> JsonObject:
-    """Build a status schema with a list in which each controller writes its own entries."""
+    """Build the schema of a status in which each Gateway API controller writes its own entries, like a route's
+    `parents`.
+
+    `field` names the list, which has at most `maximum` entries. Each entry has a controller name, conditions, and a
+    parent reference in the field `ref_field`.
+    """
     parts = {
         ref_field: PARENT_REF_SCHEMA,
         "controllerName": CONTROLLER_NAME_SCHEMA,

@@ -14,9 +14,11 @@ from argosy.control_plane.ingress.nginx_config import ExtraConfig
 def render_gateway_config(
     plan: GatewayPlan, own_range: str, client_address: str = "", stream_module: str = ""
 ) -> ExtraConfig:
-    """Render the plan for the replica that owns `own_range`, which is one CIDR or two separated by a comma.
+    """Render the nginx configuration with which one ingress controller replica serves the Gateways in `plan`.
 
-    `stream_module` is the module file to load, if nginx's stream module is not built in.
+    `own_range` is the CIDR that this replica's Gateway addresses come from, or two CIDRs separated by a comma.
+    `client_address`, if set, is the source IP for TLS, TCP and UDP connections to pods. `stream_module` is the module
+    file to load if nginx's stream module is not built in.
     """
     ranges, of_http, of_streams = AddressPool(own_range.split(",")), SharedDefinitions(), SharedDefinitions()
     http: list[str] = []

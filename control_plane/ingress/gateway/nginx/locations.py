@@ -185,7 +185,12 @@ class LocationRenderer:
         yield f"return {redirect['statusCode']} {quote(place + rest)};"
 
     def _cors(self, cors: JsonObject, module: str) -> Iterator[str]:
-        """Yield the CORS directives. For `*`, echo the request's value, which also works with credentials."""
+        """Yield the nginx directives for a route's CORS filter. `module` is the nginx module that proxies to the
+        pods.
+
+        If the filter allows `*` as the origins, methods or headers, the response repeats the values that the request
+        asked for. Browsers do not accept a literal `*` for requests with credentials.
+        """
         origins = {quote(f"~*^{_origin(each)}$"): "1" for each in cors.get("allowOrigins") or ()}
         allowed = self._shared.define_map("$http_origin", origins)
 

@@ -50,7 +50,10 @@ _COMMON: Final = (
 def render_http_servers(
     shared: SharedDefinitions, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
 ) -> Iterator[str]:
-    """Yield the port's servers. A request sees only the routes of the most specific listener for its host."""
+    """Yield the nginx server blocks for a Gateway's HTTP or HTTPS `listeners`, which all share one port.
+
+    A request is matched only against the routes of the listener whose hostname matches its host most specifically.
+    """
     secure = listeners[0].protocol == "HTTPS"
     grpc = gateway.route_kind_by_http_port.get(listeners[0].port) == "GRPCRoute"
     how = " ssl http2" if secure else " http2" if grpc else ""
@@ -89,7 +92,10 @@ def routes_by_hostname(listener: Listener) -> dict[str, list[Route]]:
 
 
 def most_specific_listener(by_name: dict[str, Listener], name: str) -> Listener:
-    """Return the port's most specific listener that covers `name`. There must be one."""
+    """Return the listener whose hostname matches `name` most specifically: exactly, by wildcard, or by being empty.
+
+    `by_name` maps hostnames to the listeners of one port. At least one of them must match.
+    """
     return next(by_name[each] for each in hostnames.iter_covering_hostnames(name) if each in by_name)
 
 

@@ -29,14 +29,22 @@ class SharedDefinitions:
         return self._blocks.values()
 
     def define_upstream(self, name: str, addresses: Sequence[str], *more: str) -> str:
-        """Define an upstream and return its name. The uppercase prefix cannot clash with an Ingress's namespace."""
+        """Define an nginx upstream block for `addresses`, with the extra directives in `more`, and return its name.
+
+        The name is `name` with the prefix `G_`. It cannot clash with an Ingress's upstream, whose name starts with a
+        lowercase namespace.
+        """
         name = f"G_{name}"
         body = " ".join([*(f"server {address} max_fails=0;" for address in addresses), *more])
         self._blocks[name] = f"  upstream {name} {{ {body} }}"
         return name
 
     def define_map(self, source: str, entries: Mapping[str, str], *more: str) -> str:
-        """Define a variable that maps `source` through `entries`, and return it. All strings are in nginx syntax."""
+        """Define an nginx `map` block that looks up the value of `source` in `entries`, and return the variable that
+        it sets.
+
+        `more` holds extra lines for the block. All strings must already be in nginx syntax.
+        """
         return self._variable("map", source, [*more, *(f"{key} {value};" for key, value in entries.items())])
 
     def define_host_map(self, source: str, values: Mapping[str, str]) -> str:

@@ -36,7 +36,10 @@ def render_stream_preamble(client_address: str) -> Iterator[str]:
 def render_stream_servers(
     shared: SharedDefinitions, gateway: Gateway, listeners: Sequence[Listener], addresses: Sequence[str]
 ) -> Iterator[str]:
-    """Yield the port's servers. If several routes match the same connections, the oldest wins."""
+    """Yield the nginx stream server blocks for a Gateway's TLS, TCP or UDP `listeners`, which all share one port.
+
+    If several routes match the same connections, the oldest route gets them.
+    """
     first = listeners[0]
     if first.protocol != "TLS":
         routes = routes_by_hostname(first).get("")
@@ -69,7 +72,11 @@ def render_stream_servers(
 
 
 def _target(shared: SharedDefinitions, route: Route) -> str:
-    """Return the route's upstream, or a variable that picks one. An empty value closes the connection."""
+    """Return the nginx upstream that gets a TLS, TCP or UDP route's connections, or a variable that picks one by
+    weight.
+
+    A backend without endpoints is represented by an empty value, which makes nginx close the connection.
+    """
     choices = [
         (each.weight, shared.define_upstream(each.backend.name, each.backend.addresses))
         if each.backend and each.backend.addresses
