@@ -142,7 +142,8 @@ class Trust:
     def _is_signed(self, certificate: bytes, ca_pem: str) -> bool:
         """Return whether the CA in `ca_pem` issued a DER client certificate.
 
-        The TLS handshake accepts both the front-proxy CA and the client CA, so it does not tell which one did.
+        The TLS handshake accepts certificates from both the front-proxy CA and the client CA, so a successful
+        handshake does not show which of the two CAs issued the certificate.
         """
         if not ca_pem:
             return False

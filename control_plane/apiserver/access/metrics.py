@@ -194,7 +194,11 @@ class ApiServerMetrics:
         apis: Callable[[], Iterable[JsonObject]] = tuple,
         extra_sources: Iterable[Callable[[], Iterable[MetricLines]]] = (),
     ) -> None:
-        """Create the metrics. `apis` returns the APIServices, and `extra_sources` the metrics of other components."""
+        """Create the API server's metrics with all counts at zero.
+
+        `served` holds the per-resource request metrics. `apis` is a function that returns the APIService objects.
+        Each of `extra_sources` is a function that returns the metrics of another component.
+        """
         self._extra_sources = tuple(extra_sources)
         self.flows = flows
         self._apis = apis

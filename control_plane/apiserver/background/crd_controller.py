@@ -105,7 +105,10 @@ class CrdController:
             await self._cleanup.stop()
 
     async def _watch_crds(self, cache: ResourceCache) -> None:
-        """Process CRD changes until the cache is reloaded."""
+        """Reconcile every CRD in the watch cache `cache`, and then each CRD that changes.
+
+        Return when the cache is reloaded, which ends the watch.
+        """
         watcher = self._watcher = CacheWatcher(None)
         names = [*self._served, *(entry.key for entry in cache.select())]
         cache.add_watcher(watcher, ("", ""), None)
@@ -198,7 +201,10 @@ class CrdController:
         ]
 
     def _revisit_group(self, crd: JsonObject) -> None:
-        """Requeue the group's CRDs whose names were not accepted, since `crd` may have released a name."""
+        """Requeue the other CRDs in the API group of `crd` whose NamesAccepted condition is not true.
+
+        A change to `crd` may have freed a name that one of those CRDs requested.
+        """
         for other in self._others(crd):
             if not conditions.is_true(other, NAMES_ACCEPTED_CONDITION):
                 self._pending[meta.name(other)] = None
@@ -269,7 +275,10 @@ def _serve_version(
 
 
 def _differs(wanted: JsonObject, status: JsonObject) -> bool:
-    """Return whether the accepted names or the conditions differ, ignoring timestamps."""
+    """Return whether a CRD's `wanted` status differs from its current `status` in acceptedNames or in a condition.
+
+    The timestamps of conditions are ignored.
+    """
     if wanted.get("acceptedNames") != status.get("acceptedNames"):
         return True
     before = {each.get("type"): each for each in status.get("conditions") or ()}

@@ -37,9 +37,9 @@ class CrdStatusWriter:
         await self.write(crd, {**meta.status(crd), "conditions": found})
 
     async def remove_finalizer(self, crd: JsonObject) -> None:
-        """Remove the cleanup finalizer from a CRD that has no objects left, whatever versions its status lists.
+        """Remove the cleanup finalizer from a CRD whose custom resources have all been deleted.
 
-        Raises ApiError if the write fails.
+        The API versions listed in the CRD's status do not affect this. Raises ApiError if the write fails.
         """
         kept = [name for name in meta.finalizers(crd) if name != CLEANUP_FINALIZER]
         metadata = {**crd["metadata"], "finalizers": kept}

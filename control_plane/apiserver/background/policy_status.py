@@ -38,7 +38,11 @@ class PolicyStatusController:
             await self._follow()
 
     async def _follow(self) -> None:
-        """Reconcile changed policies until the cache is reloaded."""
+        """Update the status of every ValidatingAdmissionPolicy, and then of each one that changes, retrying failed
+        writes.
+
+        Return when the policies' watch cache is reloaded, which ends the watch.
+        """
         cache = self._served.cache
         watcher = CacheWatcher(None)
         self._pending.update(dict.fromkeys(entry.key for entry in cache.select()))

@@ -138,9 +138,11 @@ class ChangeRecorder:
             self.part.add(self._drain_pending_lines)
 
     def _decrypt(self, kv: pb.KeyValue, value: bytes | None) -> bytes | None:
-        """Return the decrypted value, or b"" if it cannot be decrypted, in which case no client can read it either.
+        """Return the plaintext of an etcd value that may be encrypted at rest, or b"" if decryption fails.
 
-        This cannot be deferred, because decrypting records which encryption key the value uses.
+        A value that cannot be decrypted is unreadable for API clients too. `value` is None for a deleted key, and the
+        result is then None. Call this when the etcd event arrives and not later, because decrypting also records
+        which encryption key the value uses.
         """
         if value is None:
             # Forget it again: decrypting an earlier change may have just recorded its key.

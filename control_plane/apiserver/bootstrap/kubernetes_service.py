@@ -60,9 +60,10 @@ async def ensure_service(parts: ServerComponents, config: Config) -> None:
 
 
 def should_publish_endpoint(config: Config) -> bool:
-    """Return whether this server adds itself to the endpoints.
+    """Return whether this API server should add its address to the endpoints of the `kubernetes` Service.
 
-    Endpoints cannot contain loopback addresses, so a server that advertises one serves only its own machine.
+    It should not if endpoint leases are disabled or it advertises no address. Nor should it if it advertises a
+    loopback address, which Endpoints cannot contain.
     """
     if not config.endpoint_lease_s:
         return False
@@ -123,9 +124,9 @@ class EndpointReconciler:
             self._revision = await self._parts.store.replace(self._key, value, revision)
 
     async def _live_addresses(self) -> list[str]:
-        """Return the addresses of the servers that renewed their lease recently.
+        """Return the sorted IP addresses of the API servers that recently renewed their lease key in etcd.
 
-        Expiry is measured on this server's clock, because another server's clock may be minutes off.
+        A lease's expiry is measured on this server's clock, because another server's clock may be minutes off.
         """
         items = [item async for page in self._parts.store.iter_pages(LEASE_KEY_PREFIX) for item in page.items]
         now_s = self._host.clock.monotonic()

@@ -59,7 +59,12 @@ async def _reconcile_default_cidr(parts: ServerComponents) -> None:
 
 
 def _mismatch_event(parts: ServerComponents, present: JsonObject, wanted: list[str]) -> JsonObject:
-    """Return the Event about a mismatched ServiceCIDR. Its name is fixed so that all API servers create only one."""
+    """Build a warning Event saying that the default ServiceCIDR, `present`, differs from the CIDRs in this server's
+    flags.
+
+    `wanted` holds the CIDRs from the flags. The Event has a fixed name, so that several API servers do not create
+    duplicates.
+    """
     now = rfc3339(parts.pipeline.context.host.clock.now())
     shown, configured = " ".join(service_cidr.get_cidrs(present)), " ".join(wanted)
     text = f"The default ServiceCIDR [{shown}] does not match the controller flag configurations [{configured}]"

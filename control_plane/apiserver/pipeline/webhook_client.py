@@ -181,7 +181,11 @@ def webhook_url(config: JsonObject) -> str:
 
 
 def _clean(path: str) -> str:
-    """Normalize a path as client-go does. A Go server would redirect a POST to `//hook`."""
+    """Return a webhook's URL path with one leading slash and without redundant slashes or dot segments, as client-go
+    does.
+
+    Without this, a webhook written in Go would answer a POST to `//hook` with a redirect.
+    """
     return "/" + posixpath.normpath("/" + path).lstrip("/")
 
 

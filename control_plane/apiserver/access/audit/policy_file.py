@@ -170,7 +170,11 @@ class _PolicyParser:
         return frozenset(self._strings(raw, key, path))
 
     def _strings(self, raw: Mapping[Any, Any], key: str, path: str) -> list[str]:
-        """Return the list of strings at `key`. Any other type records an error and returns an empty list."""
+        """Return the list of strings in `raw[key]`, a field of an audit policy, or [] if the field is absent.
+
+        If the value has another type, record an error and return []. `path` is the field path of `raw`, for that
+        error.
+        """
         value = raw.get(key)
         if value is None:
             return []

@@ -92,7 +92,12 @@ class AuditRecord:
             log.debug("an audit annotation was set already", key=key, audit_id=self._origin.audit_id)
 
     def add_admission_annotation(self, key: str, value: str, level: AuditLevel = AuditLevel.METADATA) -> None:
-        """Add an annotation whose key comes from outside the server. An invalid key is logged and ignored."""
+        """Add an audit annotation whose key was supplied from outside the API server, such as by an admission
+        webhook.
+
+        The key must be a qualified name of the form PREFIX/NAME. Otherwise a warning is logged and the annotation is
+        dropped.
+        """
         if "/" not in key or names.check_qualified_name(key):
             log.warning("an audit annotation has no valid key", key=key, audit_id=self._origin.audit_id)
         else:

@@ -50,7 +50,10 @@ def authorize_status_changes(
 
 
 def _changed_drivers(new: JsonObject, old: JsonObject) -> list[str]:
-    """Return the drivers whose device status changed. Deallocating a claim needs no driver permission."""
+    """Return the sorted names of the DRA drivers whose entries in a ResourceClaim's `status.devices` changed.
+
+    Return [] if the new claim has no allocation, because deallocating a claim needs no permission for any driver.
+    """
     if claims.allocation(new) is None:
         return []
     after, before = (meta.status(claim).get("devices") or () for claim in (new, old))

@@ -107,7 +107,12 @@ class Impersonator:
         return replace(target, groups=groups)
 
     def _check_name(self, base: AuthzAttributes, name: str, mode: str) -> tuple[str, ...]:
-        """Authorize impersonating the user name, and return the groups that such a user always has."""
+        """Check that the requesting user may impersonate the user called `name`. Raises ApiError 403 if not.
+
+        Return the groups that the name implies: `system:nodes` for a node, the standard groups for a ServiceAccount,
+        and none for other users. `mode` is the constrained impersonation mode. It is "" for legacy impersonation,
+        which treats a node as an ordinary user.
+        """
         if mode and (node := _node_name(name)):
             # The permission to impersonate the caller's own node does not depend on the node's name.
             self.authorization.require_allowed(

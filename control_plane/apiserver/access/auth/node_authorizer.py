@@ -127,7 +127,11 @@ class NodeAuthorizer:
         return AuthzDecision(policy_rules.any_rule_allows(NODE_RULES, action))
 
     def _non_mirror_pods(self, node: str, namespace: str) -> Iterator[JsonObject]:
-        """Yield the node's pods whose references grant it access. Mirror pods do not, since the node creates them."""
+        """Yield the pods in `namespace` that are bound to `node`, except for mirror pods.
+
+        A node may read the objects that these pods reference. Mirror pods are left out because the node creates them
+        itself, and could thus grant itself access.
+        """
         for entry in self._pods.select(namespace, "spec.nodeName", node):
             if not meta.is_mirror(entry.obj):
                 yield entry.obj
@@ -203,7 +207,11 @@ class NodeAuthorizer:
         return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
     def _snapshot_content(self, node: str, action: AuthzAttributes) -> AuthzDecision:
-        """Allow a node to list, watch and patch the status of the VolumeSnapshotContents on its local disk."""
+        """Authorize a node's request for VolumeSnapshotContents.
+
+        A node may list and watch those that are labelled as managed by it. It may also patch the status of those
+        whose snapshot is on its local disk.
+        """
         selected = exact_label_value(action.label_selector, snapshots.MANAGED_BY_LABEL)
         if action.verb in ("list", "watch") and selected == node:
             return AuthzDecision(True)
@@ -222,7 +230,11 @@ class NodeAuthorizer:
         return AuthzDecision(False, f"no relationship found between node '{node}' and this object")
 
     def _slice(self, node: str, action: AuthzAttributes) -> AuthzDecision:
-        """Allow a node to manage its own ResourceSlices. Admission checks the ones it creates."""
+        """Authorize a node's request for ResourceSlices, allowing access only to those whose `spec.nodeName` is that
+        node.
+
+        Any create is allowed here, and admission then checks the new ResourceSlice.
+        """
         if action.verb in ("list", "watch", "deletecollection"):
             if exact_selector_value(action.field_selector, "spec.nodeName") == node:
                 return AuthzDecision(True)

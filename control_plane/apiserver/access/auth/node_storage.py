@@ -28,7 +28,10 @@ class CsiVolumeReferences:
         self._drivers = resources.require("storage.k8s.io", "csidrivers").cache
 
     def secret_keys(self, pod: JsonObject) -> set[str]:
-        """Return the node Secrets of the pod's CSI volumes as `namespace/name`. They can be in any namespace."""
+        """Return the Secrets that a node needs for the pod's CSI PersistentVolumes, each as `namespace/name`.
+
+        A PersistentVolume can refer to a Secret in any namespace, not only the pod's.
+        """
         references = (source.get(field) for source in self._sources(pod) for field in NODE_SECRET_FIELDS)
         return {storage.reference_key(reference) for reference in references if reference}
 

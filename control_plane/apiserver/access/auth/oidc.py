@@ -39,7 +39,7 @@ class _Issuer:
 
 
 class OidcAuthenticator:
-    """The verifier of all configured issuers' tokens."""
+    """Authenticates users by verifying ID tokens from the OIDC issuers that the API server is configured to trust."""
 
     def __init__(self, config: Config, http: HttpClient, clock: Clock) -> None:
         """Read the configuration. Raises ValueError or OSError if it is invalid or unreadable."""

@@ -15,10 +15,15 @@ from argosy.objects.types import JsonObject
 
 
 class ClaimMapper:
-    """The claim mappings and validation rules of one issuer."""
+    """Converts the claims of one OIDC issuer's ID tokens to a Kubernetes user, and applies that issuer's validation
+    rules.
+    """
 
     def __init__(self, entry: JsonObject) -> None:
-        """Compile the entry's expressions. Raises ValueError if one is invalid."""
+        """Compile the CEL expressions in `entry`, one item of an AuthenticationConfiguration's `jwt` list.
+
+        Raises ValueError if an expression is invalid.
+        """
         self._mappings: JsonObject = entry["claimMappings"]
         self._claim_rules = entry.get("claimValidationRules", ())
         self._user_rules = entry.get("userValidationRules", ())

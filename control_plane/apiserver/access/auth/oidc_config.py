@@ -144,7 +144,11 @@ def _entry_from_flags(config: Config) -> JsonObject:
 
 
 def _issuer_problems(issuer: JsonObject, taken: set[str]) -> Iterator[str]:
-    """Yield what is wrong with an entry's `issuer`, and add its URLs to `taken`."""
+    """Yield an error message for each invalid field in the `issuer` section of an OIDC (`jwt`) configuration entry.
+
+    `taken` holds the issuer URLs that are already in use and must not be repeated. This issuer's URLs are added to
+    that set.
+    """
     for name in ("url", "discoveryURL") if issuer.get("discoveryURL") else ("url",):
         url = urlsplit(issuer[name])
         if url.scheme != "https" or not url.hostname or "@" in url.netloc or url.query or url.fragment:

@@ -52,7 +52,10 @@ class RoleBinding:
 
 
 class _BindingWatcher(CacheWatcher):
-    """A watcher that applies binding changes to the subject index, and rebuilds it when the cache is reloaded."""
+    """Keeps the RBAC authorizer's index of bindings by subject in sync with a watch cache of role bindings.
+
+    It updates the index for each changed binding, and rebuilds the index when the cache is reloaded.
+    """
 
     def __init__(self, index: RbacAuthorizer, cache: ResourceCache) -> None:
         super().__init__(None)
@@ -70,7 +73,9 @@ class _BindingWatcher(CacheWatcher):
 
 
 class _InvalidatingWatcher(CacheWatcher):
-    """A watcher that calls `forget` whenever a cache changes or is reloaded."""
+    """Calls its `forget` callback whenever a watch cache changes or is reloaded, so that derived data can be
+    dropped.
+    """
 
     def __init__(self, forget: Callable[[], None]) -> None:
         super().__init__(None)
@@ -158,11 +163,10 @@ class RbacAuthorizer:
         return NO_OPINION
 
     def _matching_grants(self, action: AuthzAttributes) -> Iterator[CachedGrant]:
-        """Yield (resourceNames, allowing decision) for each of the user's rules that allows the action on some
-        object.
+        """Find the user's RBAC rules that allow the action's verb and resource, ignoring the action's object name.
 
-        The action's own object name is ignored. Iteration stops after the first rule without resourceNames, since
-        that rule covers all objects.
+        For each such rule, yield its resourceNames and the "allowed" decision that applies to objects with those
+        names. Stop after the first rule without resourceNames, since that rule covers all objects.
         """
         for binding in self._bindings_of(action.user):
             if binding.namespace and (action.path or binding.namespace != action.namespace):

@@ -208,8 +208,10 @@ class ServiceAccountTokens:
         )
 
     def _check_bound_object(self, cache: ResourceCache, key: str, uid: Any) -> None:
-        """Raise TokenError unless the object exists with this UID and has been terminating for at most
-        DELETION_GRACE_S.
+        """Check that the object to which a ServiceAccount token is bound, such as a pod, still exists.
+
+        Raises TokenError if `cache` has no object with this `key` and `uid`, or if the object's deletionTimestamp is
+        more than DELETION_GRACE_S in the past.
         """
         entry = cache.get(key)
         if entry is None or meta.uid(entry.obj) != uid:

@@ -57,7 +57,10 @@ def user_from_subject(subject: object) -> User | None:
 
 @lru_cache(MAX_CACHED_CERTIFICATES)
 def _user_of_subject(subject: CertificateSubject) -> User | None:
-    """Parse a subject. This is cached because every request on a connection presents the same one."""
+    """Return the user that a client certificate's subject names, or None if the subject has no common name.
+
+    The result is cached because every request on a connection presents the same subject.
+    """
     name, groups = "", []
     for part in subject:
         for key, value in part:

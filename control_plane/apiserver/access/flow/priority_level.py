@@ -25,7 +25,7 @@ WAIT_BUCKETS: Final = (0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.
 
 @dataclass(eq=False)
 class FlowSchemaState:
-    """A FlowSchema and the counters of its requests."""
+    """An API Priority and Fairness FlowSchema, with counts of its executing, waiting and dispatched requests."""
 
     name: str
     uid: str
@@ -154,7 +154,10 @@ class PriorityLevel:
 
     @property
     def available_to_lend(self) -> int:
-        """The number of seats that other levels can borrow now. It is negative while this level is borrowing."""
+        """The number of this priority level's seats (units of concurrency) that other levels can borrow now.
+
+        The number is negative while this level runs more requests than it has seats.
+        """
         return self.seats - max(self.executing, self.seats - self.lendable)
 
 

@@ -1,7 +1,7 @@
 """Index the cached APIServices by group and version, to find the APIs that aggregated servers serve.
 
-The index is rebuilt after the cache changes. Each lookup detects that with one comparison, which is all that requests
-for local APIs pay.
+The index is rebuilt after the cached APIServices change. Checking for such a change takes a single comparison, so the
+index adds almost no cost to requests for the API server's own APIs.
 """
 
 from __future__ import annotations
@@ -87,7 +87,11 @@ class ApiServiceIndex:
         self._fallbacks: dict[str, AggregatedApi] = {}
 
     def add_fallback(self, remote: AggregatedApi) -> None:
-        """Route the group version to `remote` for as long as no APIService of the same name exists."""
+        """Register `remote` as a fallback: an aggregated API that is routed to even though it has no APIService
+        object.
+
+        An APIService with the same name takes precedence for as long as it exists.
+        """
         if self._fallbacks.get(remote.name) != remote:
             self._fallbacks[remote.name] = remote
             self._seen = (-1, -1)

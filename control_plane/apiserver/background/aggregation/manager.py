@@ -171,7 +171,10 @@ class AggregationManager:
         return [remote.name for remote in self._parts.services.aggregated_apis.values()]
 
     async def _watch(self, cache: ResourceCache) -> None:
-        """Watch a cache and enqueue the APIServices that each change affects."""
+        """Watch `cache`, and queue the APIServices that each change affects for reconciliation, until cancelled.
+
+        All APIServices are queued at the start, and again whenever the cache is reloaded.
+        """
         while True:
             watcher = CacheWatcher(None)
             cache.add_watcher(watcher, (INDEX_ALL, ""), None)

@@ -102,7 +102,11 @@ class MergedOpenApi:
 
 
 def _add(document: JsonObject, other: JsonObject, prefixes: tuple[str, ...]) -> None:
-    """Add to `document` the paths of `other` that are under `prefixes`, and any definitions that it lacks."""
+    """Merge the OpenAPI v2 document `other` into `document`, in place.
+
+    Only the API paths under one of `prefixes` are copied. A definition is copied only if `document` has none with
+    that name.
+    """
     for path, item in other["paths"].items():
         if f"{path}/".startswith(prefixes):
             document["paths"][path] = item

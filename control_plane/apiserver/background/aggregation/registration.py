@@ -30,9 +30,10 @@ FRONT_PROXY_COMMON_NAME: Final = "front-proxy-client"
 
 
 async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) -> None:
-    """Create APIServices for served versions, and delete those of custom versions that are no longer served.
+    """Create an APIService for each API group version that this API server serves itself, if it has none yet.
 
-    Raises ApiError if a write fails.
+    Built-in versions are registered only if `starting` is true. The automatically created APIServices of CRD versions
+    that are no longer served are deleted. Raises ApiError if a write fails.
     """
     resources = pipeline.context.resources
     served = resources.storage_resource(APISERVICE_GROUP, APISERVICE_RESOURCE)

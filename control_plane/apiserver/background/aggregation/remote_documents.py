@@ -42,7 +42,11 @@ class VersionDocuments:
 
 
 class RemoteDocumentCache:
-    """The cached documents of all aggregated servers. `version` counts changes, to invalidate derived caches."""
+    """Fetches and caches the discovery and OpenAPI documents of all aggregated API servers.
+
+    Its `version` attribute increases when the documents change, so that callers know when to rebuild data derived
+    from them.
+    """
 
     def __init__(self, services: ApiServiceIndex, connector: AggregatedApiClient) -> None:
         self._services = services
@@ -56,7 +60,10 @@ class RemoteDocumentCache:
         return self._known.get(remote.name) or VersionDocuments()
 
     def openapi_v2(self) -> list[tuple[JsonObject, list[str]]]:
-        """Return each available OpenAPI v2 document with the group version paths that are routed to its server."""
+        """Return (OpenAPI v2 document, URL paths) for each aggregated server whose document is cached.
+
+        The paths have the form `/apis/GROUP/VERSION`, and name the APIs that are routed to that server.
+        """
         paths: dict[tuple[str, str, int], list[str]] = {}
         for remote in self._services.aggregated_apis.values():
             paths.setdefault(remote.service_key, []).append(remote.path)

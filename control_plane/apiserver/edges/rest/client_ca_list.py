@@ -41,9 +41,10 @@ def advertise_client_cas(context: ssl.SSLContext, bundle: str) -> None:
 
 
 def _ssl_ctx(openssl: ctypes.CDLL, context: ssl.SSLContext) -> int:
-    """Return the address of the context's SSL_CTX. Raise OSError or ValueError if it is not where it is expected.
+    """Return the memory address of the OpenSSL SSL_CTX structure inside a Python SSLContext.
 
-    CPython does not promise this layout, so the address is verified before OpenSSL writes to it.
+    The pointer is read from a fixed offset that CPython does not guarantee, so it is verified before being returned.
+    Raises OSError or ValueError if that verification fails.
     """
     pointer = ctypes.c_size_t.from_address(id(context) + _SSL_CTX_OFFSET).value
     # Reading through the kernel turns an invalid address into an error instead of a crash.

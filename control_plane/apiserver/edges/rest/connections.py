@@ -153,7 +153,10 @@ class Http1Connection(web.RequestHandler):
 
 
 class InProcessConnection(Http1Connection):
-    """A connection that carries a gRPC client's raw request. It stands in for that client's own connection."""
+    """An HTTP/1.1 connection within this process, over which a gRPC client's request is forwarded to the REST server.
+
+    It reports the gRPC client's user and address as its own.
+    """
 
     user: User | None = None
     client_host = ""
@@ -176,7 +179,9 @@ def is_client_disconnected(http: web.BaseRequest) -> bool:
 
 
 def placeholder_response() -> web.Response:
-    """Return a placeholder response for a handler whose client has disconnected."""
+    """Return an empty response that closes the connection, for a handler to return when its client has
+    disconnected.
+    """
     response = web.Response()
     response.force_close()
     return response

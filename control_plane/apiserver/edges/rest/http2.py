@@ -90,7 +90,10 @@ log = logs.get("apiserver.edges.rest.http2")
 
 @dataclass(frozen=True)
 class ParsedHeaders:
-    """A request's parsed headers. They are immutable and reusable, since clients send the same ones repeatedly."""
+    """The parsed headers of an HTTP/2 REST request, in the form that aiohttp expects.
+
+    An instance is immutable, so it can be reused when a client sends the same headers again.
+    """
 
     message: RawRequestMessage
     expects_continue: bool
@@ -169,7 +172,11 @@ class Http2RestServer(ConnectionOwner):
         self._grpc = grpc or GrpcServices(Methods(), lambda _call: False)
 
     def parse_headers(self, fields: HeaderFields) -> ParsedHeaders | RequestHeaders | bytes:
-        """Parse a request's headers. Return an encoded error response if they are not a valid request."""
+        """Parse the header fields of an HTTP/2 request.
+
+        Return ParsedHeaders for a REST request, RequestHeaders for a gRPC call, or an encoded error response (bytes)
+        if the headers are invalid.
+        """
         others: list[HeaderField] = []
         path: bytes | None = None
         for field in fields:
@@ -380,7 +387,10 @@ def _status(status: int) -> bytes:
 
 @lru_cache(1024)
 def _field(name: str, value: str) -> bytes:
-    """Encode one header, or return nothing if HTTP/2 forbids it. Cached, since most responses share their headers."""
+    """Encode one response header for HTTP/2, or return b"" for a connection-specific header, which HTTP/2 forbids.
+
+    The result is cached, since most responses have the same headers.
+    """
     lower = name.lower().encode("latin-1")
     return b"" if lower in CONNECTION_HEADERS else encode_literal(lower, value.encode("utf-8", "surrogateescape"))
 

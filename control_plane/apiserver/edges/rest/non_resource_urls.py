@@ -215,7 +215,10 @@ def _with_etag(http: web.BaseRequest, body: bytes, media: str) -> web.StreamResp
 
 
 def _flags(config: Config) -> str:
-    """Return the text of /flagz: every flag, defaults included. Flags hold the paths of keys, never the keys."""
+    """Return the text of /flagz, which lists the value of every command-line flag, including defaults.
+
+    This reveals no private keys, because flags hold only the paths of key files.
+    """
     lines = ["kube-apiserver flagz"]
     for name, value in sorted(asdict(config).items()):
         shown = (

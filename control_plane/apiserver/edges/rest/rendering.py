@@ -224,7 +224,7 @@ async def _parts(
 
 
 def _lazy_parts(make: Callable[[], Iterable[bytes]]) -> Iterator[bytes]:
-    """Yield the parts from `make`, which is called only when the first part is needed."""
+    """Yield the byte strings that `make` returns, delaying the call to `make` until the first one is needed."""
     yield from make()
 
 

@@ -96,7 +96,10 @@ def paced_response(
     *,
     in_thread: bool = False,
 ) -> web.StreamResponse:
-    """Return a response whose parts are produced as they are sent, in a thread if `in_thread` is set."""
+    """Return an HTTP response whose body is taken from `parts` only as fast as the client reads it.
+
+    The body is compressed if the client accepts gzip. If `in_thread` is set, `parts` is iterated in a thread.
+    """
     given = build_headers(content_type, headers or {}, warnings)
     return PacedResponse(parts, given, code, compress=negotiate_gzip(request, given), in_thread=in_thread)
 

@@ -88,8 +88,10 @@ class RouteCache:
 
 
 def _key(http: web.BaseRequest) -> _Key:
-    """Return the cache key, which must cover everything that `requests.build_request` and `add` read from the
-    request.
+    """Return a request's key in the route cache: its method, raw path, and Accept, Content-Type and User-Agent
+    headers.
+
+    The key must include everything that `requests.build_request` and `RouteCache.add` read from the request.
     """
     header = http.headers.get
     return http.method, http.raw_path, header("Accept", ""), header("Content-Type", ""), header("User-Agent", "")

@@ -65,7 +65,11 @@ async def stream_watch(
 
 
 async def _frames(request: ApiRequest, batch: Sequence[WatchItem], partial: str) -> list[bytes]:
-    """Encode a batch in protobuf, in a thread if it is large: a watch's initial objects may not be cached yet."""
+    """Encode a batch of watch events as protobuf frames, one per event.
+
+    A large batch is encoded in a thread, because a watch's initial objects may have no cached protobuf yet. `partial`
+    is the meta.k8s.io version if the client wants only metadata, and empty for whole objects.
+    """
     size = sum(len(item.event.entry.raw) for item in batch if item.event is not None)
     return await offload.run_offloaded(
         size, lambda: [protobuf.encode_watch_frame(request, item, partial) for item in batch]

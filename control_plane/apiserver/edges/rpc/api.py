@@ -431,8 +431,9 @@ class GrpcApi:
 
 
 def _truncate_to_message(result: ListResult) -> ListResult:
-    """Truncate a deletecollection result to fit in one message, counting the omitted items in
-    `remaining_item_count`.
+    """Shorten the list of objects that a deletecollection returns, so that it fits in one gRPC message.
+
+    The result's `remaining_item_count` says how many objects were left out.
     """
     count = count_within((len(entry.raw) for entry in result.entries), TARGET_MESSAGE_BYTES)
     left = len(result.entries) - count

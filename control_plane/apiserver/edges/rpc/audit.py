@@ -114,10 +114,10 @@ class GrpcAuditor:
         return audited
 
     def _begin(self, body: bytes, call: Call) -> AuditRecord | None:
-        """Start the call's audit record.
+        """Start and return the audit record of a gRPC call, whose first message is `body`.
 
-        Return None if the call is not audited, or if its message or credentials are invalid, which the handler
-        reports.
+        Return None if the audit policy does not log the call. Also return None if its message or credentials are
+        invalid; the call's handler reports those errors.
         """
         name = call.method.rpartition("/")[2]
         try:
@@ -250,6 +250,9 @@ def _uri(name: str, message: Any, subresource: str) -> str:
 
 
 def _address(peer: str) -> tuple[str, ...]:
-    """Return the IP of a `host:port` peer as a tuple, which is empty for a Unix socket."""
+    """Return a gRPC client's source IPs for the audit log, given its `host:port` address.
+
+    The result is `(host,)`, or `()` if the client connected over a Unix socket.
+    """
     host = peer.rpartition(":")[0].strip("[]")
     return (host,) if host else ()

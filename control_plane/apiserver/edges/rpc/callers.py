@@ -45,9 +45,10 @@ class Callers:
         self._token_wins = token_wins
 
     def connection_user(self, call: Call) -> User | None:
-        """Return the user of the call's client certificate, or else the listener's default user, which may be None.
+        """Return the user that a gRPC call's TLS client certificate identifies.
 
-        Also return None if the call has a token and tokens take precedence on this listener.
+        Without a certificate, return this listener's default user, which may be None. If this listener prefers bearer
+        tokens to certificates and the call has a token, return None so that the token decides.
         """
         if self._token_wins and call.metadata.get("authorization"):
             return None

@@ -180,7 +180,12 @@ async def _command(
 async def _translate(
     socket: web.WebSocketResponse, running: nodes.ExecSession, *, base64_coded: bool, plain_status: bool
 ) -> None:
-    """Translate between WebSocket channels and SPDY streams until the command ends or the client disconnects."""
+    """Relay an exec or attach between the client's WebSocket and the kubelet's SPDY session, `running`.
+
+    This continues until the command ends or the client disconnects. `base64_coded` selects base64 text messages
+    instead of binary ones. With `plain_status`, the command's final Status is sent as a plain error message instead
+    of JSON.
+    """
 
     async def show(channel: int, data: bytes) -> None:
         if base64_coded:
@@ -333,7 +338,11 @@ def requested_upgrade(request: web.BaseRequest) -> str:
 
 
 def _websocket_protocol(request: web.BaseRequest, supported: Sequence[str]) -> str:
-    """Choose the WebSocket subprotocol. A client that offers none gets the original protocol, whose name is empty."""
+    """Return the WebSocket subprotocol to use: one that the client offers and that is in `supported`.
+
+    Return "" if the client offers none, which selects Kubernetes' oldest, unnamed protocol. Raises ApiError 400 if
+    none of the offered subprotocols is supported.
+    """
     wanted = remotecommand.split_protocols(request.headers.getall("Sec-WebSocket-Protocol", []))
     chosen = remotecommand.negotiate_protocol(wanted, supported)
     if wanted and not chosen:

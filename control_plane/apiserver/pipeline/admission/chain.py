@@ -42,9 +42,10 @@ class PluginReinvocationState:
     last_output: JsonObject | None = None
 
     def begin_pass(self, obj: JsonObject | None, *, is_reinvocation: bool) -> None:
-        """Start a pass of mutating admission.
-        On the second pass, if another plugin changed the object, mark every eligible webhook or policy for
-        reinvocation.
+        """Prepare for a pass of mutating admission over `obj`. `is_reinvocation` is true for the second pass.
+
+        If another plugin has changed the object since this plugin's first pass, mark all webhooks or policies that
+        allow reinvocation to be called again.
         """
         if is_reinvocation and self.last_output is not None and obj != self.last_output:
             self.to_reinvoke = dict(self.eligible)

@@ -97,7 +97,10 @@ def namespace_object(namespace: dict[str, Any] | None) -> Any:
 
 
 class CelTypeChecker:
-    """The type checker for the expressions of one policy or webhook. Add its variables first, in order."""
+    """Type-checks the CEL expressions of one admission policy or webhook.
+
+    Before checking a policy's expressions, call `declare_variable` for each of its variables, in the policy's order.
+    """
 
     def __init__(
         self,
@@ -193,7 +196,10 @@ def format_cel_type(name: str) -> str:
 
 
 def _without_has(text: str, variables: Mapping[str, Any]) -> str:
-    """Replace `has(variables.x)` with `true` for declared variables, padded to preserve error positions."""
+    """Return the CEL expression `text` with `has(variables.x)` replaced by `true` for each `x` in `variables`.
+
+    Each replacement is padded with spaces, so that error messages still report the original positions.
+    """
 
     def replaced(match: re.Match[str]) -> str:
         return "true".ljust(len(match[0])) if match["asked"] in variables else match[0]
@@ -258,7 +264,10 @@ class ExpressionCompiler:
         return self._environment
 
     def _mutation_environment(self, text: str) -> Environment:
-        """Return an environment for one mutation expression, with the object types that it constructs."""
+        """Return a CEL environment in which to compile `text`, a mutating admission policy's patch expression.
+
+        The environment declares the object types that the expression constructs, such as `Object.spec`.
+        """
         types = CelTypeBuilder()
         types.finalize()
         patch_types.add_message_types(types.pool, text)

@@ -63,7 +63,11 @@ def _check_count(policy: str, addresses: Sequence[str], families: Sequence[str])
 
 
 def _infer(spec: JsonObject, families: list[str], cluster_families: Sequence[str]) -> list[FieldError]:
-    """Append the families of the requested clusterIPs to `families`, and return any errors."""
+    """Infer a Service's IP families from its `spec.clusterIPs`, and append the missing ones to `families`.
+
+    Return a field error if a cluster IP contradicts `families`, or if its family would have to be added but is not in
+    `cluster_families`. Otherwise return [].
+    """
     addresses = [text for text in spec.get("clusterIPs") or () if text and text != HEADLESS_CLUSTER_IP]
     for index, address in enumerate(addresses):
         family = ip_family(address)

@@ -98,7 +98,9 @@ class ServiceAllocator:
         self._avoid[name] = conflict.revision
 
     def _recent_addresses(self) -> set[str]:
-        """Return the IPs and ports that are known to be allocated but are not in the caches yet."""
+        """Return the Service IPs and node ports that are known to be allocated, although the watch caches do not show
+        it yet.
+        """
         reached = self.ports.revision()
         self._avoid = {name: revision for name, revision in self._avoid.items() if revision > reached}
         return set(self._avoid)

@@ -113,7 +113,7 @@ def field_path_exists(node: SchemaNode, text: str) -> bool:
 
 
 class NodeWithRules(NamedTuple):
-    """A schema node that has validation rules, and its position in the schema."""
+    """A node of a CRD schema that has CEL validation rules, together with its position in that schema."""
 
     node: SchemaNode
     path: str
@@ -125,7 +125,10 @@ class NodeWithRules(NamedTuple):
 
 
 def check_rules(root: SchemaNode, path: str, *, skip_cost_limits: bool = False) -> list[FieldError]:
-    """Return the errors in the CEL rules of an otherwise valid schema. `skip_cost_limits` skips the cost limits."""
+    """Compile the CEL validation rules in a CRD schema that is otherwise valid, and return their field errors.
+
+    A rule whose estimated evaluation cost is too high is also an error, unless `skip_cost_limits` is set.
+    """
     types = CelTypeBuilder()
     places = list(_nodes_with_rules(root, NodeWithRules(root, path, "", True, 1)))
     named = [types.cel_type_name(place.node, place.is_resource) for place in places]

@@ -70,6 +70,9 @@ def _cell(kind: str, value: Any, now_s: float) -> object:
 
 
 def _age(text: str, now_s: float) -> str:
-    """Format a timestamp as an age, showing `<invalid>` for a malformed one but not for a missing one."""
+    """Format the timestamp `text` as an age for a custom resource's printer column.
+
+    A malformed timestamp is shown as `<invalid>`. An empty or "null" one is shown as an unknown age.
+    """
     age = durations.format_age(text, now_s)
     return "<invalid>" if age == durations.UNKNOWN_AGE and text not in ("", "null") else age

@@ -34,7 +34,9 @@ class _InvalidResponse(Exception):
 
 
 class WebhookConverterFactory:
-    """A factory for the conversion functions of CRDs."""
+    """Creates the functions that convert custom resources between API versions by calling a CRD's conversion
+    webhook.
+    """
 
     def __init__(self, client: WebhookClient, rng: Rng) -> None:
         self._client = client

@@ -26,7 +26,7 @@ ConvertFunction = Callable[[Sequence[JsonObject], str], Awaitable[list[JsonObjec
 
 
 class CustomResourceEntry(CacheEntry):
-    """A cache entry for a custom resource, whose other versions a `CustomResourceCodec` produces."""
+    """A watch cache entry for a custom resource, which also caches the object's conversions to other API versions."""
 
     __slots__ = ("_owner",)
 

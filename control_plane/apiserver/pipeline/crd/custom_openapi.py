@@ -29,10 +29,13 @@ _NOT_IN_V2: Final = ("anyOf", "oneOf", "allOf", "not", "default", "nullable", "e
 
 
 class CrdOpenApiCatalog(DefinitionCatalog):
-    """A catalog with the definitions of `base` and those of the custom resources."""
+    """A catalog of OpenAPI definitions that extends the built-in catalog with the definitions of custom resources."""
 
     def __init__(self, base: DefinitionCatalog, versions: Sequence[CrdVersion], *, openapi_v2: bool) -> None:
-        """Build the catalog. `openapi_v2` selects the OpenAPI v2 form."""
+        """Combine the OpenAPI definitions in `base` with new ones built from the CRD `versions`.
+
+        If `openapi_v2` is set, the new definitions are reduced to what OpenAPI v2 can express.
+        """
         self.custom = build_definitions(versions, openapi_v2=openapi_v2)
         super().__init__({**base.definitions, **self.custom}, base.version)
         self._base = base
@@ -142,7 +145,10 @@ def _list(version: CrdVersion, item: str) -> JsonObject:
 
 
 def _to_openapi_v2(schema: Any) -> Any:
-    """Reduce a schema to what OpenAPI v2 and kubectl support. One unreadable schema breaks the whole document."""
+    """Return a copy of a CRD schema without the features that OpenAPI v2 or kubectl does not support.
+
+    They must be removed because a single schema that kubectl cannot parse makes the whole OpenAPI document unusable.
+    """
     if not isinstance(schema, dict):
         return schema
     found = {key: value for key, value in schema.items() if key not in _NOT_IN_V2}

@@ -43,7 +43,10 @@ _REASONS: Final = {
 
 
 class CelRuleEvaluator:
-    """The rule evaluator for one schema. It compiles each node's rules on first use."""
+    """Validates custom resources against the CEL rules (x-kubernetes-validations) of one CRD schema.
+
+    The rules of each schema node are compiled on first use.
+    """
 
     def __init__(self, root: SchemaNode) -> None:
         self._root = root

@@ -18,7 +18,10 @@ _LINES: Final = re.compile(r"[\n\r]")
 
 
 def validate_rule_fields(schema: JsonObject, path: str) -> list[FieldError]:
-    """Return the errors in the plain fields of one schema node's rules."""
+    """Return the errors in those fields of a CRD schema node's validation rules that need no CEL compilation.
+
+    Examples of such fields are `message`, `reason` and `fieldPath`. Having too many rules is also an error.
+    """
     given = schema.get(VALIDATIONS_KEY)
     if not given:
         return []

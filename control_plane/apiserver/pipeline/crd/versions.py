@@ -96,7 +96,10 @@ def _defaulting(node: SchemaNode) -> MutateHook:
 
 
 def _without_status(node: SchemaNode) -> MutateHook:
-    """Return a create hook that drops the submitted status and applies the schema's default status."""
+    """Return a function that resets a new custom resource's status in place.
+
+    The function drops the status that the client submitted, and then applies the defaults of the schema `node`.
+    """
 
     def prepare(obj: JsonObject) -> None:
         drop_status(obj)

@@ -86,8 +86,10 @@ class ActiveFault:
 
     @property
     def start_revision(self) -> int:
-        """The etcd revision at which the fault started: its status.startRevision, or else the revision first seen
-        here.
+        """The etcd revision at which this ApiFault started.
+
+        This is its `status.startRevision` or, if that is unset, the object's revision when this API server first saw
+        it.
         """
         return int(self.status.get("startRevision") or self._first_revision)
 

@@ -64,7 +64,10 @@ class FaultyWatch:
 
     @property
     def is_holding(self) -> bool:
-        """Whether events are queued or an interruption is in progress, in which case a bookmark could skip events."""
+        """Whether injected faults are holding back this watch's events or currently interrupting the watch.
+
+        A bookmark sent during that time could make the client skip events.
+        """
         return bool(self._queue or self._interruptions)
 
     async def add(self, fault: ActiveFault, *, is_new_watch: bool) -> None:
@@ -163,7 +166,11 @@ class FaultyWatch:
                 self._expire(over.fault)
 
     def _expire(self, fault: ActiveFault) -> None:
-        """Make the watch end with a 410 Expired error, and keep its client from resuming without listing again."""
+        """End this watch with an injected 410 Expired error.
+
+        Later watches of this resource by the same client also get a 410 if they resume from an older resourceVersion,
+        so the client has to list again.
+        """
         revision = max(fault.context.feeder.revision, fault.entry.revision)
         self._request.resource.cache.history.expire_for(watching.client_of(self._request), revision)
         self.error = errors.expired(f"too old resource version (injected by ApiFault {fault.name})").status

@@ -42,8 +42,9 @@ class Interceptor(Protocol):
 
 
 class FaultHooks:
-    """The fault injection callbacks that one API server's request pipeline calls. Each is None while it is not
-    needed.
+    """Holds the callbacks through which an API server's request pipeline calls fault injection.
+
+    A callback is None while fault injection does not need it, for example while no ApiFault is active.
     """
 
     def __init__(self) -> None:

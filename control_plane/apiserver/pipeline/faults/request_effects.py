@@ -49,7 +49,10 @@ async def object_name(request: ApiRequest) -> str:
 
 
 async def _sent_metadata(request: ApiRequest) -> JsonObject:
-    """Return the metadata in a request's body. It is empty if the body is invalid, which its handler will report."""
+    """Return the object metadata that a request's body contains or, for a patch, sets.
+
+    Return {} if the body cannot be decoded. The request's normal handler reports that error later.
+    """
 
     def decode() -> Any:
         if request.patch_type is PatchType.JSON:
@@ -117,7 +120,11 @@ async def _rewrite(store: EtcdStorage, stored: StoredValue) -> None:
 
 
 async def delay(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Run the request after the fault's delay, or as soon as the fault ends."""
+    """Serve a request with its normal handler `run`, first delaying it if the ApiFault fires on it.
+
+    The delay lasts for the fault's `duration`, or until the fault ends if that is sooner. `name` is the name of the
+    object that the request is about.
+    """
     if await fault.fires(request, request.namespace, name):
         with contextlib.suppress(TimeoutError):
             await asyncio.wait_for(fault.ended.wait(), trigger.duration_of(fault.options))
@@ -136,9 +143,11 @@ async def lose_response(fault: ActiveFault, name: str, run: Handler, request: Ap
 
 
 async def cut_off(fault: ActiveFault, name: str, run: Handler, request: ApiRequest) -> Result:
-    """Apply a cutOff fault, which cuts a client off after a chosen write: count this write and run it.
+    """Count a write toward the trigger of a cutOff ApiFault, and serve the write with its normal handler `run`.
 
-    Raises ConnectionDropped instead if the fault has just fired on a concurrent write of the same client.
+    A cutOff fault disconnects a client after a chosen write, which itself is still served. If a concurrent write has
+    already triggered the fault, this raises ConnectionDropped instead. `name` is the name of the object being
+    written.
     """
     if _changes_state(request) and not await fault.fires(request, request.namespace, name) and fault.is_in_effect:
         raise ConnectionDropped(fault.name)

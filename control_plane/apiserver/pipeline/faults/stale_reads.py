@@ -66,7 +66,10 @@ def _may_be_stale(request: ApiRequest, view: int) -> bool:
 
 
 async def _list_view(fault: ActiveFault, request: ApiRequest, view: int) -> ListResult | None:
-    """List what the request selects at the revision `view`, or return None if etcd does not have that revision."""
+    """List the objects that a request selects as they were at the etcd revision `view`, for a staleRead ApiFault.
+
+    If that revision is compacted or in the future, note this in the fault's status and return None.
+    """
     if view > fault.context.feeder.revision:
         await fault.explain_miss(f"resourceVersion {view} is in the future")
         return None

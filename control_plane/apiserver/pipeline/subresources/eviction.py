@@ -51,9 +51,11 @@ async def evict_pod(context: HandlerContext, request: ApiRequest) -> ObjectResul
 async def _add_disruption_condition(
     context: HandlerContext, request: ApiRequest, options: DeleteOptions
 ) -> DeleteOptions:
-    """Add the DisruptionTarget condition to the pod, so that controllers know why it ended (KEP-3329).
+    """Add the DisruptionTarget condition to a pod that is being evicted, so that controllers know why it ended
+    (KEP-3329).
 
-    Return the delete options, with any resourceVersion precondition advanced past this write.
+    Return the options for the delete that follows. Adding the condition changes the pod's resourceVersion, so a
+    resourceVersion precondition in `options` is updated to the new value.
     """
     writing = replace(
         request, verb="update", subresource="status", body=b"", write_options=WriteOptions(field_manager="eviction")

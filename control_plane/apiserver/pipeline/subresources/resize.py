@@ -15,5 +15,8 @@ async def serve_pod_resize(context: HandlerContext, request: ApiRequest) -> Obje
 
 
 def _resize(context: HandlerContext, sent: JsonObject, old: JsonObject) -> JsonObject:
-    """Return the old pod with the submitted resources. The kind's `validate_subresources` checks the change."""
+    """Return the stored pod `old` with the resources from the submitted pod `sent`, for an in-place resize.
+
+    The change is not validated here. The Pod kind's `validate_subresources` hook does that.
+    """
     return pod_resize.apply_resize(sent, old)

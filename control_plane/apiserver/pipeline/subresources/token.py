@@ -154,7 +154,11 @@ def _restrict_nodes(context: HandlerContext, request: ApiRequest, sent: JsonObje
 
 
 def _check_audience(context: HandlerContext, request: ApiRequest, audience: str) -> None:
-    """Authorize a node to request an audience that none of the pod's volumes uses. Raises ApiError 403 if denied."""
+    """Check that a node may request a ServiceAccount token for `audience`. Raises ApiError 403 if not.
+
+    This is for an audience that none of the pod's volumes uses. The node then needs permission for the verb
+    `request-serviceaccounts-token-audience`.
+    """
     verb = "request-serviceaccounts-token-audience"
     action = AuthzAttributes(request.user, verb, resource=audience, namespace=request.namespace, name=request.name)
     if not context.authorization.authorize(action).allowed:
@@ -163,7 +167,10 @@ def _check_audience(context: HandlerContext, request: ApiRequest, audience: str)
 
 
 def _audiences(pod: JsonObject) -> set[str]:
-    """Return the audiences of the pod's projected tokens (ServiceAccountNodeAudienceRestriction)."""
+    """Return the audiences of the ServiceAccount tokens in the pod's projected volumes.
+
+    The pod's node may request tokens for these audiences (upstream's ServiceAccountNodeAudienceRestriction feature).
+    """
     volumes = meta.spec(pod).get("volumes") or ()
     sources = [source for volume in volumes for source in (volume.get("projected") or {}).get("sources") or ()]
     return {str((source.get("serviceAccountToken") or {}).get("audience", "")) for source in sources}

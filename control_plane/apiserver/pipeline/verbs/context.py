@@ -94,9 +94,10 @@ async def encode_for_storage(served: ServedResource, obj: JsonObject) -> Encoded
 async def write_with_size_fallback(
     served: ServedResource, encoding: EncodedObject, write: Callable[[bytes], Awaitable[int]]
 ) -> tuple[int, EncodedObject]:
-    """Write an object and return its revision and the encoding that was written.
+    """Store an encoded object by calling `write`, and return (its etcd revision, the encoded object that was stored).
 
-    If it is too large, retry without managedFields. Other errors from `write` propagate.
+    If the object is too large, its managedFields are removed and the write is tried once more. Other errors from
+    `write` propagate.
     """
     try:
         return await write(encoding.value), encoding

@@ -85,7 +85,10 @@ async def create_object(
 
 
 def _is_terminating(served: ServedResource, request: ApiRequest, name: str, taken: RevisionConflict) -> bool:
-    """Return whether the existing object with this name is being deleted, so that a later retry may succeed."""
+    """Return whether the existing object that made a create fail with a name conflict is being deleted.
+
+    If so, the same create may succeed later. `taken` is the conflict that etcd reported.
+    """
     key = served.cache_key(request.namespace, name)
     present = taken.current
     entry = served.cache.get(key) if present is None else served.cache.decode(key, present.value, present.revision)

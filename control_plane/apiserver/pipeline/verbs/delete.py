@@ -243,10 +243,11 @@ async def _write_mark(
 def _mark_for_deletion(
     context: HandlerContext, request: ApiRequest, options: DeleteOptions, entry: CacheEntry
 ) -> JsonObject | None:
-    """Return the object marked for deletion, the same object if nothing changes, or None to remove it directly.
+    """Return a copy of the object in `entry` with its deletionTimestamp and finalizers set for a delete request.
 
-    Kinds with graceful deletion are marked even with a grace period of 0, so that the component that terminates the
-    object sees the mark in its watch before the removal.
+    Return the object unchanged if there is nothing to set, or None if it should be removed from etcd at once. Kinds
+    with graceful deletion, such as pods, are marked even with a grace period of 0. Their watchers then see the
+    deletionTimestamp before the removal.
     """
     kind, now_s = request.resource.kind, context.host.clock.now()
     old = entry.obj

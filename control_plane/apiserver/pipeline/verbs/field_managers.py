@@ -109,11 +109,11 @@ def _record(
 
 
 def _is_typed(new: JsonObject, before: JsonObject, compiled: CompiledSchema) -> bool:
-    """Return whether the submitted fields that this write ignores, such as status, are unchanged or of the right
+    """Return whether each field that this write will discard, such as status, is unchanged or matches its schema
     type.
 
-    An invalid status of a custom resource causes no error, because it is reset. Upstream, however, reads the object
-    as it was sent, and drops managedFields if it does not match the schema (apimachinery
+    A discarded field of the wrong type does not fail the request. It matters only because upstream drops
+    managedFields when the submitted object does not match the schema (apimachinery
     `managedfields/internal/fieldmanager.go`).
     """
     return all(

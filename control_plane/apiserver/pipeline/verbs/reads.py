@@ -96,7 +96,10 @@ async def _list(context: HandlerContext, request: ApiRequest) -> ListResult:
 async def _from_cache(
     request: ApiRequest, selection: SelectionPredicate, revision: int, start: str, limit: int
 ) -> ListResult:
-    """Return one page of the cache's current state, beginning at `start`."""
+    """Return one page of a list from the watch cache, beginning at the key `start`.
+
+    `revision` becomes the list's resourceVersion. If more objects follow, the result includes a continue token.
+    """
     found = await selections.select_entries(request, selection, start)
     entries, following = _take_page(request, found, limit)
     if following is None:
@@ -134,7 +137,11 @@ def _size(request: ApiRequest, entry: CacheEntry) -> int:
 async def _at_revision(
     context: HandlerContext, request: ApiRequest, selection: SelectionPredicate, revision: int, start: str
 ) -> ListResult:
-    """List at exactly `revision`, unless it is compacted. The cache is used if nothing has changed since then."""
+    """Return a page of the matching objects as they were at the etcd revision `revision`.
+
+    The watch cache serves the page if the resource has not changed since that revision, and etcd does otherwise.
+    Raises ApiError 410 if the revision is compacted, and 504 if it is in the future.
+    """
     if not await context.feeder.wait_for_revision(revision, FUTURE_REVISION_TIMEOUT_S):
         raise list_options.future_revision_error(revision, context.feeder.revision)
     try:

@@ -71,10 +71,12 @@ _UNKNOWN_FIELD: Final = {
 
 
 def _unsupported_field_message(request: ApiRequest, text: str) -> str:
-    """Return upstream's special message for an unsupported field selector, or "" if the default applies.
+    """Return the error message for `text`, a field selector with an unsupported field, or "" to use the generic
+    message.
 
-    For a built-in kind without selectable fields of its own, upstream lists the common ones. Fields with a domain
-    prefix do not count, because they are Argosy's additions for its own components.
+    As in upstream, some kinds have their own wording. For a built-in kind with no selectable fields of its own, the
+    message lists `metadata.name` and `metadata.namespace`. Argosy's extra selectable fields, whose names have a
+    domain prefix, do not count as a kind's own.
     """
     served = request.resource
     template = _UNKNOWN_FIELD.get(served.kind.kind, "")
@@ -126,7 +128,10 @@ async def select_entries(request: ApiRequest, selection: SelectionPredicate, sta
 async def filter_by_converted_fields(
     request: ApiRequest, selection: SelectionPredicate, found: list[CacheEntry]
 ) -> list[CacheEntry]:
-    """Return the entries that match in the requested version. Raises ApiError if a conversion webhook fails."""
+    """Return the entries of `found` that match the field selector after conversion to the requested API version.
+
+    If the selector needs no conversion, `found` is returned unchanged. Raises ApiError if a conversion webhook fails.
+    """
     if selection.match_converted is None:
         return found
     served = request.resource

@@ -65,7 +65,11 @@ async def watch(context: HandlerContext, request: ApiRequest) -> WatchResult:
 async def _register(
     context: HandlerContext, request: ApiRequest, selection: SelectionPredicate, revision: int
 ) -> CacheWatcher:
-    """Add a watcher to the cache, with the initial state or the changes after `revision`. Raises ApiError."""
+    """Create a watcher for a watch request, add it to the resource's watch cache and return it.
+
+    The watcher starts with the existing objects if the request asks for initial events, and otherwise with the
+    changes after `revision`. Raises ApiError if the cache cannot serve that revision, such as 410 if it is too old.
+    """
     options, cache = request.options, request.resource.cache
     namespace = selection.namespace if request.resource.kind.namespaced else ""
     watcher = CacheWatcher(selection.match, namespace, after=revision)
@@ -87,7 +91,10 @@ async def _register(
 
 
 def client_of(request: ApiRequest) -> tuple[str, str]:
-    """Return the user and user agent, which tell apart programs that share a user."""
+    """Return (user name, user agent), which identifies the client of a request.
+
+    The user agent is included to tell apart programs that authenticate as the same user.
+    """
     return request.user.name, request.user_agent or request.grpc_user_agent
 
 

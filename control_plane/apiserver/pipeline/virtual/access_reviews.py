@@ -61,9 +61,10 @@ class AccessReviewHandler:
 
 
 def _parse_review(request: ApiRequest, review: JsonObject, user: User) -> tuple[JsonObject, AuthzAttributes, str]:
-    """Return the normalized review, the action to authorize, and any selector errors for evaluationError.
+    """Validate an access review, and return (normalized review, action to authorize for `user`, warning).
 
-    Raises ApiError 422 if the review is invalid.
+    The warning describes any parts of the review's selectors that were ignored. It is meant for
+    `status.evaluationError`, and is "" if there are none. Raises ApiError 422 if the review is invalid.
     """
     kind = request.resource.kind
     metadata = {key: value for key, value in (review.get("metadata") or {}).items() if key != "namespace"}

@@ -104,7 +104,11 @@ def rewrite_html_links(page: str, link: Callable[[str], str]) -> Iterator[str]:
 
 
 def _past(page: str, at: int) -> int:
-    """Return where to resume after the comment, declaration or end tag at `at`, or -1 if it is unterminated."""
+    """Return the index at which to continue scanning an HTML page after the markup that starts at index `at`.
+
+    For a comment, declaration or end tag, this is the index of its terminator, or -1 if it has none. For anything
+    else it is `at + 1`.
+    """
     if page.startswith("<!--", at):
         return page.find("-->", at + 2)
     return page.find(">", at) if page.startswith(("</", "<!", "<?"), at) else at + 1

@@ -88,7 +88,10 @@ def _is_crd(attributes: AdmissionAttributes) -> bool:
 
 
 def _approval(crd: JsonObject) -> list[FieldError]:
-    """Validate the approval annotation that CRDs in Kubernetes' own API groups need (KEP-1111)."""
+    """Return an error if a CRD in a k8s.io or kubernetes.io group lacks a valid API approval annotation (KEP-1111).
+
+    The annotation must be a URL or start with "unapproved". The result is [] if there is no error.
+    """
     group = str(meta.spec(crd).get("group", ""))
     if not is_protected_group(group):
         return []
@@ -111,7 +114,12 @@ def _approval(crd: JsonObject) -> list[FieldError]:
 
 
 def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> None:
-    """Decode in place the nested schemas that the object's decoder skipped. The body depth limit bounds this."""
+    """Recursively decode, in place, the subschemas of a CRD schema under keys such as `items` and
+    `additionalProperties`.
+
+    The decoder of the CRD object skips those keys, so `check` decodes each subschema here. Raises ApiError 400 if one
+    is malformed. The limit on a request body's nesting depth bounds the recursion.
+    """
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
         for nested in _schemas_of(schema.get(name), name):
             found = check(nested)

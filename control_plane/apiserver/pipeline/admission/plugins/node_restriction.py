@@ -148,9 +148,10 @@ def _check_resource_slice(node: str, attributes: AdmissionAttributes) -> None:
 
 
 def _check_pod_fault(node: str, attributes: AdmissionAttributes) -> None:
-    """Raise ApiError 403 if a node changes anything in a pod fault's status besides its own entry in `status.nodes`.
+    """Check a node's update to the status of a pod fault, an object that injects failures into selected pods.
 
-    The rest of the status decides into which pods the fault is injected.
+    Raises ApiError 403 if the node changes anything but its own entry in `status.nodes`, because the rest of the
+    status decides which pods are affected.
     """
 
     def without_own_report(fault: JsonObject) -> JsonObject:
@@ -178,7 +179,11 @@ def _changed_labels(old: JsonObject, new: JsonObject) -> list[str]:
 
 
 def _may_label(key: str) -> bool:
-    """Return whether a kubelet may set a label. In kubernetes.io and k8s.io, only kubelet labels are allowed."""
+    """Return whether NodeRestriction lets a kubelet set the label `key` on its own Node.
+
+    Labels outside the kubernetes.io and k8s.io domains are always allowed. Within those domains, only a fixed list of
+    labels and subdomains is allowed.
+    """
     domain = key.partition("/")[0] if "/" in key else ""
     if domain == "node-restriction.kubernetes.io" or domain.endswith(".node-restriction.kubernetes.io"):
         return False

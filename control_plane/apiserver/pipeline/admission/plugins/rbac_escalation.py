@@ -94,7 +94,11 @@ _GC_FIELDS: Final = ("ownerReferences", "finalizers", "managedFields", "resource
 
 
 def _without_gc_fields(obj: JsonObject) -> JsonObject:
-    """Return a role or binding without the fields that any writer may change (`IsOnlyMutatingGCFields`)."""
+    """Return a copy of a role or binding without empty fields and the metadata that garbage collection changes.
+
+    An update that changes only these fields cannot escalate privileges. Upstream's equivalent is
+    `IsOnlyMutatingGCFields`.
+    """
     metadata = {key: value for key, value in meta.metadata(obj).items() if value and key not in _GC_FIELDS}
     return {**{key: value for key, value in obj.items() if value}, "metadata": metadata}
 

@@ -102,9 +102,10 @@ class ResourceQuotaAdmission(AdmissionPlugin):
         self._usage_after_charge(attributes, quota, delta)
 
     def _usage_after_charge(self, attributes: AdmissionAttributes, quota: JsonObject, delta: Usage) -> Usage:
-        """Return the usage after the charge. Raises ApiError 403 if that exceeds the quota.
+        """Return a ResourceQuota's usage after adding `delta`, the request's change in usage.
 
-        Status updates are never rejected, because they report what has already happened.
+        Raises ApiError 403 if the new usage exceeds the quota's hard limits. A request for a status subresource is
+        never rejected, because it reports what has already happened.
         """
         new, exceeded = quotas.add_usage(quota, delta)
         if exceeded and attributes.subresource != "status":
@@ -186,7 +187,9 @@ def _lookups(resources: ResourceRegistry) -> ObjectLookups:
 
 
 def _affects_quota(attributes: AdmissionAttributes) -> bool:
-    """Return whether the request can increase the object's usage or change which quotas track it."""
+    """Return whether a request can increase its object's ResourceQuota usage, or change which quotas track that
+    object.
+    """
     kind, obj, old = attributes.kind, attributes.obj, attributes.old
     if obj is None:
         return False

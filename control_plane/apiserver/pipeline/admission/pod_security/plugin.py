@@ -136,7 +136,10 @@ def _join_names(names: list[str]) -> str:
 
 
 def _has_significant_change(pod: JsonObject, old: JsonObject | None) -> bool:
-    """Return whether the pod is new or its containers or images changed. Other checked fields are immutable."""
+    """Return whether Pod Security must check a pod: it is new, or an update changed its containers or their images.
+
+    Other updates need no check, because the other fields that Pod Security examines are immutable.
+    """
     return old is None or _images(pod) != _images(old)
 
 

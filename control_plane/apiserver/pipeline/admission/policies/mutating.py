@@ -106,7 +106,12 @@ class MutatingPolicyAdmission(PolicyPlugin):
         return changed
 
     def _merge_apply(self, versioned: JsonObject, applied: JsonObject) -> JsonObject:
-        """Return the object with an apply configuration merged in. Raises CelError if that is invalid."""
+        """Merge a mutating policy's apply configuration, `applied`, into the object `versioned` and return the
+        result.
+
+        Raises CelError if the configuration does not match the object's schema, or if it sets an atomic list, map or
+        struct.
+        """
         group, _, version = str(versioned["apiVersion"]).rpartition("/")
         root = self.converter.schema_type(group, version, str(versioned["kind"]))
         applied = {**applied, "apiVersion": versioned["apiVersion"], "kind": versioned["kind"]}

@@ -51,11 +51,11 @@ class PolicyParamResolver:
     async def collect_params(
         self, served: ServedResource | None, reference: JsonObject | None, namespace: str
     ) -> list[JsonObject | None]:
-        """Return the parameter objects that a policy binding's paramRef, `reference`, selects for a request in
-        `namespace`.
+        """Return the parameter objects with which to evaluate an admission policy for a request in `namespace`.
 
-        The policy is evaluated once per item, so the result is [None] if it uses no parameters. Raises
-        PolicyConfigError if the paramRef cannot be resolved, and ApiError if reading or converting fails.
+        `served` is the resource of the policy's paramKind, and `reference` is its binding's paramRef. If either is
+        None, the result is [None], so that the policy is evaluated once without parameters. Raises PolicyConfigError
+        if the paramRef cannot be resolved, and ApiError if reading or converting fails.
         """
         if served is None or reference is None:
             return [None]

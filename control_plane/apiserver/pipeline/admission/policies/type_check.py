@@ -28,7 +28,11 @@ MAX_TYPES_CHECKED: Final = 10
 
 
 def type_check_policy(spec: JsonObject, resources: ResourceRegistry, schemas: SchemaRegistry) -> list[JsonObject]:
-    """Return the ExpressionWarnings for a policy's validations, each listing the errors for all matched types."""
+    """Type-check a ValidatingAdmissionPolicy's validations against the schemas of the kinds that the policy matches.
+
+    Return one ExpressionWarning for each expression that fails. The warning lists the error for every kind that has
+    one.
+    """
     nodes = _SchemaNodeBuilder(schemas)
     kind = spec.get("paramKind")
     params = resolve_param_kind(kind, resources) if kind is not None else None
@@ -85,7 +89,10 @@ def _types(spec: JsonObject, resources: ResourceRegistry) -> list[ServedResource
 
 
 class _SchemaNodeBuilder:
-    """A converter from OpenAPI definitions to CEL schema nodes. Each is built once, because some are recursive."""
+    """Converts OpenAPI definitions to the schema nodes against which CEL expressions are type-checked.
+
+    Each definition is converted only once and then reused, because some definitions refer to themselves.
+    """
 
     def __init__(self, schemas: SchemaRegistry) -> None:
         self._schemas = schemas

@@ -148,7 +148,11 @@ class _RequestValidation:
             self._deny(invocation, PolicyFailure(fault))
 
     def _count(self, invocation: PolicyInvocation, failure: PolicyFailure, seconds: float) -> None:
-        """Record metrics for a failure. `seconds` is the time taken by all of the policy's expressions."""
+        """Record a validating admission policy's failed check in the metrics, once for each action taken, such as
+        Deny.
+
+        `seconds` is the time taken by all of the policy's expressions.
+        """
         assert invocation.binding is not None
         actions = invocation.binding.spec.get("validationActions") or ()
         names = invocation.policy.name, invocation.binding.name

@@ -113,10 +113,11 @@ class _WebhookPlugin(AdmissionPlugin):
 
     @contextlib.contextmanager
     def _track_call(self, hook: Webhook, attributes: AdmissionAttributes, call: str) -> Iterator[None]:
-        """Wrap a webhook call and the handling of its response, to record metrics and apply the failurePolicy.
+        """Record metrics for the webhook call made in the `with` block, and apply the failurePolicy if the call
+        fails.
 
-        `call` names the call in audit annotations. Cancelled calls are not counted. Raises ApiError if the webhook
-        denies the request or fails closed.
+        Raises ApiError if the webhook denies the request, or if the call fails and the failurePolicy is not Ignore.
+        An ignored failure adds an audit annotation whose key ends in `call`. Cancelled calls are not counted.
         """
         clock = self._metrics.clock
         begun_s, outcome = clock.monotonic(), None
