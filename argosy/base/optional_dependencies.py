@@ -57,7 +57,7 @@ def _unsupported_platform_message() -> str:
 
 
 def install_command(name: str) -> str:
-    """Return the command that installs an extra into the running Python."""
+    """Return the shell command that installs the optional dependencies `argosy[NAME]` for the running Python."""
     python = shlex.quote(sys.executable)
     install = f"{python} -m pip install" if importlib.util.find_spec("pip") else f"uv pip install --python {python}"
     return f"{install} 'argosy[{name}]'"

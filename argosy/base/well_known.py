@@ -62,7 +62,10 @@ def context_name(cluster: str) -> str:
 
 
 def cluster_name_flag(cluster: str) -> str:
-    """Return ` --name CLUSTER` for a suggested command, or an empty string if the command would default to it."""
+    """Return the text ` --name CLUSTER`, to append to an `argosy` command that a message suggests to the user.
+
+    Return an empty string if `cluster` is the default cluster and the environment does not select a different one.
+    """
     is_meant = cluster == DEFAULT_CLUSTER_NAME == (os.environ.get(CLUSTER_NAME_ENV_VAR) or DEFAULT_CLUSTER_NAME)
     return "" if is_meant else f" --name {cluster}"
 

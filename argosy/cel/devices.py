@@ -84,11 +84,12 @@ def _match_uncached(text: str, driver: str, device_spec: JsonObject) -> bool | s
 
 
 def _evaluate(expression: Expression, device: JsonObject) -> Any:
-    """Evaluate the expression, treating domains that the device lacks as empty. Raises CelError if it fails.
+    """Evaluate a DRA device selector on `device` and return the result. Raises CelError if it fails.
 
-    A missing domain must read as empty without being `in` the device's maps, but the library's maps have no default
-    values. So a missing key is added as an empty domain and the evaluation is retried. If the same key is missing
-    again, it was a name within a domain, and the error is real.
+    Attributes and capacities are grouped by domain, such as `gpu.example.com`. A domain that the device lacks must
+    read as an empty map, but the CEL library's maps have no default values. So after a "no such key" error, the key
+    is added as an empty domain and the evaluation is retried. If the same key is missing again, it was a name within
+    a domain, and the error is raised.
     """
     missed: set[str] = set()
     while True:

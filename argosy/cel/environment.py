@@ -34,8 +34,9 @@ def _library() -> Any:
 
 @cache
 def _extensions(extra_yaml: str = "") -> Any:
-    """Return a library configuration with the CEL extensions of Kubernetes 1.36, followed by the YAML in
-    `extra_yaml`.
+    """Return a cel-expr-python environment configuration that enables the CEL extensions of Kubernetes 1.36.
+
+    `extra_yaml` holds further settings, which are appended to the configuration's YAML.
     """
     names = ("bindings", "encoders", "lists", "math", "optional", "strings", "two-var-comprehensions")
     listed = "".join(f"- name: {name}\n" for name in names)

@@ -34,7 +34,10 @@ def translate_compile_error(text: str) -> str:
 
 
 def _point_at_root_name(match: re.Match[str]) -> str:
-    """Rewrite an undeclared reference to `a.b.c` so that it names and points at `a`."""
+    """Rewrite a CEL "undeclared reference" error about a dotted name so that it reports only the first part.
+
+    For `a.b.c`, the returned message names `a`, and its column and caret point at `a`.
+    """
     before = _NAME_BEFORE.search(match["text"][: int(match["column"]) - 1])
     start = before.start() if before is not None else int(match["column"]) - 1
     place = f"<input>:{match['line']}:{start + 1}"

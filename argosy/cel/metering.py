@@ -48,9 +48,10 @@ class CostTracker:
     def track_evaluation(self, variables: int = 0) -> Iterator[None]:
         """Measure the cost of the CEL evaluation in the `with` block, and deduct it from the shared budget.
 
-        `variables` is the number of policy variables that the expression uses. Upstream evaluates each variable once,
-        under a separate limit. Here variables are part of every expression that uses them, so only the most expensive
-        of those expressions is charged.
+        `variables` is the number of admission policy variables that the expression uses. Upstream evaluates each
+        variable once, but Argosy evaluates it again in every expression that uses it. To avoid charging for the
+        repeats, all the expressions that use variables together cost only as much as the most expensive one. Each
+        variable also raises the expression's cost limit, because upstream gives it a separate limit.
 
         Raises CelError if the evaluation fails or exceeds its own limit, and BudgetExhausted if the budget runs out.
         """

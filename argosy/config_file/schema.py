@@ -86,7 +86,11 @@ class MapType:
     check_key: Callable[[str], object] | None = None
 
     def name(self) -> str:
-        """Describe this type for the user, such as "map of text". A map of records is described as "names"."""
+        """Return the name under which users see this type, such as "map of text".
+
+        If the map's values are records with fixed fields, the name is just "names", because the user chooses the
+        keys.
+        """
         return "names" if isinstance(self.item_type, RecordType) else f"map of {self.item_type.name()}"
 
 
@@ -113,7 +117,7 @@ class RecordType:
     fields: Sequence[Field] = field(default=())
 
     def name(self) -> str:
-        """Describe this type for the user, as "fields"."""
+        """Return "fields", the name under which users see a mapping with a fixed set of fields."""
         return "fields"
 
     def get(self, name: str) -> Field | None:

@@ -55,10 +55,11 @@ def reduce_gc_frequency(allocation_threshold: int = GC_ALLOCATION_THRESHOLD) -> 
 
 
 async def defer_full_gc_until(ready: asyncio.Event) -> None:
-    """Make full garbage collections rare until `ready` is set, then freeze the objects loaded so far.
+    """Make full garbage collections rare until `ready` is set, and then call `gc.freeze` and restore their frequency.
 
-    The initial cache has no cycles. With 20,000 pods each collection pauses the process for a third of a second, and
-    together they take 40% of the startup time.
+    This speeds up a process that loads a large cache at startup. The cached objects have no reference cycles, so
+    collections find nothing. With 20,000 pods, each would pause the process for a third of a second, and together
+    they would take 40% of the startup time.
     """
     young, middle, old = gc.get_threshold()
     gc.set_threshold(young, middle, FULL_GC_SLOWDOWN_FACTOR * old)

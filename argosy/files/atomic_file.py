@@ -17,7 +17,10 @@ from argosy.host import sync_to_disk
 
 @contextlib.contextmanager
 def rename_on_success(temporary: str, path: str) -> Iterator[None]:
-    """Rename the file that the block creates as `temporary` to `path`, or remove it after an error."""
+    """Replace `path` atomically with a file that the `with` block creates at the path `temporary`.
+
+    When the block ends, the temporary file is synced and renamed. If the block raises, the temporary file is removed.
+    """
     with contextlib.suppress(FileNotFoundError):
         os.unlink(temporary)
     try:
@@ -63,7 +66,11 @@ def remove(path: str) -> None:
 
 
 def sync_parent(path: str) -> None:
-    """Make the creation, renaming or removal of `path` durable, where its directory can be read and synced."""
+    """Sync the directory that contains `path`, so that creating, renaming or removing `path` survives a power
+    failure.
+
+    Errors are ignored, because not every directory can be read and synced.
+    """
     with contextlib.suppress(OSError):
         _sync(os.path.dirname(path) or ".")
 

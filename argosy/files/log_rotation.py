@@ -33,9 +33,10 @@ def open_process_log(path: str, mode: int = 0o666) -> io.FileIO:
 
 
 def rotate_if_too_large(path: str) -> None:
-    """Copy a log that grew too large to `PATH.1` and empty it; its writers keep it open for appending.
+    """Copy the log file `path` to `PATH.1` and empty it, if it is larger than `MAX_LOG_BYTES`.
 
-    If the copy does not fit, only the log's end is kept. Raises OSError if the log cannot be emptied.
+    The log is copied instead of renamed, because processes keep it open for appending. If the disk has no room for
+    the copy, only the log's last bytes are kept. Raises OSError if the log cannot be emptied.
     """
     try:
         if os.path.getsize(path) <= MAX_LOG_BYTES:

@@ -29,7 +29,10 @@ def open_descriptor(path: str, flags: int, directory: int | None = None) -> Iter
 
 
 def proc_fd_path(descriptor: int) -> str:
-    """Return a path that leads to the very file that was opened, even if that is a symlink."""
+    """Return the `/proc/self/fd` path of a descriptor.
+
+    This path refers to the opened file itself, even if that file is a symlink.
+    """
     return f"/proc/self/fd/{descriptor}"
 
 

@@ -43,7 +43,10 @@ ConvertHook = Callable[[JsonObject], JsonObject]
 
 @dataclass(frozen=True)
 class Column:
-    """A printer column. `value` takes the object and the current time in Unix seconds, which ages need."""
+    """One column of a kind's `kubectl get` table.
+
+    `value` computes the cell from the API object and the current Unix time. Columns such as Age need the time.
+    """
 
     name: str
     value: Callable[[JsonObject, float], object]
@@ -113,7 +116,9 @@ def no_warnings(_obj: JsonObject) -> list[str]:
 
 
 def no_changes(_obj: JsonObject) -> None:
-    """Do nothing. This is the hook for kinds that need no defaults or create strategy."""
+    """Leave the object unchanged. A Kind uses this as its hook if it has no defaults, or nothing to prepare on
+    create.
+    """
 
 
 def preserve_status(new: JsonObject, old: JsonObject) -> None:
@@ -141,7 +146,11 @@ def never_blocks_deletion(_obj: JsonObject) -> bool:
 
 
 def no_backfill(_obj: JsonObject) -> bool:
-    """Return False. This is the `backfill` hook for kinds whose stored form has never changed."""
+    """Return False, meaning that the object was not changed.
+
+    A Kind's `backfill` hook adds missing fields to objects that were stored in an older form. This is the hook for
+    kinds whose stored form has never changed.
+    """
     return False
 
 
@@ -161,11 +170,15 @@ def make_backfill_hook(field: str, empty: Callable[[], object], parent: str = ""
 
 
 def no_update_changes(_new: JsonObject, _old: JsonObject) -> None:
-    """Do nothing. This is the update strategy for kinds without a status."""
+    """Leave the updated object unchanged. Kinds that have no status to preserve use this as their hook for preparing
+    updates.
+    """
 
 
 def no_status_changes(_new: JsonObject, _old: JsonObject, _now: str) -> None:
-    """Do nothing. This is the status strategy for kinds whose whole status is mutable."""
+    """Leave the updated object unchanged. Kinds whose whole status is mutable use this as their hook for preparing
+    status updates.
+    """
 
 
 def drop_status(obj: JsonObject) -> None:
@@ -174,8 +187,9 @@ def drop_status(obj: JsonObject) -> None:
 
 
 def reset_status(obj: JsonObject) -> None:
-    """Set the object's status to `{}`. This is for kinds whose JSON always has a `status` upstream, even when
-    empty.
+    """Set the object's status to `{}`.
+
+    This is for kinds in which upstream returns an empty `status` instead of omitting the field.
     """
     obj["status"] = {}
 
@@ -281,7 +295,10 @@ class Kind:
 
     @property
     def table_columns(self) -> tuple[Column, ...]:
-        """All printer columns. Name comes first unless the kind lists it; the default is Name and Age."""
+        """The columns that `kubectl get` shows for this kind.
+
+        A Name column is put first unless the kind defines its own. A kind that defines no columns gets Name and Age.
+        """
         if any(column.name == NAME_COLUMN.name for column in self.columns):
             return self.columns
         return (NAME_COLUMN, *(self.columns or (AGE_COLUMN,)))

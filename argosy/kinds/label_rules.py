@@ -79,8 +79,8 @@ def validate_template_metadata(metadata: Mapping[str, object], path: str) -> lis
 
 
 def _is_set_in_go(field: str, value: object) -> bool:
-    """Return whether an empty-looking metadata value still counts as set upstream.
+    """Return whether upstream's Go code treats an ObjectMeta field as set although Python considers its value false.
 
-    That holds for an empty list, and for any deletionGracePeriodSeconds other than null.
+    That holds for an empty list, and for any deletionGracePeriodSeconds other than null, including 0.
     """
     return value == [] or (field == "deletionGracePeriodSeconds" and value is not None)

@@ -79,8 +79,10 @@ def get_ip_warnings(text: object, path: str) -> list[str]:
 
 
 def get_hostname_warnings(name: str, used_in: str) -> list[str]:
-    """Return a warning if a name used in pod hostnames is not a DNS label. `used_in` names that use in the
-    message.
+    """Return an API warning if a workload's name, which becomes part of pod hostnames, is too long for a DNS label or
+    has dots.
+
+    `used_in` completes the warning's phrase "this is used in …".
     """
     problems = [] if len(name) <= MAX_DNS_LABEL_CHARS else [f"must be no more than {MAX_DNS_LABEL_CHARS} characters"]
     if "." in name:

@@ -108,7 +108,10 @@ def validate_int_or_percent(value: object, path: str, *, max_percent: int | None
 
 
 def is_zero(step: object) -> bool:
-    """Return whether a maxSurge or maxUnavailable is zero. As upstream, a non-numeric string counts as zero."""
+    """Return whether a maxSurge or maxUnavailable value is 0 or `0%`.
+
+    As in upstream Kubernetes, a string that is neither a number nor a percentage also counts as zero.
+    """
     if isinstance(step, str):
         return not (intstr.parse_percent(step) or (int(step) if step.isascii() and step.isdigit() else 0))
     return not step

@@ -46,9 +46,11 @@ class ServiceLookup:
             await self._services.wait_synced()
 
     def resolve(self, host: str, port: int) -> tuple[str, int]:
-        """Return the address and port to connect to. Raises NoReadyEndpoint if the Service has no ready endpoint.
+        """Return the (address, port) of a ready endpoint of the Service that `host` names. Raises NoReadyEndpoint if
+        there is none.
 
-        `port` is the Service's port, which leads to its target port unless the host names pods directly.
+        `port` is the Service's port and is translated to the target port, unless `host` names pods directly. A host
+        that names no Service is returned unchanged.
         """
         return next(self._ready_endpoints(host, port))
 
@@ -87,7 +89,11 @@ class ServiceLookup:
             raise NoReadyEndpoint(f"the Service {key} has no ready endpoint {pod}".rstrip())
 
     def _parse_host(self, host: str) -> tuple[str, str]:
-        """Return the key of the Service that a host names and the pod's hostname. Either is "" if there is none."""
+        """Parse a Service's DNS name or cluster IP into (`namespace/name` of the Service, pod hostname).
+
+        For example, `db-0.db.shop.svc` gives ("shop/db", "db-0"). The hostname is empty if `host` names no pod, and
+        both strings are empty if it names no Service.
+        """
         if self._services is not None and (owners := self._services.by_index(_ADDRESS_INDEX, host)):
             return meta.key(owners[0]), ""
         match host.lower().removesuffix(".").split("."):

@@ -37,7 +37,10 @@ def node_user_name(node: str) -> str:
 
 
 def build_csr(signer: str, request: bytes) -> JsonObject:
-    """Return a CSR object for the kubelet client or serving signer. `request` is a PEM-encoded PKCS #10 request."""
+    """Build a CertificateSigningRequest for a kubelet's client or serving certificate.
+
+    `signer` is the signer name, which determines the key usages. `request` is a PEM-encoded PKCS #10 request.
+    """
     return {
         "apiVersion": f"{GROUP}/v1",
         "kind": "CertificateSigningRequest",

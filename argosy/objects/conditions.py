@@ -37,7 +37,9 @@ def new_condition(type_: str, status: bool | str, time: str, reason: str = "", m
 
 
 def with_observed_generation(condition: JsonObject, obj: JsonObject) -> JsonObject:
-    """Return the condition with observedGeneration set to the object's generation, if it has one."""
+    """Return `condition` with its observedGeneration set to the generation of `obj`, or unchanged if `obj` has no
+    generation.
+    """
     generation = (obj.get("metadata") or {}).get("generation")
     return {**condition, "observedGeneration": generation} if generation else condition
 

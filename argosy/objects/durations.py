@@ -66,7 +66,10 @@ def format_age(timestamp: object, now: float) -> str:
 
 @lru_cache(1024)
 def _age(timestamp: str, now: float) -> str:
-    """Format an age. This is cached because a table's rows share `now` and often their creation second."""
+    """Format the time from an RFC 3339 timestamp until `now` for kubectl's Age column.
+
+    The result is cached, because all rows of a table share `now` and many objects are created in the same second.
+    """
     try:
         return human_duration(now - parse_rfc3339(timestamp))
     except ValueError:

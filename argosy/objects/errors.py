@@ -82,7 +82,9 @@ class FieldError:
 
 
 def are_enough(errors: Sequence[FieldError]) -> bool:
-    """Return whether there are more validation errors than a response reports, so that validation can stop early."""
+    """Return whether `errors` holds more than the `MAX_ERRORS` that an API response lists, so that validation can
+    stop early.
+    """
     return len(errors) > MAX_ERRORS
 
 
@@ -154,7 +156,10 @@ def field_not_found(field: str, value: object) -> FieldError:
 
 
 def internal_field(field: str, detail: str) -> FieldError:
-    """Return the error for a field that could not be validated. Upstream reports it with the field's other errors."""
+    """Return an "Internal error" validation error for a field whose validation could not be carried out.
+
+    As in upstream Kubernetes, it is reported together with the ordinary validation errors.
+    """
     return FieldError(CauseType.INTERNAL, field, f"Internal error: {detail}")
 
 
@@ -203,7 +208,10 @@ class ApiError(UserError):
 
     @property
     def is_of_another(self) -> bool:
-        """True if a patch specified a UID, but the name now belongs to an object with a different one."""
+        """Whether a patch failed because the UID that it specified is not the stored object's UID.
+
+        This means that the intended object was deleted and another was created with the same name.
+        """
         return any(cause.get("field") == "metadata.uid" for cause in self._causes)
 
     @property

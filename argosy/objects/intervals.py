@@ -54,7 +54,10 @@ def _index(text: str, completions: int) -> int:
 
 
 def parse(text: str, completions: int) -> Intervals:
-    """Parse the indexes below `completions`, skipping malformed parts so a bad status cannot block a controller."""
+    """Parse a set of Job indexes such as `0-2,5` into (first, last) ranges, keeping only indexes below `completions`.
+
+    Malformed parts are skipped, so that a bad Job status cannot block a controller.
+    """
     found: list[tuple[int, int]] = []
     for part in text.split(",") if text else ():
         limits = part.split("-")

@@ -51,7 +51,10 @@ def node_from_lease_name(name: str) -> str:
 
 
 def needs_address(service: JsonObject) -> bool:
-    """Return whether the Service needs an Argosy load balancer. One with a loadBalancerClass does not."""
+    """Return whether Argosy should give this Service a load balancer address.
+
+    The Service must have the type LoadBalancer, have no loadBalancerClass, and not be in deletion.
+    """
     spec = meta.spec(service)
     return spec.get("type") == "LoadBalancer" and not spec.get("loadBalancerClass") and not meta.is_deleting(service)
 

@@ -125,10 +125,10 @@ def is_mirror(pod: Mapping[str, Any]) -> bool:
 
 
 def is_static(pod: Mapping[str, Any]) -> bool:
-    """Return whether this is a static pod.
+    """Return whether this is a static pod, according to its config source annotation.
 
-    Any user can set the source annotation, so the pod must also have no resourceVersion, which shows that it did not
-    come from the API server.
+    Any user can set that annotation on an ordinary pod. So the pod must also lack a resourceVersion, which every pod
+    from the API server has.
     """
     return annotations(pod).get(CONFIG_SOURCE) in STATIC_SOURCES and not resource_version(pod)
 

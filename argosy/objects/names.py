@@ -48,7 +48,10 @@ def _regex_error(message: str, pattern: str, *examples: str) -> str:
 
 
 def _max_length(limit: int, unit: str = "characters") -> str:
-    """Return the "too long" message. Upstream says "bytes" for the parts of label keys and for label values."""
+    """Return the validation message for a value that is longer than `limit`.
+
+    `unit` varies to match upstream's messages, which say "bytes" for label keys and values.
+    """
     return f"must be no more than {limit} {unit}"
 
 
@@ -274,7 +277,7 @@ def check_http_header(text: str) -> list[str]:
 
 
 def _without_zeros(text: str) -> str:
-    """Strip the leading zeros from a dotted address, reading `010` as decimal 10."""
+    """Strip the leading zeros from each number of an IPv4 address, so that `010.0.0.1` becomes `10.0.0.1`."""
     return _leading_zeros.sub("", text)
 
 

@@ -78,8 +78,9 @@ class Requirement:
 
 @dataclass(frozen=True)
 class Selector:
-    """A label selector, whose requirements must all match. An empty one matches all, unless `matches_nothing` is
-    set.
+    """A parsed label selector. Labels match it if they satisfy all of its requirements.
+
+    A selector without requirements therefore matches any labels. One with `matches_nothing` set never matches.
     """
 
     requirements: tuple[Requirement, ...] = ()

@@ -95,8 +95,10 @@ def is_bound_to(content: JsonObject, snapshot: JsonObject) -> bool:
 
 
 def is_released(content: JsonObject) -> bool:
-    """Return whether a VolumeSnapshotContent is being deleted and no snapshot holds it, so its data can be
-    deleted.
+    """Return whether the storage behind a VolumeSnapshotContent can be deleted.
+
+    The content must be in deletion. Its VolumeSnapshot must also be marked as being deleted, unless the content is
+    not bound to one.
     """
     return meta.is_deleting(content) and (
         BEING_DELETED_ANNOTATION in meta.annotations(content) or not snapshot_ref(content).get("uid")

@@ -218,7 +218,9 @@ def resize_status(pvc: JsonObject) -> str:
 
 
 def allocated_size(pvc: JsonObject) -> str:
-    """Return the size that the resizer is expanding a PVC's volume to, or "" if it does not report one."""
+    """Return the size to which a PVC's volume is being expanded, from status.allocatedResources, or "" if that is
+    unset.
+    """
     return str((meta.status(pvc).get("allocatedResources") or {}).get("storage") or "")
 
 

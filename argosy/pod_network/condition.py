@@ -20,7 +20,10 @@ def format_problem(cause: str, command: str) -> str:
 
 
 def read_message_file(path: str) -> str:
-    """Return the message that the node's proxy has left in a file, or an empty string if there is none."""
+    """Return the description of network problems that the node's proxy wrote to the file `path`.
+
+    Return an empty string if `path` is empty or the file cannot be read.
+    """
     try:
         return Path(path).read_text(encoding="utf-8") if path else ""
     except OSError:

@@ -104,7 +104,10 @@ def _summarize(definition: str) -> tuple[dict[str, int], int]:
 
 
 def bridge_table(pod_cidrs: Sequence[str], bridge_address: str) -> StaticNftTable:
-    """Return the table that routes packets between the pods of one node, so that the node's rules apply to them."""
+    """Return the nftables table that makes a node route the packets between its own pods instead of bridging them.
+
+    Routed packets pass through the node's IP firewall rules, which bridged packets would bypass.
+    """
     routed = [_ROUTED.format(ip=_nft_family(cidr), pods=cidr, address=bridge_address) for cidr in pod_cidrs]
     return StaticNftTable(BRIDGE_TABLE, _BRIDGE_RULES.format(table=BRIDGE_TABLE, routed="\n    ".join(routed)))
 

@@ -119,5 +119,9 @@ def next_hop(endpoint: IpAddress, version: int) -> IpAddress:
 
 
 def tunnel_mtu(link_mtu: int, version: int, *, carries_ipv6: bool) -> int:
-    """Return the tunnel's MTU. If it must be raised to IPv6's minimum, the outer IPv4 packets are fragmented."""
+    """Return the VXLAN tunnel's MTU: `link_mtu` minus the encapsulation overhead for the outer IP version `version`.
+
+    If the tunnel carries IPv6, the result is at least IPv6's minimum MTU, even though the outer IPv4 packets must
+    then be fragmented.
+    """
     return max(link_mtu - VXLAN_OVERHEAD_BYTES[version], MIN_IPV6_MTU if carries_ipv6 else 0)

@@ -119,7 +119,10 @@ class ControlPlaneRoutes(PodRoutes):
 
 
 def _sync_kernel_routes(wanted: RoutePlan, routes: Iterable[IpJson]) -> None:
-    """Change our current `routes` in the kernel to match the plan. Raises KernelError on failure."""
+    """Add, replace and delete kernel routes to other machines' pods until they match the plan `wanted`.
+
+    `routes` holds Argosy's existing routes, as `ip -json route` lists them. Raises KernelError on failure.
+    """
     present = {(route_table(route), ipaddress.ip_network(route["dst"])): _route_target(route) for route in routes}
     ways: dict[RouteKey, tuple[tuple[str, bool], str]] = {
         ("main", pods): ((str(gateway), False), f"via {gateway} proto {ROUTE_PROTOCOL}")

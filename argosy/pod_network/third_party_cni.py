@@ -44,9 +44,10 @@ def node_missing_features(node: JsonObject) -> list[str]:
 
 
 def detect_missing_features(paths: Sequence[str] = ()) -> list[str]:
-    """Return the features missing from the kernel's configuration, or none if that cannot be read.
+    """Return the kernel features that CNI plugins may need and that the kernel's build configuration lacks.
 
-    Probing a feature instead would load its module, and some modules add a device to the host's network.
+    Return an empty list if the configuration cannot be read. The features are not probed directly, because that would
+    load kernel modules, and some modules add a device to the host's network.
     """
     for path in paths or ("/proc/config.gz", f"/boot/config-{os.uname().release}"):
         with contextlib.suppress(OSError), (gzip.open if path.endswith(".gz") else open)(path, "rb") as file:

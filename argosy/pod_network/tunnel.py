@@ -149,7 +149,11 @@ class Tunnel:
         self._rules = rules
 
     def _can_reuse(self, link: IpJson, mtu: int, versions: Collection[int]) -> bool:
-        """Return whether the device can be kept. One whose MTU was ever too small for IPv6 has lost IPv6."""
+        """Return whether the existing VXLAN device `link` can be kept instead of being recreated.
+
+        It must be up and have this machine's MAC and IP addresses. The kernel removes IPv6 from a device whose MTU is
+        too small. So if `versions` includes 6, a device without IPv6 is kept only if it already has the wanted `mtu`.
+        """
         has_ipv6 = any(item["family"] == "inet6" for item in link["addr_info"])
         is_own = link["address"] == tunnel_mac(self._local_addresses[0]) and link_addresses(link) == set(
             self._local_addresses
@@ -181,7 +185,11 @@ def remote_endpoints() -> dict[str, IpAddress]:
 
 
 def _sync_endpoints(ends: Collection[IpAddress], versions: Collection[int]) -> None:
-    """Sync the static neighbor (gateway to MAC) and FDB (MAC to endpoint) entries. Nothing is learned or flooded."""
+    """Update the VXLAN device's static entries so that it can reach exactly the remote tunnel endpoints `ends`.
+
+    A neighbor entry maps a route's gateway to a MAC address, and a forwarding database entry maps that MAC address to
+    the endpoint's IP. The device does not learn addresses or flood packets.
+    """
     known = remote_endpoints()
     wanted = {tunnel_mac(end): end for end in ends}
     lines = [f"fdb del {mac} dev {VXLAN_DEVICE}" for mac in known.keys() - wanted.keys()]
@@ -200,7 +208,10 @@ def _sync_endpoints(ends: Collection[IpAddress], versions: Collection[int]) -> N
 
 
 def tunnel_route_args(endpoint: IpAddress, version: int) -> str:
-    """Return the trailing `ip route` arguments for a route of this IP version through the tunnel."""
+    """Return the `via … dev …` arguments of an `ip route` command for a route through the VXLAN tunnel to `endpoint`.
+
+    `version` is the IP version of the route's destination.
+    """
     hop = next_hop(endpoint, version)
     if hop.version == 4:
         return f"via {hop} dev {VXLAN_DEVICE} onlink proto {ROUTE_PROTOCOL}"

@@ -48,8 +48,10 @@ class ResponseTooLarge(HttpFailure):
 
 @dataclass(frozen=True)
 class Target:
-    """A server to connect to. `verify_peer` inspects the TLS connection before any request and may raise
-    HttpFailure.
+    """The host, port and TLS settings of an HTTP server to connect to.
+
+    `verify_peer` is an optional callback that inspects the TLS connection before any request is sent, and raises
+    HttpFailure to reject it.
     """
 
     host: str
@@ -261,7 +263,10 @@ async def send_request(
     bodyless: bool = False,
     header_timeout_s: float | None = HEADER_TIMEOUT_S,
 ) -> Response:
-    """Send a request and wait for the response headers. On failure, close the connection and raise HttpFailure."""
+    """Send an HTTP request on `connection`, and return the response once its headers have arrived.
+
+    `header_bytes` holds the encoded request line and headers. On failure, close the connection and raise HttpFailure.
+    """
     reader, writer = connection.reader, connection.writer
     sending: asyncio.Task[None] | None = None
     try:

@@ -50,7 +50,9 @@ _owner: contextvars.ContextVar[_Owner | None] = contextvars.ContextVar("owner", 
 
 
 def spawn(work: Coroutine[Any, Any, T], name: str) -> asyncio.Task[T]:
-    """Start a task and log its failure. The caller keeps it, to cancel or await it."""
+    """Run `work` in a new asyncio task, and log its exception if it fails. Return the task, which the caller must
+    keep.
+    """
     task = asyncio.get_running_loop().create_task(work, name=name)
     task.add_done_callback(_log_failure)
     return task

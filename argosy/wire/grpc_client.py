@@ -53,10 +53,11 @@ def _translate(error: Any) -> RpcError:
 
 
 class _Sender:
-    """Sends a stream's requests while its responses are read.
+    """Writes the request messages of a streaming grpcio call from a background task, while the caller reads the
+    responses.
 
-    grpcio also accepts an iterator, but then its task outlives a broken call, and a failing iterator looks to the
-    reader like its own cancellation.
+    grpcio could consume the request iterator itself, but its task would keep running after the call broke. It would
+    also report an exception in the iterator to the caller as a cancellation.
     """
 
     def __init__(self, call: Any, requests: AsyncIterator[bytes]) -> None:
@@ -80,9 +81,10 @@ class _Sender:
 
 
 class GrpcChannel:
-    """A grpcio channel. Credentials are immutable, so a renewed certificate gets a new underlying channel.
+    """A gRPC client channel that is implemented with the grpcio library.
 
-    Running calls stay on the old one.
+    grpcio cannot change a channel's credentials, so a new grpcio channel is created when the certificate files
+    change. Calls that are already running continue on the old one.
     """
 
     def __init__(self, create_channel: Callable[[Any], Any], files: tuple[str, ...] = ()) -> None:

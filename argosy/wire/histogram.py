@@ -39,7 +39,7 @@ class Histogram:
 
     @contextmanager
     def time_block(self, clock: Clock, *labels: str) -> Iterator[None]:
-        """Observe the seconds that the block takes, however it ends."""
+        """Record the duration of the `with` block in this histogram, in seconds, even if the block raises."""
         started_s = clock.monotonic()
         try:
             yield

@@ -44,7 +44,10 @@ class Inbox:
         self.end()
 
     def end(self, error: RpcError | None = None) -> None:
-        """End the stream; later calls are ignored. The reader gets `error` after the queued messages."""
+        """Mark the end of the incoming messages, unless it is already marked.
+
+        The reader first gets the queued messages, and then `error` if there is one.
+        """
         if not self._ended:
             self._ended = True
             self._error = error

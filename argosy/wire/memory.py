@@ -231,7 +231,10 @@ class MemoryServer:
         return [one for one in calls if one.server is self and one.task is not None and not one.is_finished]
 
     async def stop(self, grace_s: float) -> None:
-        """Refuse new calls, let running ones finish for `grace_s`, and then break their connections."""
+        """Stop the simulated server gracefully.
+
+        New calls are refused. Running calls get `grace_s` seconds to finish, and then their connections are broken.
+        """
         if self.closed:
             return
         self.closed = True
@@ -377,7 +380,11 @@ class MemoryCall:
         timeout_s: float | None,
         request: bytes | None,
     ) -> None:
-        """Start the call from the client, with its request if there is only one. The handler starts on arrival."""
+        """Start a simulated gRPC call from the client's side. The server's handler starts after the simulated network
+        delay.
+
+        `request` is the only request message, or None if the client streams its requests.
+        """
         self.method = method
         loop = self._network.loop
         deadline = None
@@ -416,7 +423,9 @@ class MemoryCall:
             self._up.send(self._cancel_handler)
 
     def break_connection(self, reason: str) -> None:
-        """Break the connection for both ends."""
+        """Simulate a lost connection: drop the messages in flight, fail the client's call with UNAVAILABLE, and
+        cancel the handler.
+        """
         self._up.clear()
         self._down.clear()
         self.responses.end(RpcError(Code.UNAVAILABLE, reason))

@@ -21,7 +21,11 @@ class ReloadingTlsContext(ssl.SSLContext):
     _stamps: tuple[object, ...] = ()
 
     def load_and_watch_cert(self, certificate: str, key: str) -> None:
-        """Present the certificate in these PEM files, and reload it when they change. Raises OSError if unusable."""
+        """Load a certificate and key from these PEM files, and reload them for new connections whenever the files
+        change.
+
+        Raises OSError if the files are unusable.
+        """
         self._stamps = file_versions(certificate, key)
         self.load_cert_chain(certificate, key)
         self._files = (certificate, key)
@@ -40,7 +44,11 @@ class ReloadingTlsContext(ssl.SSLContext):
         return super().wrap_bio(incoming, outgoing, server_side, server_hostname, session)
 
     def _reload_if_changed(self) -> None:
-        """Reload changed files. Unusable ones are skipped until they change again, as the key may arrive first."""
+        """Reload the certificate and key if their files have changed.
+
+        If they cannot be loaded, the old certificate stays in use until the files change again. That can happen
+        during a renewal, when the key has been replaced but the certificate has not.
+        """
         try:
             found = file_versions(*self._files)
             if found == self._stamps:

@@ -74,7 +74,11 @@ class RpcError(Exception):
 
 
 def requests_failed(error: Exception) -> RpcError:
-    """Return the error for a call whose request iterator raised `error`. Call this in the `except` block."""
+    """Return the RpcError with which a streaming gRPC call fails when the iterator of its request messages raises
+    `error`.
+
+    Call this in the `except` block, because it logs the traceback of any exception other than an RpcError.
+    """
     if isinstance(error, RpcError):
         return error
     log.exception("a request iterator failed")
@@ -217,7 +221,9 @@ class Server(Protocol):
         """The bound `host:port`, with port 0 resolved to the actual port."""
 
     async def stop(self, grace_s: float) -> None:
-        """Refuse new calls, let running ones end for `grace_s`, then cancel them."""
+        """Stop the server gracefully. New calls are refused, and running calls get `grace_s` seconds to finish before
+        they are cancelled.
+        """
 
 
 class Network(Protocol):

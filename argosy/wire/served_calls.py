@@ -181,7 +181,10 @@ class _CountingIterator:
 
 
 def _code(error: BaseException, call: Call, duration_s: float) -> Code:
-    """Return the status code that the client gets for this exception, or would get if it were still there."""
+    """Return the gRPC status code under which to count a call whose handler raised `error`.
+
+    A cancelled handler counts as DEADLINE_EXCEEDED if the call ran past its deadline, and as CANCELLED otherwise.
+    """
     if isinstance(error, RpcError):
         return error.code
     if isinstance(error, asyncio.CancelledError | GeneratorExit):

@@ -26,7 +26,10 @@ _MERGE_KEY: Final = object()
 
 
 class Position(NamedTuple):
-    """The line of a value (in a mapping, of its key) and the positions of its items."""
+    """The line number of a value in a YAML document, with the positions of the values nested in it.
+
+    For a value in a mapping, `line` is the line of its key.
+    """
 
     line: int
     items: dict[str | int, Position] | None = None

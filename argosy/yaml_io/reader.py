@@ -48,7 +48,10 @@ def load(source: bytes | str, *, as_written: bool = False) -> Any:
 
 
 def load_first(source: bytes | str) -> ParsedDocument:
-    """Return the first document with sorted keys and ignore the rest, as the API server does. Raises YamlError."""
+    """Parse the first YAML document in `source` and sort its mapping keys. Raises YamlError if it is invalid.
+
+    Any further documents are ignored, as upstream's API server ignores them.
+    """
     return next(parse_documents(source, sort_keys=True), ParsedDocument(None, [], Position(1)))
 
 

@@ -48,7 +48,11 @@ def _scalar(value: Any) -> str:
 
 
 def _block(value: Any, prefix: str, indent: str, lines: list[str], sort_keys: bool) -> None:
-    """Append the lines of `value`. The first starts with `prefix`, if given, and the others with `indent`."""
+    """Format `value` as block-style YAML and append the result to `lines`.
+
+    The first line starts with `prefix`, such as a list item's dash, if that is not empty. All other lines start with
+    `indent`.
+    """
     if isinstance(value, dict) and value:
         for key in sorted(value) if sort_keys else value:
             item = value[key]

@@ -1,4 +1,7 @@
-"""Protobuf messages of scheduling/v1, in the notation of `api_types.messages`. Numbers never change."""
+"""The fields of the Kubernetes protobuf messages in scheduling/v1, as a text table.
+
+`api_types.messages` explains and parses the table. Field numbers are part of the wire format and must never change.
+"""
 
 MESSAGES = """\
 PriorityClass

@@ -80,7 +80,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Reject any change to the spec."""
+    """Reject any change to a CertificateSigningRequest's spec."""
     errors: list[FieldError] = []
     if new.get("spec") != old.get("spec"):
         errors.append(forbidden_field("spec", "updates to spec are not allowed"))
@@ -171,7 +171,7 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
-    """Preserve existing Approved and Denied conditions, discarding any edits to them."""
+    """Discard any edits that a status update makes to a CSR's existing Approved and Denied conditions."""
     held = {item.get("type"): item for item in columns.get_list(old, "status", "conditions")}
     for index, item in enumerate(columns.get_list(new, "status", "conditions")):
         if item.get("type") in ("Approved", "Denied") and item.get("type") in held:

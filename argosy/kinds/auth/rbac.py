@@ -64,7 +64,7 @@ def validate_cluster_role(obj: JsonObject) -> list[FieldError]:
 
 
 def default_role(obj: JsonObject) -> None:
-    """Set missing `rules` to null, which is how Go serializes them."""
+    """Set the `rules` of a Role or ClusterRole to null if they are missing, to match upstream's JSON output."""
     obj["rules"] = obj.get("rules")
 
 

@@ -142,7 +142,10 @@ def _validate_reference(path: str, reference: JsonObject) -> list[FieldError]:
 
 
 def _validate_metric(path: str, metric: JsonObject) -> list[FieldError]:
-    """Validate that a metric sets exactly the source that its type names. Of several, only the first is validated."""
+    """Validate that an HPA metric sets only the source field that its `type` names, such as `pods` for the type Pods.
+
+    If several source fields are set, the contents of only the first one are validated.
+    """
     kind = metric.get("type") or ""
     errors: list[FieldError] = []
     if not kind:
@@ -208,7 +211,11 @@ def _validate_target(path: str, target: JsonObject) -> list[FieldError]:
 
 
 def _check_value(path: str, kind: str, target: JsonObject) -> list[FieldError]:
-    """Validate that the target sets whichever of value, averageValue and averageUtilization its source type needs."""
+    """Validate that an HPA metric's target sets the value field that the metric type `kind` needs.
+
+    For example, a Pods metric needs averageValue, and a Resource metric needs either averageValue or
+    averageUtilization.
+    """
     value, average = target.get("value") is not None, target.get("averageValue") is not None
     percent = target.get("averageUtilization") is not None
     if kind in ("Resource", "ContainerResource"):

@@ -1,4 +1,6 @@
-"""The ApiFault kind, which makes API servers fail, delay or withhold what selected clients request."""
+"""The ApiFault kind, which injects faults for testing: API servers fail, delay or withhold responses to selected
+clients.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,8 @@ from argosy.objects.types import JsonObject
 def default(obj: JsonObject) -> None:
     """Apply an ApiFault's defaults in place.
 
-    A fault with an `nth` trigger or the cutOff effect fires once. A 429 response asks for a retry after one second.
+    `trigger.count` defaults to 1 if the fault has an `nth` trigger or the cutOff effect, so that it is injected only
+    once. If the injected status code is 429, `retryAfterSeconds` defaults to 1.
     """
     spec = obj.get("spec") or {}
     trigger, (effect, options) = spec.get("trigger") or {}, effect_of(spec)

@@ -46,7 +46,10 @@ def verbs_of(effect: str, options: JsonObject) -> tuple[str, ...]:
 
 
 def counts_events(spec: JsonObject) -> bool:
-    """Return whether a fault's trigger counts watch events, instead of watches or other requests."""
+    """Return whether an ApiFault's trigger counts individual watch events instead of requests.
+
+    This is the case if the fault's effect applies to watches and its `match` selects event types or object names.
+    """
     match = spec.get("match") or {}
     return effect_of(spec)[0] in WATCH_EFFECTS and bool(match.get("events") or match.get("names"))
 

@@ -32,7 +32,10 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """Set a new PodFault's phase to Pending, and add a finalizer unless its effect happens only once."""
+    """Set a new PodFault's phase to Pending, and add a finalizer if its effect is a lasting one.
+
+    A one-time effect, such as killing a pod, gets no finalizer.
+    """
     obj["status"] = {"phase": pod_faults.PENDING}
     if pod_faults.effect_name(obj) not in pod_faults.ONE_SHOT and pod_faults.FINALIZER not in meta.finalizers(obj):
         obj.setdefault("metadata", {})["finalizers"] = [*meta.finalizers(obj), pod_faults.FINALIZER]

@@ -22,7 +22,10 @@ def _normalize_pod_cidrs(spec: JsonObject) -> None:
 
 
 def prepare_create(node: JsonObject) -> None:
-    """Drop the dynamic kubelet configuration fields, which kubelets have ignored since Kubernetes 1.24."""
+    """Drop spec.configSource and status.config from a new Node.
+
+    They belong to dynamic kubelet configuration, which kubelets have ignored since Kubernetes 1.24.
+    """
     for part, field in (("spec", "configSource"), ("status", "config")):
         if isinstance(node.get(part), dict):
             node[part].pop(field, None)

@@ -38,7 +38,10 @@ def default(obj: JsonObject) -> None:
 
 
 def _normalise_sources(spec: JsonObject) -> None:
-    """Copy dataSource to dataSourceRef or back if only one is set (upstream: pkg/api/persistentvolumeclaim)."""
+    """Fill in a PVC's dataSourceRef from its dataSource, or the reverse, if only one of them is set.
+
+    A dataSourceRef with a namespace is not copied. Upstream: pkg/api/persistentvolumeclaim.
+    """
     old, new = spec.get("dataSource"), spec.get("dataSourceRef")
     if isinstance(old, dict) and new is None:
         spec["dataSourceRef"] = dict(old)
@@ -85,9 +88,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def _can_set_class(new: JsonObject, old: JsonObject) -> bool:
-    """Return whether the update validly sets storageClassName for the first time.
+    """Return whether a PVC update validly sets a storageClassName that was unset.
 
-    This allows a retroactive default class. If the PVC had the beta class annotation, the name must match it.
+    This is allowed so that a default StorageClass can be assigned to an existing PVC. If the old PVC has the beta
+    storage class annotation, the new name must match the annotation.
     """
     given, before = meta.spec(new).get("storageClassName"), meta.spec(old).get("storageClassName")
     annotated = meta.annotations(old).get(storage.BETA_CLASS_ANNOTATION)
@@ -122,7 +126,11 @@ def _comparable(new: JsonObject, old: JsonObject) -> tuple[JsonObject, JsonObjec
 
 
 def _without_empty(spec: JsonObject) -> JsonObject:
-    """Return the spec without empty values, except for an empty selector or class name, which differs from unset."""
+    """Return a copy of a PVC's spec without its empty fields.
+
+    An empty selector, storageClassName or volumeAttributesClassName is kept, because empty does not mean unset for
+    these fields.
+    """
     return {
         key: value
         for key, value in spec.items()

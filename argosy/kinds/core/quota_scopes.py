@@ -105,7 +105,9 @@ def _validate_pairs(scopes: list[str], path: str, shown: list[str] | None) -> li
 
 
 def _count_untrackable(spec: JsonObject, scope: str) -> int:
-    """Return how many of the quota's standard resources cannot be tracked in `scope`."""
+    """Return how many standard resources in a ResourceQuota's `spec.hard` are not allowed with the quota scope
+    `scope`.
+    """
     counted = RESOURCES_BY_SCOPE.get(scope)
     if counted is None:
         return 0

@@ -96,7 +96,10 @@ def _drop_fields_of_type(new: JsonObject, old: JsonObject) -> None:
 
 
 def _keep_addresses(new: JsonObject, old: JsonObject) -> None:
-    """Keep omitted cluster IP fields, and sync clusterIPs with clusterIP (upstream: normalizeClusterIPs)."""
+    """Copy the cluster IP and IP family fields that a Service update omits from the old spec to the new one.
+
+    If only clusterIP changed, clusterIPs is set to match it. Upstream: normalizeClusterIPs.
+    """
     for field in ("clusterIP", "ipFamilies", "ipFamilyPolicy"):
         if not new.get(field) and old.get(field):
             new[field] = old[field]

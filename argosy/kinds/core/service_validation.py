@@ -239,7 +239,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Validate a Service update. Cluster IPs and IP families are immutable, except to add or remove a secondary."""
+    """Reject changes to a Service's primary cluster IP, primary IP family, loadBalancerClass or healthCheckNodePort.
+
+    A dual-stack Service's second cluster IP and IP family can be added or removed.
+    """
     after, before = new.get("spec") or {}, old.get("spec") or {}
     errors: list[FieldError] = []
     if after.get("type") != "ExternalName" and _validate_cluster_ips(after):

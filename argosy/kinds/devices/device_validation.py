@@ -50,7 +50,10 @@ _VERSION: Final = re.compile(
 
 
 def drop_unreleased_fields(device: JsonObject) -> None:
-    """Remove the fields of unreleased Kubernetes features from a ResourceSlice device, in place."""
+    """Remove the resource mappings and the list-valued attributes from a ResourceSlice device, in place.
+
+    These fields belong to Kubernetes features that are not released yet.
+    """
     device.pop(RESOURCE_MAPPINGS_FIELD, None)
     for attribute in (device.get("attributes") or {}).values():
         for key in LIST_ATTRIBUTE_FIELDS:
@@ -121,7 +124,11 @@ def _validate_consumption(item: JsonObject, path: str) -> list[FieldError]:
 
 
 def validate_counters(item: JsonObject, name: str, path: str) -> list[FieldError]:
-    """Validate a counter set, or a device's consumption from one. `name` is the field that holds the set's name."""
+    """Validate a counter set that a ResourceSlice's devices share, or the amounts that one device consumes from such
+    a set.
+
+    `name` is the field of `item` that holds the counter set's name.
+    """
     given, counters = item.get(name), item.get("counters")
     errors = validate_dns_label(given, f"{path}.{name}") if given else [required(f"{path}.{name}")]
     if not counters:

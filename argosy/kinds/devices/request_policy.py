@@ -34,7 +34,10 @@ def validate_request_policy(capacity: JsonObject, path: str) -> list[FieldError]
 
 
 def _amount(text: object) -> Quantity:
-    """Parse a quantity that decoding has already validated. A missing quantity is 0."""
+    """Parse a quantity in a device's requestPolicy, or return 0 if it is missing.
+
+    The quantity's syntax was already validated when the request was decoded.
+    """
     return quantity.parse(text or 0)
 
 

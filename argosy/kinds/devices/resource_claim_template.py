@@ -24,7 +24,9 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Reject any change to the spec, and also report the new spec's other errors."""
+    """Reject any change to a ResourceClaimTemplate's spec. If the changed spec is also invalid, report those errors
+    too.
+    """
     if meta.spec(new) == meta.spec(old):
         return []
     return [*validate_create(new), invalid_value("spec", meta.spec(new), "field is immutable")]

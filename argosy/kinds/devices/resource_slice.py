@@ -23,14 +23,19 @@ ONE_NODE_SELECTION_MESSAGE: Final = (
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """Drop the fields of unreleased Kubernetes features from each device of a new ResourceSlice."""
+    """Drop the resource mappings and list-valued attributes from each device of a new ResourceSlice.
+
+    These fields belong to Kubernetes features that are not released yet.
+    """
     for device in meta.spec(obj).get("devices") or ():
         device_validation.drop_unreleased_fields(device)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Drop the fields of unreleased Kubernetes features from a ResourceSlice's devices if the update changes the
+    """Drop the resource mappings and list-valued attributes from a ResourceSlice's devices if the update changes the
     devices.
+
+    These fields belong to Kubernetes features that are not released yet.
     """
     if meta.spec(new).get("devices") != meta.spec(old).get("devices"):
         prepare_create(new)

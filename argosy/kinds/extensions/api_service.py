@@ -36,7 +36,9 @@ def default(obj: JsonObject) -> None:
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """Reset the status, and mark a local APIService as Available immediately."""
+    """Reset a new APIService's status. If it names no Service, the API server serves it itself, so mark it
+    Available.
+    """
     reset_status(obj)
     if meta.spec(obj).get("service") is None:
         obj["status"] = {

@@ -157,7 +157,10 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 
 def has_placeholder_ca_bundle(obj: JsonObject) -> bool:
-    """Return whether the conversion webhook's caBundle is still a placeholder, so that conversion cannot work yet."""
+    """Return whether a CRD's conversion webhook has a caBundle that is set but contains no certificate.
+
+    Conversion cannot work until such a placeholder is replaced.
+    """
     config = columns.get_path(obj, *CLIENT_CONFIG_PATH)
     return isinstance(config, dict) and webhook_client_config.has_placeholder_ca(config)
 

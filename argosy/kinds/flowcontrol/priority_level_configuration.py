@@ -130,7 +130,10 @@ def _validate_queuing(queuing: JsonObject, path: str) -> list[FieldError]:
 
 
 def _entropy_bits(queues: int, hand: int) -> int:
-    """Return the hash bits needed to pick `hand` distinct queues (k8s.io/apiserver `pkg/util/shufflesharding`)."""
+    """Return how many bits of a hash shuffle sharding needs to pick `hand` distinct queues out of `queues`.
+
+    Upstream: k8s.io/apiserver `pkg/util/shufflesharding`.
+    """
     if hand > MAX_HASH_BITS:
         return MAX_HASH_BITS + 1 if queues > 1 else 0
     return math.ceil(sum(math.log2(queues - dealt) for dealt in range(hand)))

@@ -107,7 +107,9 @@ def _default_downward(items: object) -> None:
 
 
 def default_volume_source(holder: JsonObject) -> None:
-    """Apply the volume source defaults shared by pod volumes and PersistentVolumes."""
+    """Apply the defaults of the volume source, such as hostPath, in place. `holder` is a pod volume or a
+    PersistentVolume's spec.
+    """
     if isinstance(holder.get("hostPath"), dict):
         holder["hostPath"].setdefault("type", "")
     for name, defaults in VOLUME_SOURCE_DEFAULTS.items():
@@ -174,7 +176,11 @@ def default_pod_spec(spec: JsonObject) -> None:
 
 
 def default_template(holder: JsonObject) -> None:
-    """Default the PodTemplateSpec in `holder["template"]`. Create it if missing, as it is not a pointer in Go."""
+    """Apply the pod template defaults to `holder["template"]` in place. `holder` is, for example, a Deployment's
+    spec.
+
+    A missing template is created, because upstream's Go type always has one.
+    """
     template = holder.get("template")
     if not isinstance(template, dict):
         template = holder["template"] = {}

@@ -85,7 +85,10 @@ def _check_removed(container: JsonObject, before: JsonObject, path: str) -> list
 
 
 def _immutable_part(container: JsonObject) -> JsonObject:
-    """Return the container fields that a resize cannot change, dropping empty values to treat them as unset."""
+    """Return the fields of a container that an in-place resize cannot change, for comparing its old and new versions.
+
+    Empty values are dropped, so that they compare equal to unset ones.
+    """
     resources = dict(container.get("resources") or {})
     for side in REQUIREMENT_FIELDS:
         resources[side] = {
@@ -115,9 +118,10 @@ def _has_pod_level_resources(spec: JsonObject) -> bool:
 
 
 def _node_supports_resize(pod: JsonObject) -> bool:
-    """Return whether the pod's node supports resizing, which shows as resources in a running container's status.
+    """Return whether the pod's node supports in-place resize.
 
-    If no container is running, assume that it does.
+    A kubelet that supports it reports `resources` in the status of running containers. If no container is running,
+    return True.
     """
     for status in (pod.get("status") or {}).get("containerStatuses") or ():
         if "running" in (status.get("state") or {}):

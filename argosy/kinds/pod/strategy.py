@@ -60,8 +60,10 @@ def prepare_create(pod: JsonObject) -> None:
 
 
 def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
-    """Merge the pod's values for `matchLabelKeys` and `mismatchLabelKeys` into the selectors, which schedulers read.
+    """Expand the `matchLabelKeys` and `mismatchLabelKeys` of a pod's affinity terms and topology spread constraints,
+    in place.
 
+    Each key becomes an In or NotIn requirement in the labelSelector, with the pod's own value from `labels`.
     Requirements that are already present, as in a copy of an existing pod, are not added again.
     """
     terms = list(spec.get("topologySpreadConstraints") or ())

@@ -66,9 +66,10 @@ def _node_terms(spec: JsonObject) -> list[JsonObject]:
 
 
 def _check_narrowing(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Validate that a gated pod's node selector and required node affinity only get stricter (KEP-3838).
+    """Validate that an update to a pod with scheduling gates only tightens its node selector and required node
+    affinity.
 
-    Its preferred node affinity can change freely.
+    The pod's preferred node affinity can change freely. See KEP-3838.
     """
     errors: list[FieldError] = []
     selector = new.get("nodeSelector") or {}

@@ -415,7 +415,11 @@ def validate(pod: JsonObject) -> list[FieldError]:
 
 
 def validate_create(pod: JsonObject) -> list[FieldError]:
-    """Apply the validation that runs only when a pod is created."""
+    """Validate the rules that apply only to a new pod.
+
+    It may have no ephemeral containers, and no nodeName together with scheduling gates. Its seccomp and AppArmor
+    annotations must agree with the corresponding fields.
+    """
     spec = pod.get("spec") or {}
     errors: list[FieldError] = []
     if spec.get("ephemeralContainers"):

@@ -66,7 +66,12 @@ def validate_relative_path(text: str, path: str) -> list[FieldError]:
 
 
 def validate_file_path(text: str, path: str) -> list[FieldError]:
-    """Validate a relative file path. It must not start with `..`, a prefix that the volume writer reserves."""
+    """Validate that `text` is a relative path for a file in a volume, such as a ConfigMap volume. `path` is the field
+    path for errors.
+
+    The file's path must not start with `..`, because the kubelet reserves such names for its own entries in the
+    volume.
+    """
     errors = validate_relative_path(text, path)
     if text.startswith("..") and not text.startswith("../"):
         errors.append(invalid_value(path, text, "must not start with '..'"))

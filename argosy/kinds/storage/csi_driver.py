@@ -91,14 +91,15 @@ PREVENT_SCHEDULING_FIELD: Final = "preventPodSchedulingIfMissing"
 
 
 def prepare_create(obj: JsonObject) -> None:
-    """Drop the field that prevents pod scheduling while the driver is missing from a new CSIDriver's spec."""
+    """Drop one field from a new CSIDriver's spec: the option to keep pods off nodes that lack the driver."""
     meta.spec(obj).pop(PREVENT_SCHEDULING_FIELD, None)
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Prepare a CSIDriver update in place, incrementing its generation if the spec changed.
+    """Prepare a CSIDriver update in place, and increment its generation if the spec changed.
 
-    The field that prevents pod scheduling while the driver is missing is dropped, unless it was already stored.
+    The spec has an option to keep pods off nodes that lack the driver. That option is dropped unless the stored
+    CSIDriver already sets it.
     """
     if meta.spec(old).get(PREVENT_SCHEDULING_FIELD) is None:
         meta.spec(new).pop(PREVENT_SCHEDULING_FIELD, None)

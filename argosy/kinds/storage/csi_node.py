@@ -15,7 +15,7 @@ MAX_NODE_ID_CHARS: Final = 256
 
 
 def default(obj: JsonObject) -> None:
-    """Set missing topologyKeys to null, which is how Go serializes them."""
+    """Set topologyKeys to null in each driver entry of a CSINode that lacks it, to match upstream's JSON output."""
     for driver in meta.spec(obj).get("drivers") or ():
         driver.setdefault("topologyKeys", None)
 

@@ -57,7 +57,7 @@ class AcceptRules:
     """False if another CNI plugin is used, whose pods are not attached to Argosy's bridge."""
 
     def desired_rules(self, version: int) -> dict[str, list[str]]:
-        """Return the rules for one IP version, by the built-in chain that leads to them."""
+        """Return the iptables ACCEPT rules needed for IP version 4 or 6, keyed by built-in chain, such as FORWARD."""
         found: dict[str, list[str]] = {}
         for cidr in self.pod_cidrs:
             if (":" in cidr) == (version == 6):

@@ -39,7 +39,10 @@ class FilterTable:
 
 
 def legacy_table_names(version: int) -> list[str]:
-    """Return the iptables-legacy tables in use. Asking iptables-legacy itself would create them."""
+    """Return the names of the iptables-legacy tables that the kernel has for IP version 4 or 6.
+
+    The names are read from /proc, because running iptables-legacy to list a table would create that table.
+    """
     try:
         return Path(_LEGACY_NAMES[version]).read_text(encoding="ascii").split()
     except OSError:
@@ -66,13 +69,20 @@ def read_filter_tables(versions: Collection[int] = (4, 6)) -> list[FilterTable]:
 
 
 def may_be_host_firewall(family: str, table: str) -> bool:
-    """Return whether an nftables table can be part of the host's firewall."""
+    """Return whether an nftables table may belong to the host's firewall, judging by its address family and name.
+
+    Tables of non-IP families, iptables' `nat` tables and the tables in `_SKIPPED_TABLES` are ruled out.
+    """
     is_nat = family != "inet" and table == "nat"
     return family in ("ip", "ip6", "inet") and not is_nat and table not in _SKIPPED_TABLES
 
 
 def read_nftables_tables(already_read: Sequence[FilterTable]) -> Iterator[FirewallTable]:
-    """Yield the host's nftables tables, without the chains that iptables-nft has already shown."""
+    """Yield a FirewallTable model of each nftables table that may belong to the host's firewall.
+
+    iptables-nft keeps its rules in nftables too. So the built-in chains of the iptables tables in `already_read` are
+    skipped, to avoid checking them twice.
+    """
     shown = {"ip" if item.version == 4 else "ip6": item.policies for item in already_read if not item.is_legacy}
     try:
         names = [line.split()[1:3] for line in run_command(["nft", "list", "tables"]).splitlines()]

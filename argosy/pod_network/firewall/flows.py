@@ -58,7 +58,9 @@ class BlockedFlow:
 
 
 def pod_flows(link: NetworkAttachment) -> list[TrafficFlow]:
-    """Return the forwarded traffic without which a node's pods have no network."""
+    """Return the kinds of traffic that a node's firewall must forward: between its pods, from its pods, and to its
+    pods.
+    """
     pods, bridge, outside = [rules.address_interval(link.pod_cidr)], [POD_BRIDGE], [link.device, VXLAN_DEVICE]
     packets = {
         "traffic between pods": _packet(link, saddr=pods, daddr=pods, iifname=bridge, oifname=bridge),
@@ -88,7 +90,12 @@ def machines_to_pods_flow(link: NetworkAttachment) -> TrafficFlow:
 def flow_to_port(
     link: NetworkAttachment, protocol: str, port: int, purpose: str, *, from_pods: bool = False
 ) -> TrafficFlow:
-    """Return the connections to a port of this machine, from other machines or from its own pods."""
+    """Describe the connections to one port of this machine as a TrafficFlow, to check whether the firewall blocks
+    them.
+
+    They come from other machines, or from this machine's pods if `from_pods` is set. `purpose` says in messages what
+    the port is for.
+    """
     packet = _packet(
         link,
         saddr=[rules.address_interval(link.pod_cidr)] if from_pods else _possible_peer_addresses(link),
@@ -123,7 +130,10 @@ def find_blocked_flows(flows: Iterable[TrafficFlow], tables: Sequence[FirewallTa
 
 
 def _possible_peer_addresses(link: NetworkAttachment) -> Sequence[FieldValue]:
-    """Return every address that another machine may have: a port that is open to some of them is not closed."""
+    """Return the IP ranges in which another machine's address could lie, as the peer addresses for a firewall check.
+
+    The ranges are deliberately wide, so that a port that is open to only some machines is not reported as blocked.
+    """
     return rules.addresses_outside(link.version, (link.pod_cidr, link.address, *_NEVER_A_PEER[link.version]))
 
 

@@ -126,7 +126,9 @@ class FirewallGuard:
 
 
 def restore_failure_message(what: str, error: Exception) -> str:
-    """Describe rules that the kernel did not accept, and what to do about it."""
+    """Return a message for the user that the firewall rules named by `what` could not be written, with the reason and
+    advice.
+    """
     reason = next(iter(str(error).splitlines()), "")
     return (
         f"{what} cannot be written ({reason}); fix that error on the node, and the rules will be restored "

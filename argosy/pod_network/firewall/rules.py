@@ -90,7 +90,10 @@ class FirewallTable:
     chains: Mapping[str, Sequence[Rule]]
 
     def dropping_chain(self, hook: BaseChain, packet: PacketFields) -> str:
-        """Return the chain that drops the packet, or an empty string if the packet may be accepted."""
+        """Return the name of the chain that drops a packet that enters this table at the base chain `hook`.
+
+        Return an empty string if the packet may be accepted.
+        """
         verdict, chain = _ChainEvaluator(self.chains, packet).best_verdict(hook.chain)
         if verdict == RETURN and hook.policy == DROP:
             return hook.chain
@@ -131,7 +134,9 @@ class _ChainEvaluator:
 
 
 def address_interval(text: str) -> Interval:
-    """Return the interval of an address or a CIDR. Raises ValueError for anything else."""
+    """Return the first and last address of a CIDR or a single IP address, as integers. Raises ValueError for other
+    text.
+    """
     network = ipaddress.ip_network(text, strict=False)
     return int(network.network_address), int(network.broadcast_address)
 

@@ -37,7 +37,10 @@ class Http2Channel(ConnectionOwner):
     """An `argosy.wire.rpc.Channel` on Argosy's own HTTP/2 stack."""
 
     def __init__(self, address: str, tls: Tls | None) -> None:
-        """`address` is `host:port` or `unix:PATH`. Raises ssl.SSLError if the TLS credentials are unusable."""
+        """Create a channel to `address`, which is `host:port` or `unix:PATH`, without connecting yet.
+
+        Raises ssl.SSLError if the TLS credentials are unusable.
+        """
         super().__init__()
         self._address = address
         self._context = client_tls_context(tls) if tls is not None else None
@@ -135,7 +138,10 @@ class Http2Channel(ConnectionOwner):
         return found
 
     async def _get_connection_within(self, timeout_s: float | None) -> ClientConnection:
-        """Return `_get_connection()` within the timeout. Raises RpcError if that fails or takes too long."""
+        """Return a connection that has room for another gRPC call, connecting first if necessary.
+
+        Raises RpcError if that fails or takes longer than `timeout_s`.
+        """
         try:
             async with asyncio.timeout(timeout_s):
                 return await self._get_connection()
@@ -202,10 +208,10 @@ class Http2Channel(ConnectionOwner):
 
 
 def _keep_alive(transport: asyncio.BaseTransport) -> None:
-    """Enable TCP keepalive, so that a watch notices when its server's address moves to another machine.
+    """Enable TCP keepalive, so that a client notices when its server's IP address moves to another machine.
 
-    A watch sends nothing, so it is the keepalive probe that draws a reset from the new machine. HTTP/2 pings detect a
-    silent server long before the probes run out.
+    A client that only watches sends no data. Its keepalive probes reach the new machine, which answers with a TCP
+    reset. A server that is merely silent is detected by HTTP/2 pings, long before TCP gives up.
     """
     sock = transport.get_extra_info("socket")
     if sock is not None:

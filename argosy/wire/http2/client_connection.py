@@ -285,7 +285,10 @@ class ClientConnection(Connection):
         return call
 
     def flush_if_batch_full(self) -> None:
-        """Flush once enough calls are buffered, so that the server can work while this client writes more."""
+        """Write the buffered requests to the socket if there are at least `MAX_CALLS_PER_WRITE`.
+
+        The server can then work on them while this client prepares more.
+        """
         if len(self._out) >= MAX_CALLS_PER_WRITE:
             self._flush()
 
@@ -314,8 +317,9 @@ class ClientConnection(Connection):
 
     @property
     def ping_after_idle_s(self) -> float:
-        """How long the server may be silent before it is pinged. This is longer if the ping policy asks for rare
-        pings.
+        """The seconds for which the server may be silent before this client sends an HTTP/2 ping.
+
+        The interval is longer for a server that allows only infrequent pings.
         """
         return RARE_PING_INTERVAL_S if self._pings.are_rare else super().ping_after_idle_s
 

@@ -366,7 +366,11 @@ class Connection(asyncio.Protocol):
         self._open(stream_id, head, bool(flags & frames.END_STREAM))
 
     def _reject_large_headers(self, stream_id: int) -> NoReturn:
-        """Reject oversized headers with 431 and fail the connection, because the HPACK table is out of sync."""
+        """Answer a request whose headers are too large with status 431, and raise Http2Error to end the connection.
+
+        The connection cannot continue, because the partly decoded headers leave its HPACK table out of sync with the
+        client's.
+        """
         if stream_id % 2 and stream_id > self._last_stream_id:
             self._last_stream_id = stream_id
             response = encode_error_response(431, "Request Header Fields Too Large")

@@ -34,11 +34,18 @@ class ConnectionOwner(ABC):
 
     @abstractmethod
     def parse_headers(self, fields: HeaderFields) -> Any:
-        """Parse header fields for `accept_stream`, or raise Http2Error. The result is cached for identical blocks."""
+        """Parse a new HTTP/2 stream's header fields into the value that is passed to `accept_stream` as `headers`.
+
+        Raises Http2Error if they are invalid. The result is cached and reused for identical header blocks.
+        """
 
     @abstractmethod
     def accept_stream(self, connection: Connection, stream_id: int, headers: Any) -> Http2Stream | bytes:
-        """Return the handler object for a new stream, or an encoded header block that is the complete response."""
+        """Return the Http2Stream that will serve a stream that the peer has just opened.
+
+        To answer at once without a body, for example with an error, return the HPACK-encoded response headers
+        instead.
+        """
 
     def start_liveness_checks(self) -> None:
         """Check the connections for silent peers, now and periodically until `shut_down`."""
@@ -48,7 +55,10 @@ class ConnectionOwner(ABC):
             connection.check_alive()
 
     async def shut_down(self, grace_s: float) -> None:
-        """Refuse new streams, let running ones end for `grace_s`, then cancel them."""
+        """Shut down all HTTP/2 connections gracefully.
+
+        New streams are refused. Running streams get `grace_s` seconds to finish and are then cancelled.
+        """
         self.stopping = True
         if self._checking is not None:
             self._checking.cancel()

@@ -80,7 +80,9 @@ class Http2Stream(ABC):
 
     @abstractmethod
     def replenish_window(self) -> None:
-        """Extend the receive window, unless much received data is still unread."""
+        """Extend this stream's HTTP/2 flow control window so that the peer can send more, unless much received data
+        is still unread.
+        """
 
     @abstractmethod
     def abandon(self) -> None:
@@ -94,9 +96,10 @@ class Http2Stream(ABC):
         """Enforce the stream's timeouts. This is called every few seconds."""
 
     def is_response_stalled(self, now_s: float) -> bool:
-        """Return whether pending response data has gone unread for `UNREAD_TIMEOUT_S`. `check_timeouts` calls this.
+        """Return whether the client has read none of this stream's pending response for `UNREAD_TIMEOUT_S`.
 
-        If only the connection is full, progress on any of its streams counts.
+        A stream that is only waiting its turn on a congested connection is not stalled, as long as the client reads
+        other streams. `check_timeouts` calls this.
         """
         connection = self._connection
         waits = bool(self._pending) or (self._room is not None and not self._room.done())

@@ -79,7 +79,9 @@ class HpackDecoder(hpack.Decoder):
     """Grows whenever the dynamic table may have changed, and with it the meaning of a header block."""
 
     def decode_fields(self, data: bytes) -> list[HeaderField]:
-        """Decode a header block as `decode` does, but to bytes. Raises hpack.HPACKError if it is invalid."""
+        """Decode an HPACK header block into header fields whose names and values are bytes. Raises hpack.HPACKError
+        if it is invalid.
+        """
         try:
             return self._fields(data)
         except IndexError:
@@ -171,7 +173,10 @@ class CachingHeaderDecoder(Generic[H]):
         self._cache: dict[bytes, H] = {}
 
     def decode(self, block: bytes) -> H:
-        """Decode and parse a header block. Raises HeadersTooLarge or Http2Error; either leaves the table unusable."""
+        """Decode an HPACK header block and return its parsed form, from the cache if possible.
+
+        Raises HeadersTooLarge or Http2Error. After either error, the connection's HPACK table is unusable.
+        """
         head = self._cache.get(block)
         if head is not None:
             return head
@@ -282,7 +287,10 @@ def parse_response_headers(fields: HeaderFields) -> ResponseHeaders:
 def encode_request_headers(
     method: str, authority: str, *, secure: bool, timeout_s: float | None, metadata: Mapping[str, str | bytes]
 ) -> bytes:
-    """Encode a call's headers. They leave the dynamic table alone, so servers can cache them by their bytes."""
+    """Encode the request headers of a gRPC call as an HPACK block.
+
+    The block adds nothing to HPACK's dynamic table, so a server can cache the decoded headers by the block's bytes.
+    """
     parts = [
         _POST + (_HTTPS if secure else _HTTP),
         encode_literal(b":path", method.encode("latin-1")),

@@ -41,7 +41,11 @@ def accept_call(
     headers: RequestHeaders,
     limit_bytes: int = MAX_MESSAGE_BYTES,
 ) -> ServerStream | bytes:
-    """Return the stream that serves a call, or its complete error response. `limit_bytes` limits a message."""
+    """Return a ServerStream that serves a new gRPC call with the matching handler from `methods`.
+
+    If the headers are invalid or the method is unknown, return the encoded error response instead. `limit_bytes` is
+    the maximum size of a request message.
+    """
     unary = methods.unary.get(headers.path)
     handler = methods.stream.get(headers.path) if unary is None else None
     if headers.error_response:

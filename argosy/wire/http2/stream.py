@@ -194,7 +194,9 @@ class ServerStream(Http2Stream):
             self._connection.write(frames.encode_window_update(self.id, size))
 
     def _fits_receive_window(self) -> bool:
-        """Return whether the rest of the first message fits in the current receive window."""
+        """Return whether the client can finish sending its first request message within the current flow control
+        window.
+        """
         if self._answered or len(self._buffer) < _PREFIX_BYTES:
             return True
         (size,) = frames.unpack_u32(self._buffer, 1)

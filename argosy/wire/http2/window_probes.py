@@ -41,7 +41,7 @@ class BdpPingDelayer:
         return True
 
     def mark_window_exhausted(self) -> None:
-        """Record that a window is exhausted, and acknowledge any held ping now."""
+        """Record that an HTTP/2 flow control window has run out, and send any delayed ping acknowledgment now."""
         self._is_narrow = True
         if self._held is not None:
             self._held.cancel()
