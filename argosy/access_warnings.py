@@ -64,7 +64,10 @@ class AccessWarnings:
             log.info("the problem is resolved", problem=problem[0], resource=resource)
 
     def _diagnose(self, error: ApiError, resource: str, verb: str) -> tuple[Problem, str, str] | None:
-        """Return the problem behind an error, the resource that it concerns, and the remedy."""
+        """Classify an API error as an access problem, such as an unreachable server or a missing permission.
+
+        Return (the problem, the affected resource, advice for the user), or None if the error is not about access.
+        """
         if error.code in (503, 504) and not self._client.is_reachable and not self._client.is_closed():
             remedy = f"check that the cluster at {self._client.server} is running and that the kubeconfig is right"
             return (UNREACHABLE,), resource, remedy
@@ -97,7 +100,10 @@ _by_client: weakref.WeakKeyDictionary[Client, AccessWarnings] = weakref.WeakKeyD
 
 
 def warnings_of(client: object) -> AccessWarnings | None:
-    """Return the warnings of a client, or None if it belongs to one of Argosy's own components."""
+    """Return the `AccessWarnings` that logs a client's API access problems, creating it on first use.
+
+    Return None if the client does not report warnings, as is the case for Argosy's own components.
+    """
     if not isinstance(client, Client) or not client.reports_warnings:
         return None
     if client not in _by_client:

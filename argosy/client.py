@@ -347,7 +347,10 @@ class Client(BuiltinResources[Resource]):
             server_warnings.warn(messages)
 
     async def pause(self, seconds: float) -> None:
-        """Sleep before a retry. If no API server was reachable, wake as soon as one responds to another request."""
+        """Sleep for `seconds` before retrying a request.
+
+        If no API server is currently reachable, the sleep ends early as soon as any other request gets a response.
+        """
         if self._server_reachable.is_set():
             await asyncio.sleep(seconds)
             return

@@ -101,7 +101,10 @@ class Context(Generic[C]):
         self.recorders: list[EventRecorder] = []
 
     def recorder(self, component: str) -> EventRecorder:
-        """Return a new EventRecorder for a component. `run_controllers` runs those that exist when it starts."""
+        """Return a new EventRecorder that writes Kubernetes Events in the name of `component`.
+
+        Call this before the controllers start, because `run_controllers` only runs the recorders that exist by then.
+        """
         recorder = EventRecorder(self.client, self.host, component)
         self.recorders.append(recorder)
         return recorder
@@ -206,9 +209,10 @@ class Controller(Generic[C]):
             self._written.setdefault(key, {})[resource] = int(version)
 
     def is_behind(self, key: str) -> bool:
-        """Return whether a cache has yet to see a write that `wrote` recorded for `key`.
+        """Return whether an informer's cache is still missing a write that was made while reconciling `key`.
 
-        resourceVersions are compared as numbers, which Kubernetes allows since 1.35 (KEP-5504).
+        Only writes that were reported to the `wrote` method count. resourceVersions are compared as numbers, which
+        Kubernetes allows since 1.35 (KEP-5504).
         """
         for resource, version in self._written.get(key, {}).items():
             cached_version = self.informer(resource).resource_version

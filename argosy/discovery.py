@@ -186,7 +186,12 @@ async def find(client: Handles, name: str) -> Resource:
 
 
 async def lookup(client: Handles, name: str) -> ApiResource:
-    """Find a resource by any of its names. The first group in discovery order wins. Raises ApiError 404 if none."""
+    """Look up a resource in API discovery by its kind or its plural, singular or short name, with an optional
+    `.GROUP`.
+
+    If several API groups have such a resource, return the one that discovery lists first. Raises ApiError 404 if none
+    has.
+    """
     short, group = _split_group(name)
     for each in (await discover(client)).resources:
         if each.is_called(short) and group in (None, each.group):

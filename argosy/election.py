@@ -59,10 +59,11 @@ class LeaderElector:
     def __init__(
         self, client: Client, host: Host, config: LeaseConfig, is_gone: Callable[[str], bool] | None = None
     ) -> None:
-        """Create a candidate.
+        """Create a candidate for the leader election that `config` describes.
 
-        If `is_gone` returns true for the leader's identity, the leader is replaced after only three missed renewals.
-        It may not have stopped yet, so use this only for work that tolerates two leaders for a moment.
+        `is_gone` takes the current leader's identity and says whether that process is believed to be dead. If so, the
+        leader is replaced after only three missed renewals. The old leader may still be running then, so pass
+        `is_gone` only for work that tolerates two leaders for a moment.
         """
         self._is_gone = is_gone
         self._leases = client.leases

@@ -208,7 +208,11 @@ class EventRecorder:
         self._send_now.set()
 
     def _name(self, involved: str) -> str:
-        """Name an Event after its object and the time, or with a UUID if that name would be invalid."""
+        """Return a name for a new Event: `involved`, the name of the object that it is about, followed by a
+        timestamp.
+
+        Return a UUID instead if the result would not be a valid DNS subdomain.
+        """
         name = f"{involved}.{self._last_ns:016x}"
         return name if not check_dns_subdomain(name) else self._host.rng.uuid()
 
@@ -283,7 +287,11 @@ class EventRecorder:
 
 
 def reference(obj: JsonObject, field_path: str = "") -> JsonObject:
-    """Return an ObjectReference to `obj`. A value without metadata is treated as a reference already."""
+    """Return an ObjectReference to `obj`, for use in an Event.
+
+    If `obj` has no `metadata`, it is taken to be an ObjectReference already and is copied. `field_path` points to a
+    part of the object, such as one container.
+    """
     if "metadata" not in obj:
         return {**obj, "fieldPath": field_path} if field_path else dict(obj)
     result: JsonObject = {"kind": obj.get("kind", ""), "namespace": meta.namespace(obj), "name": meta.name(obj)}

@@ -201,7 +201,10 @@ class Loader:
             sys.modules[name] = importlib.import_module(_current_name(name))
 
     def get_code(self, name: str) -> CodeType:
-        """Return code that runs the current module, for `python -m` with a former name."""
+        """Return the code that `python -m NAME` executes when `name` is a renamed module's old name.
+
+        The code runs the module under its new name. A notice about the new name is printed to stderr.
+        """
         run = f"import runpy; runpy.run_module('{_current_name(name)}', run_name='__main__', alter_sys=True)"
         print(f"python -m {name} is now python -m {_current_name(name)}", file=sys.stderr)
         return compile(run, name, "exec")

@@ -359,7 +359,10 @@ class Informer:
             await self._back_off()
 
     async def _back_off(self) -> None:
-        """Sleep with jittered exponential backoff, or until an unreachable server responds to another request."""
+        """Sleep before retrying a failed list or watch, with exponential backoff and jitter.
+
+        If the API server was unreachable, the sleep ends early as soon as any other request gets a response.
+        """
         await self.source.pause(self._backoff_s * (0.5 + self._host.rng.random()))
         self._backoff_s = min(BACKOFF_MAX_S, self._backoff_s * 2)
 
@@ -516,9 +519,10 @@ class InformerFactory:
         return self.informer(resource.group, resource.version, resource.plural, fields=fields)
 
     def metadata_informer(self, group: str, version: str, plural: str) -> Informer:
-        """Return an informer for callers that need only metadata such as names, labels and owners.
+        """Return a shared informer for callers that need only objects' metadata, such as names, labels and owners.
 
-        An existing full informer is reused. Request full informers first, or the resource is watched twice.
+        If the factory already has an informer that caches this resource's whole objects, that one is returned. So
+        request whole-object informers first, or the resource is watched twice.
         """
         whole = self._informers.get((group, version, plural, "", "", ""))
         if whole is not None:

@@ -144,9 +144,11 @@ class WorkQueue:
         return key
 
     def slow_down(self, key: str, pause_s: float) -> None:
-        """Make the current run of `key` use up `pause_s` seconds of its rate limit instead of the usual interval.
+        """Make the current reconcile of `key` count more heavily against that key's rate limit, because it was
+        expensive.
 
-        Call this for an expensive run. It has no effect if the queue has no rate limit.
+        The reconcile is charged `pause_s` seconds instead of the queue's usual interval between runs. This has no
+        effect if the queue has no rate limit.
         """
         self._interval_overrides_s[key] = min(max(pause_s, self._pause_s), BURST * self._pause_s)
 

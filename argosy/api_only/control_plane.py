@@ -37,7 +37,10 @@ class ControlPlane:
     """An in-process control plane. `run` serves until `stop` is called, and `ready` is set once the API responds."""
 
     def __init__(self, layout: Layout, config: ClusterConfig, listen_fd: int, host: Host, network: Network) -> None:
-        """`listen_fd` is the file descriptor of the socket that the API is served on."""
+        """Prepare the control plane's components for the cluster that `config` describes, without starting them.
+
+        `listen_fd` is the file descriptor of the socket on which the API server will accept connections.
+        """
         self._layout, self._config, self._host = layout, config, host
         topology = build_host_topology(config, HostDnsConfig())
         inside = [f"{item.ip}:{item.client_port}" for item in topology.etcd_members]
@@ -146,7 +149,11 @@ class ControlPlane:
 def _start_task(
     closing: contextlib.AsyncExitStack, work: Any, stop: Callable[[], object] | None = None
 ) -> asyncio.Task[None]:
-    """Run `work` as a task. Closing `closing` calls `stop` (by default, cancels the task) and waits for it."""
+    """Start the coroutine `work` as a task, and return the task.
+
+    When the exit stack `closing` is closed, it calls `stop`, or cancels the task if `stop` is None. It then waits for
+    the task to end.
+    """
     task: asyncio.Task[None] = asyncio.create_task(work)
 
     async def end() -> None:

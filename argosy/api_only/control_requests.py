@@ -17,7 +17,11 @@ from argosy.deploy.spec.layout import Layout
 async def serve_control_socket(
     layout: Layout, stop: Callable[[], None], save_store: Callable[[str], Awaitable[None]]
 ) -> asyncio.Server:
-    """Serve the control socket, or raise OSError. `save_store` writes an etcd snapshot to an existing file."""
+    """Start the server that answers commands such as `argosy status` on an API-only cluster's control socket.
+
+    A stop request calls `stop`. A snapshot request calls `save_store` with the path of an existing file, to which it
+    must write an etcd snapshot. Raises OSError if the socket cannot be opened.
+    """
 
     stopping = asyncio.Event()
 

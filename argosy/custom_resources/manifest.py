@@ -98,9 +98,11 @@ def _column(column: Column, schema: JsonObject, class_name: str) -> JsonObject:
 
 
 def _schema_at(schema: JsonObject, path: str, where: str) -> JsonObject:
-    """Return the schema of the field at a JSONPath, or an empty one if it is unknown.
+    """Return the part of a CRD's schema that describes the field at the JSONPath `path`, or `{}` if that cannot be
+    determined.
 
-    Raises TypeError if the field cannot exist. The API server would accept such a path and never find a value.
+    Raises TypeError, with `where` as the message's prefix, if the schema has no such field. The API server would
+    accept such a mistyped path and never find a value.
     """
     if not path.startswith("."):
         raise TypeError(f"{where}: the path {path!r} must start with a dot, as in .spec.replicas")

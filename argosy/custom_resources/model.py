@@ -92,5 +92,8 @@ def _struct_to_json(struct: msgspec.Struct) -> JsonObject:
 
 @cache
 def _field_names(cls: type[msgspec.Struct]) -> list[tuple[str, str, bool]]:
-    """Return each field's Python name, its JSON name and whether None stands for its absence."""
+    """Return (Python name, JSON name, whether it defaults to None) for each field of a model class.
+
+    For a field that defaults to None, the value None means that the field is absent from the JSON object.
+    """
     return [(field.name, field.encode_name, field.default is None) for field in msgspec.structs.fields(cls)]

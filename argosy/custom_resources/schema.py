@@ -184,7 +184,11 @@ def _list_schema(hint: Any, where: str, parents: Sequence[type]) -> JsonObject:
 
 
 def _as_field(marker: object, where: str) -> Field:
-    """Convert one metadata argument of `Annotated` to a Field. Raises TypeError if its type is unsupported."""
+    """Convert a marker from a type annotation, such as the `Rule` in `Annotated[int, Rule(...)]`, to a `Field`.
+
+    The marker may be a Field, a Rule, a description string or a `msgspec.Meta`. Anything else raises TypeError, which
+    names the location `where`.
+    """
     if isinstance(marker, Field):
         return marker
     if isinstance(marker, Rule):

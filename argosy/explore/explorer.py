@@ -33,13 +33,17 @@ class Listener:
     """Receives progress notifications from `argosy explore`. This base class ignores them."""
 
     def on_note(self, text: str) -> None:
-        """Receive a sentence about how the exploration proceeds."""
+        """Handle a one-sentence status message from `argosy explore` that is meant for the user. The default does
+        nothing.
+        """
 
     def on_plan(self, report: Report) -> None:
         """Receive the report once the scenario's steps and the faults to try are known."""
 
     def on_progress(self, report: Report, waiting_runs: int) -> None:
-        """Receive the report so far, twice a second."""
+        """Handle a progress update, which `argosy explore` sends twice a second with its results so far. The default
+        does nothing.
+        """
 
 
 def explore(
@@ -98,11 +102,10 @@ class _Exploration:
             self._update_totals()
 
     async def _check_slowly(self, testing: asyncio.Task[None]) -> bool:
-        """Run the scenario without a fault but with long pauses, and return whether that changed the expected
-        results.
+        """Check for an operator that reacts late, by running the scenario without a fault and with long pauses.
 
-        `testing` is the task that tries the faults meanwhile. Once it is done and the time budget is spent, give up
-        and return False.
+        Return True if that run changed the expected results. `testing` is the concurrent task that runs the scenario
+        with faults. If that task has finished and the time budget is spent, cancel the check and return False.
         """
         checking = self.tasks.create_task(self._learning.check_slowly())
         await asyncio.wait((checking, testing), return_when=asyncio.FIRST_COMPLETED)
@@ -213,8 +216,10 @@ class _Exploration:
             entry[1].set()
 
     def _start_control(self, failure: Failure) -> asyncio.Task[Outcome]:
-        """Return the task of a fault-free control run that waits as long as the failing run did. Start it if there is
-        none yet.
+        """Return the task that runs the scenario without a fault, to check whether `failure` also happens then.
+
+        This control run waits as long as the failing run did. Failures that need the same wait share one task, which
+        is started on first use.
         """
         has_waited = failure.reason == "differs" and all(item.aspect not in EFFECTS for item in failure.differences)
         step = failure.step if has_waited else None

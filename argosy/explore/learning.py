@@ -66,8 +66,10 @@ class Learning:
             self._note(f"RBAC denies a request even without a fault: {message}")
 
     def _wait_longer(self) -> bool:
-        """Raise the quiet time that ends each scenario step to `SLOW_SETTLE_S`. Return False if it was already that
-        long.
+        """Give the operator more time, by raising to `SLOW_SETTLE_S` how long the cluster must be idle before a
+        scenario step ends.
+
+        Return True if the setting was raised, and False if it was already at least that high.
         """
         if self.job.settings.settle_s >= SLOW_SETTLE_S:
             return False

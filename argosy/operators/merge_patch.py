@@ -6,7 +6,10 @@ from argosy.objects.types import JsonObject
 
 
 def changes(before: JsonObject, after: JsonObject) -> JsonObject:
-    """Return the merge patch from `before` to `after`. A value of None counts as absent."""
+    """Return the JSON merge patch that turns `before` into `after`.
+
+    A field whose value is None is treated as if it were missing.
+    """
     patch: JsonObject = {key: None for key, value in before.items() if value is not None and after.get(key) is None}
     for key, value in after.items():
         old = before.get(key)

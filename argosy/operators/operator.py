@@ -91,7 +91,11 @@ class Operator:
         labels: str = "",
         failure_policy: str = "Fail",
     ) -> Callable[[F], F]:
-        """Return a decorator that registers a mutating webhook. It is like `validate`, and changes the object."""
+        """Return a decorator that registers a function as a mutating admission webhook for `resource`.
+
+        The function is called like one registered with `Operator.validate`, but may also change the object under
+        review. The arguments are the same too.
+        """
         return self._declared.webhooks.admission("mutate", resource, operations, labels, failure_policy)
 
     def convert(self, source: type[CustomResource], target: type[CustomResource]) -> Callable[[F], F]:

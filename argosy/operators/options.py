@@ -56,7 +56,10 @@ def check_namespaces(namespaces: Sequence[str]) -> None:
 
 
 def split_values(values: Sequence[str]) -> tuple[str, ...]:
-    """Return the distinct names in flag values, each of which may hold several separated by commas."""
+    """Split the values of a repeatable, comma-separated flag into distinct names.
+
+    For example, `["a,b", "b,c"]` gives `("a", "b", "c")`.
+    """
     return tuple(dict.fromkeys(name.strip() for value in values for name in value.split(",") if name.strip()))
 
 

@@ -219,7 +219,11 @@ class ReconcileLoop(Controller[Any]):
             _on_change(cached.informer, enqueue_mapped)
 
     def _current(self, key: str) -> JsonObject | None:
-        """Return the cached object, or the result of this loop's own last write if the cache has yet to see it."""
+        """Return the newest known version of the object to reconcile, or None if it does not exist.
+
+        This is normally the informer's cached copy. If the cache has not yet seen this controller's last write to the
+        object, it is the result of that write.
+        """
         obj, ahead = self.primary.informer.get(key), self._ahead.get(key)
         if ahead is not None:
             if obj is not None and meta.resource_version(obj) in ahead[0]:
@@ -303,7 +307,11 @@ class ReconcileLoop(Controller[Any]):
             await self._patch(obj, {"status": patch}, subresource="status")
 
     async def _patch(self, obj: JsonObject, patch: JsonObject, subresource: str = "") -> JsonObject | None:
-        """Patch the object if it is unchanged on the server, and return the result, or None if it is gone."""
+        """Apply a merge patch to the reconciled object `obj`, with its resourceVersion as a precondition.
+
+        Return the updated object, or None if it no longer exists. Raises ApiError 409 if it has changed on the
+        server.
+        """
         key, version = meta.key(obj), meta.resource_version(obj)
         body = {**patch, "metadata": {**patch.get("metadata", {}), "resourceVersion": version}}
         try:

@@ -101,7 +101,11 @@ class Reconciler(Generic[T]):
 
     @classmethod
     def _create(cls, loop: ReconcileLoop) -> Self:
-        """Return an instance whose attributes are set before `__init__`, so that a subclass's needs no arguments."""
+        """Create an instance of this Reconciler class for the controller `loop` to run.
+
+        `client`, `config` and `log` are set before `__init__` is called, so a subclass's `__init__` can use them
+        without taking arguments.
+        """
         self = cls.__new__(cls)
         self._loop, self.client, self.config, self.log = loop, loop.client, loop.config, logs.get(loop.name)
         cls.__init__(self)

@@ -108,7 +108,10 @@ class Runtime:
         await _until_first_ends(self._webhooks.run(), certificate.run(), self._campaign())
 
     async def _api_address(self) -> str:
-        """Return the `HOST:PORT` at which the API server says that it runs, which a port mapping may hide."""
+        """Return the `HOST:PORT` that the API server advertises in `/api`, or an empty string if it advertises none.
+
+        Behind a port mapping, this differs from the address that the client connects to.
+        """
         response = await self._client.request("GET", "/api")
         response.raise_for_status()
         return str((response.json().get("serverAddressByClientCIDRs") or [{}])[0].get("serverAddress", ""))
@@ -144,7 +147,11 @@ class Runtime:
         raise LeadershipLost(f"{elector.leader} took over the Lease {self._namespace}/{config.name}")
 
     async def _wait_for(self, watch: Watch) -> None:
-        """Wait until a resource is served and may be listed, and record its kind and scope."""
+        """Wait until the API server serves the resource in `watch` and allows the operator to list it.
+
+        The resource's kind and scope are stored for later use. A resource that needs this operator's conversion
+        webhook is not listed, because that webhook may not be registered yet.
+        """
         type_ = resolve(watch.resource)
         self._waiting_for = f"access to {type_}"
         if not type_.kind:
@@ -166,7 +173,11 @@ class Runtime:
         raise errors.status_error(404, "NotFound", "discovery does not list it")
 
     async def _retry(self, resource: str, verb: str, request: Callable[[], Awaitable[T]]) -> T:
-        """Repeat a request until it succeeds, with one warning for each way in which it fails."""
+        """Call `request` with exponential backoff until it no longer raises ApiError, and return its result.
+
+        A lasting failure is logged once instead of on every attempt. `resource` and `verb` describe the request in
+        that warning.
+        """
         access, pause_s, warned = AccessTracker(self._client, resource), RETRY_MIN_S, False
         while True:
             try:

@@ -37,13 +37,16 @@ def _status_class(model: type[CustomResource]) -> Any:
 
 
 def of(obj: Any) -> JsonObject:
-    """Return an object's status as a dictionary that later changes do not affect."""
+    """Return a copy of an object's `status` as a dictionary, which is empty if the object has no status."""
     status = getattr(obj, "status", None) if isinstance(obj, CustomResource) else obj.get("status")
     return status.to_dict() if isinstance(status, Model) else meta.copy_object(status or {})
 
 
 def mark_observed(obj: Any) -> None:
-    """Set `observedGeneration`, if the class of the object's status declares that field."""
+    """Set an object's `status.observedGeneration` to its `metadata.generation`.
+
+    Do nothing unless the status is an instance of a class that declares an `observed_generation` field.
+    """
     status = getattr(obj, "status", None)
     if status is not None and hasattr(status, "observed_generation"):
         status.observed_generation = meta.generation(metadata_of(obj))

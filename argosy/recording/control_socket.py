@@ -50,8 +50,10 @@ async def serve(directory: str, name: str, handler: NotificationHandler) -> asyn
 
 
 def notify_process(directory: str, name: str, line: bytes = b"\n", timeout_s: float = TIMEOUT_S) -> bool:
-    """Notify a process of a change to the recording, and return whether it has flushed its lines. A hung process
-    handles the notification when it resumes.
+    """Tell the cluster process `name` that a recording has started, stopped or is being saved.
+
+    `line` is an optional line for the process to record. Return True if the process confirms within `timeout_s` that
+    it has flushed its recorded lines. A hung process still handles the notification when it resumes.
     """
     try:
         with _address(directory, name) as address, socket.socket(socket.AF_UNIX, socket.SOCK_STREAM) as link:
@@ -76,7 +78,10 @@ def notify_all_processes(directory: str) -> list[str]:
 
 @contextlib.contextmanager
 def _address(directory: str, name: str) -> Iterator[str]:
-    """Yield the socket's path through /proc, because the real path may exceed the limit of 107 bytes."""
+    """Yield a path to the Unix socket of the process `name` in `directory`, valid inside the `with` block.
+
+    A socket path is limited to 107 bytes, so on Linux the directory is reached through the shorter `/proc/self/fd/N`.
+    """
     if not hasattr(os, "O_PATH"):  # macOS has no /proc, so the real path has to fit.
         yield f"{directory}/{name}{_SUFFIX}"
         return

@@ -90,7 +90,12 @@ def _without_authorization(match: re.Match[str]) -> str:
 
 
 def _without_value(match: re.Match[str], first_key_end: int) -> str:
-    """Redact `token=x`, `"token": "x"` and YAML's `token: x`, but not `cannot get token: connection refused`."""
+    """Return the text of a matched `name=value` or `name: value` pair with its value redacted.
+
+    For example, `token=x`, `"token": "x"` and YAML's `token: x` are redacted. Prose such as `cannot get token:
+    connection refused` is returned unchanged, and so are values such as `true`. `first_key_end` is the offset at
+    which the line's first key ends, which is used to recognize YAML.
+    """
     group = "quoted" if match["quote"] else "bare"
     if match[group] == "…" or match[group] in ("true", "false", "null", "None"):
         return match[0]

@@ -96,7 +96,11 @@ def _decode(text: bytes) -> RecordingLine | None:
 
 
 def _split_lines(name: str, file: BinaryIO) -> Iterator[tuple[int, bytes]]:
-    """Yield the number and the text of each line that is not blank. Only the last can lack its line end."""
+    """Yield (line number, text) for each non-blank line of a recording file.
+
+    The last item is whatever follows the final newline, so it may be empty or incomplete. Raises RecordingError,
+    naming the file as `name`, if the file is in UTF-16 or a line is too long.
+    """
     number, pending = 1, bytearray()
     for chunk in _read_chunks(name, file):
         if number == 1 and not pending and chunk.startswith((codecs.BOM_UTF16_LE, codecs.BOM_UTF16_BE)):

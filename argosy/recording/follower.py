@@ -142,7 +142,11 @@ class RecordingFollower:
         self.has_ended = False
 
     def read_new_lines(self) -> list[RecordingLine]:
-        """Return the lines added since the last call, with `end` last once recording stops. May raise OSError."""
+        """Return the lines that were added to the recording since the last call.
+
+        Once the recording has stopped, the final line has the type `end`, and later calls return nothing. Raises
+        OSError if reading fails.
+        """
         if self.has_ended:
             return []
         now_s, found = self._clock.now(), recording_dir.read_settings(self._path)
@@ -172,11 +176,11 @@ def read_merged_recording(
     title: str = "",
     extra_lines: Iterable[RecordingLine] = (),
 ) -> Iterator[RecordingLine]:
-    """Yield the whole recording in a directory, with the `extra_lines` lines merged in by time.
+    """Yield the lines of the recording in the directory `path`, merged in time order with `extra_lines`.
 
-    The result starts no earlier than `since_s`, with the state at that moment. It has an `end` line only if
-    `settings` (by default the directory's) have an end time, because otherwise the writers may not have finished.
-    Raises RecordingError or OSError if the recording is missing or unreadable.
+    Anything before the Unix time `since_s` is replaced by a snapshot of the state at that moment. `settings` default
+    to those stored in the directory. The final `end` line is yielded only if they have an end time, because otherwise
+    processes may still be writing. Raises RecordingError or OSError if the recording is missing or unreadable.
     """
     merge = _PartMerger(path, settings)
     merged = merge.take_until(math.inf, extra_lines)

@@ -106,7 +106,10 @@ class History:
     def container_log_at(
         self, pod: JsonObject, container: str, t: float, *, previous: bool = False
     ) -> list[RecordingLine]:
-        """Return the log up to `t` of the container's last or previous run, chosen as `kubectl logs` would."""
+        """Return the log lines that `kubectl logs` would have shown for a container of `pod` at Unix time `t`.
+
+        With `previous`, return the log from before the container's last restart, as `--previous` does.
+        """
         status = meta.status(pod)
         listed = [item for name in ("initContainerStatuses", "containerStatuses") for item in status.get(name) or ()]
         found: JsonObject = next((item for item in listed if item.get("name") == container), {})

@@ -117,8 +117,10 @@ def collapse_until(lines: Iterable[RecordingLine], since_s: float) -> Iterator[R
 
 
 def update_current_state(current_state: dict[tuple[str, str], RecordingLine], line: RecordingLine) -> None:
-    """Apply a line to `current_state`, which holds the latest line of each existing object, process and active fault.
-    A recording that starts after this line begins with those lines.
+    """Update `current_state` with the next line of a recording.
+
+    `current_state` holds the latest line about each existing object, each process and each active fault. Those lines
+    become the initial snapshot when the beginning of a recording is cut off.
     """
     match line["type"]:
         case "object" | "change" if "object" in line:

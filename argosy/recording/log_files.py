@@ -31,7 +31,11 @@ def _write(target: BufferedIOBase, *parts: str) -> None:
 
 
 def _lines(source: BufferedIOBase) -> Iterator[tuple[str, str, str, str]]:
-    """Yield each line's stream, prefix, text and line end. Partial lines are joined, as a token can span two."""
+    """Yield (stream, CRI prefix, text, line ending) for each line of a log file.
+
+    The stream and the prefix are empty for a line that is not in the CRI log format. Partial CRI entries are joined
+    into one line, because a credential could be split between two of them.
+    """
     partial: dict[str, tuple[str, str]] = {}
     while data := source.readline(MAX_LINE_BYTES):
         line = data.decode(errors="surrogateescape")

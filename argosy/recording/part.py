@@ -85,7 +85,11 @@ class PartWriter:
         return found is not None
 
     def add(self, lines: bytes | Callable[[], bytes]) -> None:
-        """Buffer newline-terminated lines, or a function that builds them at flush time, which is cheaper in bulk."""
+        """Buffer newline-terminated recording lines, to be written to this process's file at the next flush.
+
+        `lines` may instead be a function that returns the lines. It is called during the flush, because encoding many
+        lines together is cheaper.
+        """
         self._buffer.append(lines)
         if not self._flush_s or len(self._buffer) >= MAX_BUFFERED_ENTRIES:
             self.flush()

@@ -8,7 +8,10 @@ from pathlib import Path
 
 
 def private_opener(path: str | os.PathLike[str], flags: int) -> int:
-    """Open a file for the built-in `open` and give it mode 600, also if it exists already."""
+    """Open a file, make it accessible only to its owner (mode 0600), and return its file descriptor.
+
+    Pass this as the `opener` argument of `open`. The mode of an existing regular file is changed too.
+    """
     fd = os.open(path, flags & ~os.O_TRUNC, 0o600)
     try:
         if stat.S_ISREG(os.fstat(fd).st_mode):  # A device such as /dev/stdout keeps its mode.

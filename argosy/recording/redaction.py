@@ -113,7 +113,7 @@ def redact_json(value: Any, level: int = 0) -> Any:
 
 
 def _follows_flag(words: list[Any], at: int) -> bool:
-    """Return whether the item is the value of a flag such as `--token`."""
+    """Return whether `words[at]` is a secret on a command line, because it follows a flag such as `--token`."""
     flag, word = words[at - 1] if at else None, words[at]
     if not isinstance(flag, str) or not isinstance(word, str) or word.startswith("-"):
         return False
@@ -132,7 +132,11 @@ def _redact_string(text: str, level: int) -> str:
 
 
 def _redact_json_string(text: str, level: int) -> str | None:
-    """Scrub text that is a JSON object or array, such as a last-applied annotation. Return None for other text."""
+    """Redact the credentials in a string that contains a JSON object or array, such as the last-applied annotation.
+
+    `level` counts the JSON strings in which this one is nested. Return None if the text is not such JSON or is nested
+    too deeply.
+    """
     if level >= _MAX_JSON_LEVELS or not text.lstrip().startswith(("{", "[")):
         return None
     try:

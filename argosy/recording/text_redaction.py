@@ -51,7 +51,11 @@ class LineRedactor:
         return "".join(parts)
 
     def redact_all(self, lines: Iterable[str]) -> Iterator[str]:
-        """Yield each line without credentials, looking one line ahead for the end of a key."""
+        """Yield each line with its credentials redacted.
+
+        Each line is held back until the next one is read. If that next line has the END marker of a PEM private key,
+        the held line is redacted as key data.
+        """
         held = None
         for line in lines:
             if held is not None:

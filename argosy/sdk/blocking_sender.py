@@ -44,7 +44,11 @@ class _BlockingSender:
 
 
 def with_blocking_sender(loop: LoopThread, resource: Resource) -> Resource:
-    """Return a copy of a handle whose unary calls can be run with `run_without_loop`."""
+    """Return a copy of `resource` whose non-streaming API calls block the calling thread instead of suspending.
+
+    The sync client can then run the copy's coroutines with `run_without_loop`, and avoid switching to the thread of
+    `loop`.
+    """
     copied = copy.copy(resource)
     copied._client = cast(RequestSender, _BlockingSender(loop, resource.client))
     return copied

@@ -56,7 +56,12 @@ def local_server_config(name: str) -> ServerConfig:
 
 
 def server_config(path: str, context: str, namespace: str, as_user: str, as_groups: Sequence[str]) -> ServerConfig:
-    """Return the settings for `Client.connect`, with its arguments applied. Raises ValueError if unusable."""
+    """Return the API server address and credentials for `Client.connect`, from the kubeconfig at `path` or the
+    defaults.
+
+    A non-empty `namespace`, `as_user` or `as_groups` overrides the kubeconfig's value. Raises ValueError if the
+    settings are missing or invalid.
+    """
     config = find_server(path, context, os.environ)
     if as_user or as_groups:
         identity = config.impersonation or Impersonation("")
@@ -75,7 +80,11 @@ def default_user_agent() -> str:
 
 
 def socket_access(config: ServerConfig) -> ClusterAccess | None:
-    """Return access through the Unix sockets of a cluster on this machine, or None if they cannot be used."""
+    """Return the Unix socket addresses and credentials for the local Argosy cluster that `config` points to.
+
+    Return None if the cluster is not on this machine or its sockets are not accessible. Also return None if `config`
+    has no client certificate, or uses a token file or impersonation.
+    """
     user, name = config.user, well_known.cluster_name_from_context(config.cluster_name)
     if not (name and is_loopback(config.host) and user.certificate) or user.token_file or config.impersonation:
         return None

@@ -172,7 +172,10 @@ def _literal(text: str) -> Any:
 
 
 def format_value(value: Any) -> str:
-    """Format a value as a printer column of type string shows it."""
+    """Format a JSON value as `kubectl get` shows it in a CRD's printer column of type string.
+
+    A string is unchanged, None becomes `<nil>`, and anything else is encoded as JSON.
+    """
     if isinstance(value, str):
         return value
     if value is None:

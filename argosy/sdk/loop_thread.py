@@ -42,9 +42,11 @@ class LoopThread:
         return not self._is_stopped and self._pid == os.getpid()
 
     def run(self, work: Coroutine[Any, Any, T]) -> T:
-        """Run a coroutine and return its result. It is cancelled if the caller is interrupted.
+        """Run a coroutine in the background event loop, block until it finishes, and return its result.
 
-        Raises ApiError 503 after `stop`, and RuntimeError where waiting would never end.
+        The coroutine is cancelled if the calling thread is interrupted, for example by Ctrl-C. Raises ApiError 503 if
+        the loop has been stopped. Raises RuntimeError if called in a forked child or in the loop's own thread, where
+        the call would block forever.
         """
         if self._pid != os.getpid() or threading.current_thread() is self._thread:
             work.close()

@@ -108,7 +108,10 @@ class Process:
         await self._send(pb.ExecFrame(channel=RESIZE_CHANNEL, data=orjson.dumps({"Width": columns, "Height": rows})))
 
     async def _send(self, frame: pb.ExecFrame) -> None:
-        """Queue a frame, waiting for room only until the command exits."""
+        """Queue a message, such as stdin data, to be sent to the command in the container.
+
+        If the queue is full, wait for room. The message is dropped if the command exits first.
+        """
         if self._ended.is_set():
             return
         putting = asyncio.ensure_future(self._queue.put(frame))

@@ -64,9 +64,10 @@ class RawResponse:
 
 
 def encode_path(path: str, params: Params | None = None) -> str:
-    """Return a path with its query, with anything that is not yet percent-encoded encoded.
+    """Percent-encode a request path, keeping any existing escapes, and append `params` as its query string.
 
-    Raises ApiError 404 unless it starts with a slash. Appended to the server's URL, it could name another host.
+    Raises ApiError 404 if the path does not start with a slash, because appending such a path to the server's URL
+    could change the host name.
     """
     if not path.startswith("/"):
         raise errors.status_error(404, "NotFound", f"the path {path!r} must start with /")
@@ -109,7 +110,11 @@ async def send(
 
 
 def status_error_of(code: int, body: bytes, retry_after: str) -> errors.ApiError:
-    """Return the error for a failed response. Proxies and some of the server's own filters send no Status."""
+    """Build an ApiError from a failed HTTP response's status code, body and Retry-After header.
+
+    If the body is not a Kubernetes Status, as with an error from a proxy, a Status is built from the code and the
+    body's text.
+    """
     try:
         status = orjson.loads(body)
     except orjson.JSONDecodeError:

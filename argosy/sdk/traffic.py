@@ -72,7 +72,11 @@ class WriteTracker:
 
     @contextlib.asynccontextmanager
     async def low_priority_write(self) -> AsyncIterator[None]:
-        """Mark the one write in this block as low priority: it is not counted, and its concurrency is limited."""
+        """Treat the single API write made inside this `async with` block as low priority.
+
+        The write does not count towards detecting a burst of writes. Entering the block waits if too many
+        low-priority writes are already in flight.
+        """
         async with self._low_priority_slots:
             self._writes -= 1
             try:

@@ -53,7 +53,11 @@ class _Backoff:
         self._watching_s = None
 
     async def sleep_or_raise(self, error: errors.ApiError) -> None:
-        """Sleep before a retry, or raise the error if it is permanent or the deadline would pass."""
+        """Sleep with exponential backoff before retrying a request that failed with `error`.
+
+        Raise `error` instead if its status code is not retryable, or if the sleep would exceed the total time allowed
+        for retries.
+        """
         now_s = self._loop.time()
         self._since_s = now_s if self._since_s is None else self._since_s
         pause_s = max(self._next_s, errors.retry_after_s(error))

@@ -167,8 +167,10 @@ class Cluster:
         return cluster
 
     def _start_recording(self) -> None:
-        """Start recording the cluster if recordings are enabled. A failure is only noted, as tests can run without
-        one.
+        """Start recording the cluster's activity, if recordings are enabled.
+
+        If that fails, store the error in `recording_problem` instead of raising it, because tests can run without a
+        recording.
         """
         from argosy.deploy.lifecycle import recording
         from argosy.deploy.spec.layout import Layout
@@ -338,7 +340,11 @@ class Cluster:
             return False
 
     def _read(self, query: GetQuery) -> JsonObject:
-        """Run a query and record it so that `eventually` can watch for changes. Raises ObjectNotFound or ApiError."""
+        """Run a parsed `kubectl get` query through the client, and return the object or list.
+
+        The query is remembered, so that `Cluster.eventually` can retry as soon as the result changes. Raises
+        ObjectNotFound or ApiError.
+        """
         from argosy.testing import kubectl_get
 
         try:
@@ -544,7 +550,11 @@ class Cluster:
             return []
 
     def _wait_for_change(self, pause_s: float, checked_s: float) -> None:
-        """Wait up to `pause_s` for a change to what the check read. A slow check is not repeated early."""
+        """Pause for up to `pause_s` between two attempts of `Cluster.eventually`.
+
+        The pause ends early if an object that the last attempt read changes. `checked_s` is how long that attempt
+        took: the slower it was, the longer the minimum pause.
+        """
         from argosy.testing import kubectl_get
 
         seen = [each for part in self._check_queries.values() for each in part]

@@ -117,7 +117,10 @@ class Spawned:
             return True
 
     def own_exit(self) -> tuple[float, int] | None:
-        """Return the Unix time and the code with which the program exited, unless it runs or `stop` ended it."""
+        """Return (Unix time, exit code) if the program exited by itself.
+
+        Return None if it is still running or was ended by `stop`.
+        """
         code = self.process.poll()
         if code is None or (self.is_stopped and not self._had_ended):
             return None

@@ -26,9 +26,10 @@ _PODS: Final = kubectl_get.GetQuery((kubectl_get.ResourceTarget("pods"),), names
 async def diagnose_queried_objects(
     client: Client, cluster: str, queries: Sequence[kubectl_get.GetQuery]
 ) -> list[str]:
-    """Diagnose the objects that a check read. Raises ApiError or TimeoutError if they cannot be read.
+    """Return `argosy why` diagnoses of the objects that a test read with the `kubectl get` queries in `queries`.
 
-    If they are healthy or missing, the cause is usually nearby, so diagnose their namespace instead.
+    If those objects are healthy, missing or too many, diagnose their namespace instead, because the cause is usually
+    another object there. Raises ApiError or TimeoutError if the objects cannot be read.
     """
     context, found = well_known.context_name(cluster), []
     async with asyncio.timeout(READ_TIMEOUT_S):

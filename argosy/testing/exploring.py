@@ -107,7 +107,7 @@ class Exploring:
             pytest.fail(format_report(report, partial(self._build_replay_command, item)), pytrace=False)
 
     def _list_options(self) -> list[str]:
-        """Return this pytest's arguments without the ones that select tests."""
+        """Return the command-line arguments of the running pytest, without the test paths and node IDs."""
         return [word for word in self._config.invocation_params.args if word not in self._config.args]
 
     def _locate(self, item: pytest.Item) -> str:

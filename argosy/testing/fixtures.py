@@ -124,7 +124,11 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
 
 
 def _cluster_exists(name: str, options: PluginOptions) -> bool:
-    """Return whether the cluster exists. Fail if the name is invalid or the cluster contradicts the options."""
+    """Return whether a cluster called `name` exists on this machine.
+
+    Fail the test if the name is invalid, or if the existing cluster does not match `--argosy-cluster` or
+    `--argosy-ip-family`.
+    """
     from argosy.deploy.spec import cluster as stored
     from argosy.deploy.spec.layout import Layout
 

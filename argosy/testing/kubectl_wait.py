@@ -111,7 +111,10 @@ def _path_check(read: QueryReader, query: kubectl_get.GetQuery, path: str, wante
 
 
 def _find(read: QueryReader, query: kubectl_get.GetQuery) -> list[JsonObject]:
-    """Return the objects of a query. Raises AssertionError if there are none or the request fails."""
+    """Run a parsed `kubectl get` query by calling `read`, and return the matching objects as a list.
+
+    Raises AssertionError if nothing matches or the request fails.
+    """
     try:
         found = read(query)
     except ApiError as error:

@@ -29,7 +29,11 @@ def generate_cluster_name() -> str:
 
 @contextlib.contextmanager
 def hold_owner_lock(name: str) -> Iterator[None]:
-    """Mark this process as a cluster's owner, so that the next run removes the cluster if this one is killed."""
+    """Hold a file lock that marks the test cluster `name` as in use for the duration of a `with` block.
+
+    If this process is killed, the lock file stays behind unlocked. That tells the next pytest run to remove the
+    abandoned cluster.
+    """
     import fcntl  # pytest also loads this plugin on Windows, which has no fcntl.
 
     file = Path(well_known.LOGS_ROOT, name, OWNER_LOCK_FILE)

@@ -107,7 +107,11 @@ def _add_explore_options(group: pytest.OptionGroup) -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_load_initial_conftests(parser: pytest.Parser, args: list[str]) -> Generator[None, None, None]:
-    """Expand the short aliases unless the project or another plugin defines them. Declaring them would conflict."""
+    """Rewrite the short option names in `OPTION_ALIASES` to their `--argosy-*` forms in pytest's arguments.
+
+    An option that the project or another plugin defines is left alone. The short names are not declared as real
+    options, because they would conflict with such definitions.
+    """
     yield
     if not any(word.startswith(OPTION_ALIASES) for word in args):
         return

@@ -90,7 +90,12 @@ class TestRecording:
     def _output(
         self, report: pytest.TestReport, call: pytest.CallInfo[None], cluster: Cluster
     ) -> Iterator[JsonObject]:
-        """Yield the logs and output of the test and its programs. Prints are dated at the test's end."""
+        """Yield recording lines for the test's captured logging, stdout and stderr, and for its spawned programs'
+        output and exits.
+
+        pytest does not record when stdout and stderr were written, so those lines get the time at which the test
+        ended.
+        """
         handler = getattr(self._item.config.pluginmanager.get_plugin("logging-plugin"), "report_handler", None)
         for record in getattr(handler, "records", [])[-MAX_OUTPUT_LINES:]:
             assert handler is not None

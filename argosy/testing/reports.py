@@ -124,7 +124,11 @@ class FailureReporter:
     def _save_recording(
         self, item: pytest.Item, report: pytest.TestReport, call: pytest.CallInfo[None], found: list[Cluster]
     ) -> list[str]:
-        """Save the recording once per test. Call this before other requests, so that it ends where the test did."""
+        """Save the test's recording of each cluster in `found`, and return messages for the test report.
+
+        Do nothing if there is no recording or it was already saved. Call this before making further API requests, so
+        that they do not appear in the recording.
+        """
         if self._recording is None or self._recording.is_saved:
             return []
         directory = results.directory_for_test(self._options.results, item.nodeid)
@@ -142,7 +146,12 @@ class FailureReporter:
     def _save_logs(
         self, item: pytest.Item, report: pytest.TestReport, sections: Sequence[str], found: list[Cluster]
     ) -> str:
-        """Save the logs and return a message with their location, or the error: a full disk must not end the run."""
+        """Save a test's report and the logs of the clusters in `found`, and return a message that says where they
+        are.
+
+        If saving fails, return an error message instead of raising, so that a full disk does not abort the pytest
+        session.
+        """
         directory = results.directory_for_test(self._options.results, item.nodeid)
         text = "\n\n".join(
             filter(None, (f"{item.nodeid}: {report.when} {report.outcome}", report.longreprtext, *sections))

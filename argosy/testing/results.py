@@ -47,7 +47,11 @@ def remove_expired_results(results: Path, now_s: float) -> None:
 
 @contextlib.contextmanager
 def open_test_directory(directory: Path) -> Iterator[None]:
-    """Create and mark a test's directory, and on exit give it to the user who ran sudo. Raises OSError on failure."""
+    """Create a test's private results directory, for a `with` block that writes into it.
+
+    The directory gets a marker file, which shows that the plugin may delete it later. Under sudo, its owner is
+    changed to the invoking user when the block ends. Raises OSError on failure.
+    """
     from argosy.deploy.lifecycle import export
     from argosy.recording import private_files
 

@@ -42,7 +42,11 @@ _thread = threading.local()
 
 
 def record_as_step(verb: str) -> Callable[[Callable[Concatenate[S, P], T]], Callable[Concatenate[S, P], T]]:
-    """Return a decorator that records each call as a step, unless it is nested in another step such as a wait."""
+    """Return a method decorator that adds each call to the test's recording as a step labeled `verb`.
+
+    A step is one cluster operation with its start time, end time and error. Calls made inside another step, such as
+    the reads during a wait, are not recorded.
+    """
 
     def decorate(method: Callable[Concatenate[S, P], T]) -> Callable[Concatenate[S, P], T]:
         @functools.wraps(method)
@@ -80,7 +84,10 @@ def step_lines(parent: str) -> Iterator[JsonObject]:
 
 
 def _format_argument(argument: Any) -> str:
-    """Format an argument for a step's name. Objects show only their kind and name, because they may be Secrets."""
+    """Format an argument of a cluster operation, such as `cluster.apply`, for display in the test's recording.
+
+    A Kubernetes object is shown only as `kind/name`, because it may be a Secret.
+    """
     if isinstance(argument, Mapping):
         metadata = argument.get("metadata")
         name = metadata.get("name", "") if isinstance(metadata, Mapping) else ""

@@ -212,7 +212,11 @@ def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = 
 def _dependent_findings(
     snapshot: Snapshot, obj: JsonObject, others: Sequence[JsonObject], ancestors: tuple[str, ...]
 ) -> list[Finding]:
-    """Return the findings for the objects that `obj` owns or waits for."""
+    """Diagnose `others`, the objects that `obj` owns or waits for, and return their problems.
+
+    `ancestors` holds the UIDs of the objects whose diagnosis led to `obj`. It is used to stop at cycles and to limit
+    the depth.
+    """
     path = (*ancestors, meta.uid(obj))
     if len(path) > MAX_OWNER_DEPTH:
         return []

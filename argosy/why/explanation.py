@@ -85,7 +85,11 @@ class Finding:
         object.__setattr__(self, "command", sanitize_line(self.command, 10 * MAX_LINE_CHARS))
 
     def format_lines(self, about: str = "") -> list[str]:
-        """Format the finding as lines of text, omitting its subject if that equals `about`."""
+        """Format the finding's cause, evidence and suggested next step as lines of text.
+
+        `about` names the object that the user asked about. If the finding concerns that same object, its name is not
+        repeated.
+        """
         more = f" and {self.alike} more" if self.alike else ""
         lines = [f"Cause: {self.cause}" if self.subject == about else f"Cause: {self.subject}{more}: {self.cause}"]
         lines += [f"  {line}" for line in self.evidence]

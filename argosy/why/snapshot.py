@@ -151,9 +151,9 @@ class Snapshot:
         return True
 
     def cached(self, key: tuple[Hashable, ...], compute: Callable[[], T]) -> T:
-        """Return `compute()`, calling it only once for each key. Callers must not change the result.
+        """Return the result of `compute()`, cached in this snapshot under `key`. Callers must not modify the result.
 
-        Rules run for every object, so whatever scans other objects goes through here or through `index`.
+        Diagnosis rules run once per object, so they use this to avoid scanning all other objects each time.
         """
         if key not in self._cache:
             self._cache[key] = compute()
@@ -163,7 +163,11 @@ class Snapshot:
     def index(
         self, kind: str, namespace: str, keys_of: Callable[[JsonObject], Iterable[Hashable]]
     ) -> Mapping[Hashable, list[JsonObject]]:
-        """Return the objects of a kind by their keys. `keys_of` identifies the index, so it must not be a lambda."""
+        """Return a cached index that maps each key returned by `keys_of` to the objects of a kind that have that key.
+
+        The function `keys_of` is itself part of the cache key. Do not pass a lambda, because each new one would
+        rebuild the index.
+        """
 
         def build() -> dict[Hashable, list[JsonObject]]:
             found: dict[Hashable, list[JsonObject]] = {}
@@ -189,7 +193,11 @@ class Snapshot:
         return self.get(kind, namespace, name) is None and bool(name) and self.has_fetched(kind, namespace, name)
 
     def data_keys(self, kind: str, namespace: str, name: str) -> list[str] | None:
-        """Return a ConfigMap's or Secret's keys, or None if they are unknown because lists omit the data."""
+        """Return the sorted data keys of a ConfigMap or Secret, or None if the snapshot does not have its data.
+
+        Objects that were fetched in a list lack their data. In that case the object is added to `missing_lookups`, so
+        that it can be fetched in full.
+        """
         obj = self.get(kind, namespace, name) or {}
         if "data" not in obj and "binaryData" not in obj:
             self.missing_lookups[ObjectLookup(kind, namespace, name)] = None

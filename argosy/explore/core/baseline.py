@@ -100,11 +100,12 @@ class Baseline:
         return found + list(self._broken_copies(states, actual))
 
     def find_extra_effects(self, trace: Trace, point: Point | None) -> list[Difference]:
-        """Return the objects that the operator created or deleted more often than in any fault-free run of as many
-        steps.
+        """Return the differences in which the operator created or deleted an object more often than it does without a
+        fault.
 
-        Random values that it regenerated, such as passwords, are reported too. `point` is the injected fault: if it
-        caused stale reads, some repetition is tolerated.
+        The run in `trace` is compared with the same number of scenario steps of the fault-free runs. Random values
+        that the operator regenerated, such as passwords, are reported too. `point` is the injected fault. If that
+        fault showed the operator outdated objects, some repetition is tolerated.
         """
         usual: Counter[tuple[EffectKind, Ref]] = Counter()
         steps = len(trace.steps) if len(trace.steps) <= self.shared_steps else math.inf
@@ -215,7 +216,11 @@ def _values_of(state: State, field: Field) -> Values:
 
 
 def _is_within(path: str, pattern: str) -> bool:
-    """Return whether a path is the pattern's field or lies below it. Only `*` is special in a pattern."""
+    """Return whether the field `path` matches `pattern` or is nested in a field that does.
+
+    For example, `spec.ports[0]` is within `spec`. In the pattern, `*` is a wildcard and brackets are literal. An
+    empty pattern matches every path.
+    """
     escaped = pattern.replace("[", "[[]")
     return not pattern or (bool(path) and (fnmatchcase(path, escaped) or fnmatchcase(path, f"{escaped}[.[]*")))
 

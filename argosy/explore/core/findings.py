@@ -148,7 +148,10 @@ def _times(count: str) -> str:
 
 
 def _shorten(expected: str, actual: str) -> tuple[str, str]:
-    """Cut two long values down to the part where they begin to differ."""
+    """Shorten an expected and an actual value for a report, keeping the text around their first difference.
+
+    Return both unchanged if neither is longer than `MAX_VALUE_CHARS`.
+    """
     if max(len(expected), len(actual)) <= MAX_VALUE_CHARS:
         return expected, actual
     same = next((at for at, pair in enumerate(zip(expected, actual, strict=False)) if pair[0] != pair[1]), 0)

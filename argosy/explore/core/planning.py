@@ -114,9 +114,10 @@ def _span_ends(baseline: Baseline, first: int) -> Iterator[int]:
 
 
 def _stale_points(baseline: Baseline) -> Iterator[Point]:
-    """Yield the faults that restart the operator and serve it an outdated view of the cluster.
+    """Yield the `stale-restart` faults to try. Such a fault restarts the operator and serves it outdated objects.
 
-    Those that could make it repeat an old deletion on an object that has since been recreated come first.
+    The most dangerous come first: those that could make the operator repeat an earlier deletion after the deleted
+    object has been recreated.
     """
     trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
     cached = {call.target.resource for call in trace.calls if call.can_be_stale and call.verb in READS}

@@ -47,7 +47,9 @@ class Point(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True)
     """
 
     def __str__(self) -> str:
-        """Return the ID that `--replay` takes, such as `crash,step=1,verb=create,resource=secrets,name=web`."""
+        """Format this fault as the ID that `argosy explore --replay` takes, such as
+        `crash,step=1,verb=create,resource=secrets`.
+        """
         fields = msgspec.to_builtins(self)
         return ",".join([fields.pop("fault"), *(f"{name}={value}" for name, value in fields.items())])
 

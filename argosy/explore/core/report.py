@@ -73,7 +73,11 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
 
 
 def format_report(report: Report, replay_command: ReplayCommand) -> str:
-    """Return the findings and a summary, for a terminal."""
+    """Format the result of `argosy explore` for a terminal.
+
+    The text lists the operator bugs found, then the faults whose failures could not be confirmed, and ends with a
+    summary.
+    """
     parts = [
         f"{number}. {format_finding(finding, report, replay_command)}\n"
         for number, finding in enumerate(report.findings, start=1)

@@ -75,7 +75,10 @@ def main() -> None:
 
 
 def _remove_abandoned(parent: str) -> None:
-    """Remove the directories of this user's explorations whose processes were all killed at once."""
+    """Delete the temporary directories that earlier, killed `argosy explore` commands left in `parent`.
+
+    A directory is deleted only if it belongs to this user and no process holds its file lock.
+    """
     for path in Path(parent).glob(f"{PREFIX}*/pki"):
         with contextlib.suppress(OSError), contextlib.ExitStack() as closing:
             handle = os.open(path.parent, os.O_RDONLY | os.O_NOFOLLOW)

@@ -29,7 +29,11 @@ class Api:
         self._user = User(user, ("system:masters", "system:authenticated"))
 
     async def apply(self, obj: JsonObject) -> None:
-        """Apply an object on the server, and wait until the watch cache has it. Raises ApiError."""
+        """Create or update an object with forced server-side apply, and wait until the API server's watch cache has
+        it.
+
+        Raises ApiError if the request is rejected.
+        """
         options = WriteOptions(field_manager=OWN_USER, field_validation="Strict", force=True)
         await self._send("patch", obj, body=orjson.dumps(obj), patch_type=PatchType.APPLY, write_options=options)
 

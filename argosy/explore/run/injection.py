@@ -71,11 +71,11 @@ class Injection:
         await self._create_faults()
 
     async def after_action(self, index: int, revision: int) -> None:
-        """Continue or end a fault that hides watch events from the operator, after scenario step `index` has made its
-        write.
+        """Decide whether a fault that hides watch events from the operator should end after scenario step `index`.
 
-        Wait until the objects stop changing, then end the fault if this was its last step or a deletion is waiting
-        for a finalizer. `revision` is the etcd revision of the step's write.
+        Call this once the step has made its write, whose etcd revision is `revision`. If such a fault is active, this
+        first waits until objects stop changing. It then ends the fault if the fault was planned to last until this
+        step, or if a deletion is waiting for a finalizer.
         """
         point = self._point
         if point is not None and index == point.step:

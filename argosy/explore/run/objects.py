@@ -84,7 +84,9 @@ class ClusterObjects:
             self._trace.generated[ref.name] = prefix
 
     def is_gone(self, uid: str) -> bool:
-        """Return whether the object with a UID has existed, and is now deleted or terminating."""
+        """Return whether the object with this UID was seen earlier in the scenario run, and is now deleted or
+        terminating.
+        """
         ref = self._trace.uids.get(uid)
         if ref is None:
             return False

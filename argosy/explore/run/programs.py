@@ -91,7 +91,7 @@ class Program:
         return f"exits with code {code}" if code >= 0 else f"is killed by signal {-code}"
 
     def last_lines(self) -> list[str]:
-        """Return the end of the output, without credentials."""
+        """Return the last non-blank lines that the program printed, shortened and with credentials redacted."""
         if self._process is not None:
             self._read_output()
         lines = [*(text for _, text in self.lines), self._partial_line.decode(errors="replace")]

@@ -67,7 +67,11 @@ async def perform(job: Job, directory: str, report_idle: Callable[[Failure | Non
 
 
 async def _stop_programs(world: World) -> None:
-    """Kill the operator, and give the scenario a moment to clean up what it has created outside the cluster."""
+    """Kill the operator and the test scripts at the end of a scenario run.
+
+    The scripts first get SIGINT and a moment to exit, so that they can clean up what they created outside the
+    cluster.
+    """
     scripts = [program for program in world.programs if program.name != "operator" and program.is_started]
     for program in scripts:
         program.send_signal(signal.SIGINT)
@@ -167,7 +171,11 @@ class _Run:
         world.pipeline.handle = intercept  # type: ignore[method-assign]
 
     async def _watch(self) -> None:
-        """Advance the run's clocks, and fail the run if the operator exits."""
+        """Monitor a scenario run until cancelled, periodically updating its inactivity timers and checking its
+        injected fault.
+
+        Raises RunFailed if the operator process exits, unless an injected crash is in progress.
+        """
         world = self._world
         while True:
             await world.activity.tick()

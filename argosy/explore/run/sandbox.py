@@ -90,7 +90,9 @@ class Sandbox:
         cluster.save_config(self._config, self.layout)
 
     async def start(self) -> RequestPipeline:
-        """Start the control plane, and return the API server's pipeline once it serves."""
+        """Start the control plane and wait until it is ready. Return the API server's request pipeline, for
+        in-process API calls.
+        """
         plane = ControlPlane(self.layout, self._config, self._listener.fileno(), real_host(), Http2Network())
         self._running = background.spawn(plane.run(), "control plane")
         ready = background.spawn(plane.ready.wait(), "control plane readiness")

@@ -128,10 +128,11 @@ class Settling:
         return activity.quiet_s >= window_s or (activity.unchanged_s >= window_s + HOT_LOOP_GAP_S and not is_looping)
 
     def _is_ready(self, baseline: Baseline, index: int) -> bool:
-        """Return whether the scenario can go on after step `index`.
+        """Return whether the test scenario may continue after step `index`.
 
-        It can once pods have started or terminated and the operator's watches are open as in the fault-free runs, or
-        after a long enough wait.
+        The scenario waits while more objects are starting or terminating than in the fault-free runs. It also waits
+        while the operator has yet to retry a request that the fault disturbed, or to reopen a watch. Each wait ends
+        once the cluster has been idle for long enough.
         """
         world, expected = self._world, baseline.steps[index]
         unchanged_s = world.activity.unchanged_s

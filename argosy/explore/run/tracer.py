@@ -61,7 +61,9 @@ class Tracer:
         return result, [ref for ref, _ in self._note_changes(request, before, result)]
 
     async def handle_operator(self, request: ApiRequest) -> PipelineResult:
-        """Handle and record a request of the operator."""
+        """Pass an API request from the operator under test to the API server, record it in the trace, and return the
+        result.
+        """
         self.is_connected = True
         self._trace.user_agent = self._trace.user_agent or request.user_agent
         if is_bookkeeping(resource_name(request.resource)):
@@ -111,7 +113,12 @@ class Tracer:
     def _note_changes(
         self, request: ApiRequest, before: JsonObject | None, result: PipelineResult
     ) -> list[tuple[Ref, JsonObject]]:
-        """Return the objects that a successful request changed, and add them to the trace."""
+        """Record in the trace which objects a successful API request changed, and return them as (reference, object)
+        pairs.
+
+        `before` is the target object as it was before the request. Reads, dry runs and writes that changed nothing
+        give an empty list.
+        """
         served = request.resource
         if request.verb in READS or request.write_options.dry_run or is_bookkeeping(resource_name(served)):
             return []

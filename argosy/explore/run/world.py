@@ -49,7 +49,11 @@ class World:
         self.activity = Activity(self.tracer, self.objects, self.operators)
 
     def build_environment(self, kubeconfig: str, base: Mapping[str, str] = os.environ) -> dict[str, str]:
-        """Return a program's environment, in which its temporary files and kubectl's cache belong to this run."""
+        """Return the environment variables for an operator or script that runs against this scenario run's cluster.
+
+        The result is `base` without the in-cluster settings, with KUBECONFIG set to `kubeconfig`. TMPDIR and
+        kubectl's cache point into the run's own directory.
+        """
         scratch = f"{self.sandbox.layout.directory}/scratch"
         os.makedirs(scratch, exist_ok=True)
         own = {

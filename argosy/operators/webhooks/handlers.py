@@ -138,7 +138,8 @@ def _is_valid(type_: ResourceType, obj: JsonObject) -> bool:
 def _only_finalizes(old: JsonObject, new: JsonObject) -> bool:
     """Return whether an update only removes finalizers from an object that is being deleted.
 
-    Rejecting that would leave an object that predates a rule undeletable.
+    A webhook must allow such an update. Otherwise an object that was created before a validation rule, and that
+    breaks the rule, could never be deleted.
     """
 
     def rest(obj: JsonObject) -> JsonObject:

@@ -122,7 +122,11 @@ class Registrar(ObjectKeeper):
 
 
 async def _restore(handle: Resource, name: str, patch: JsonObject | None) -> None:
-    """Patch an object, or delete it if there is no patch. Server errors are retried until this is cancelled."""
+    """Undo a webhook registration by applying `patch` to the named object, or by deleting the object if `patch` is
+    None.
+
+    A missing object is ignored, and 5xx errors are retried until the task is cancelled.
+    """
     while True:
         try:
             await (handle.delete(name) if patch is None else handle.patch(name, patch))

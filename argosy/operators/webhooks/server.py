@@ -55,7 +55,12 @@ class WebhookServer:
         self._seconds = Histogram(labels=("webhook",))
 
     async def bind(self, options: OperatorOptions, namespace: str, api_address: Callable[[], Awaitable[str]]) -> None:
-        """Open the port, and work out how the API server reaches it. Raises UserError if it cannot be opened."""
+        """Open the webhook server's listening socket, and store in `endpoint` the address that the API server should
+        call.
+
+        `api_address` returns the API server's own address, from which a reachable local IP is chosen when there is no
+        Service or explicit host. Raises UserError if the port cannot be opened.
+        """
         service = options.webhook_service
         host, port = split_address(options.webhook_address or f":{WEBHOOK_PORT if service else 0}")
         reachable = host
@@ -129,10 +134,10 @@ class WebhookServer:
 
 
 def local_address_toward(api_address: str) -> str:
-    """Return this machine's IP address as seen from the API server at `IP:PORT`, or loopback if that runs here.
+    """Return the local IP address at which the API server at `api_address` (`IP:PORT`) can reach this machine.
 
-    Raises UserError for a cluster from `argosy up`, whose API server cannot open connections to this machine over the
-    link between them.
+    Return 127.0.0.1 if the API server runs on this machine or no route to it is found. Raises UserError if the route
+    uses the network device that `argosy up` creates, because the API server cannot call webhooks through that device.
     """
     with contextlib.suppress(ValueError, OSError):
         host, port = split_address(api_address)

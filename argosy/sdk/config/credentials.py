@@ -74,7 +74,10 @@ class CredentialSource:
                 self._credential = loaded
 
     def _read_files(self) -> Credential:
-        """Read the files again. One that is missing or empty is being replaced, so its last content stays in use."""
+        """Reread the kubeconfig user's token, certificate and key files, and return the resulting credential.
+
+        A file that is missing or empty is assumed to be in the middle of a rotation, so its previous content is used.
+        """
         user = self._user
         self._token = _read(user.token_file).decode("utf-8-sig", "replace").strip() or self._token
         authorization = _bearer(self._token)

@@ -102,7 +102,12 @@ class ClusterChannel:
         return await channel.unary(method, request, timeout_s=timeout_s, metadata=self._grpc_metadata(credential))
 
     def try_blocking_call(self, method: str, request: bytes, timeout_s: float) -> bytes | None:
-        """Make a gRPC call in this thread, or return None if only `unary` can make it. Raises RpcError."""
+        """Make a gRPC call by blocking this thread, and return the encoded response. Raises RpcError if the call
+        fails.
+
+        Return None without sending anything if the transport is not gRPC, or if the credential or connection is not
+        ready. The caller must then use the async method `unary`.
+        """
         credential = self._credentials.cached()
         if credential is None or (channel := self._grpc.get((credential.certificate, credential.key))) is None:
             return None
@@ -274,7 +279,11 @@ class ClusterChannel:
 
 
 def _is_raw_401(method: str, response: Response) -> bool:
-    """Return whether a raw request was rejected with 401, which is a response and not an error."""
+    """Return whether `response` is an HTTP 401 returned by the API's `Raw` method, which carries arbitrary HTTP
+    requests.
+
+    That method reports a failure status inside its response instead of raising an error.
+    """
     return (
         method == SERVICE + "Raw" and isinstance(response, bytes) and pb.RawResponse.FromString(response).code == 401
     )

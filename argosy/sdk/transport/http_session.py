@@ -109,7 +109,10 @@ class HttpSession:
             raise RpcError(Code.CANCELLED, "the client is closed") from None
 
     def _options(self, credential: Credential, headers: Headers) -> dict[str, Any]:
-        """Return the arguments that requests and WebSockets share."""
+        """Return the aiohttp keyword arguments for an HTTP request or WebSocket to the API server.
+
+        They hold the headers, including Authorization, and the TLS and proxy settings.
+        """
         self._check_open()
         given = {name.lower() for name, _ in headers}
         merged = [*(header for header in self._headers if header[0].lower() not in given), *headers]
@@ -207,7 +210,11 @@ class HttpSession:
     async def _send_once(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Keep aiohttp from repeating a PUT or DELETE whose connection broke. The server may have applied it."""
+        """Send a request as an aiohttp middleware, converting connection failures to the SDK's own errors.
+
+        This stops aiohttp from automatically repeating a PUT or DELETE whose connection broke. The server may already
+        have applied such a request.
+        """
         try:
             return await send(request)
         except _FAILURES as error:
@@ -216,7 +223,10 @@ class HttpSession:
     async def _raise_unless_upgraded(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
     ) -> aiohttp.ClientResponse:
-        """Raise the Status of a refused upgrade, which aiohttp would discard."""
+        """Send a WebSocket handshake as an aiohttp middleware, and raise ApiError unless the server answers with 101.
+
+        The error carries the Kubernetes Status from the response body, which aiohttp would otherwise discard.
+        """
         response = await self._send_once(request, send)
         if response.status == 101:
             return response

@@ -57,7 +57,11 @@ class RestRequest:
 
 @functools.lru_cache(maxsize=1024)
 def path_segment(text: str, description: str) -> str:
-    """Percent-encode one segment. Raises ApiError 400 if it would address something else, as client-go does."""
+    """Percent-encode a value, such as an object name, for use as one segment of a URL path.
+
+    Like client-go, this rejects a value that could change which URL is requested. It then raises ApiError 400, whose
+    message calls the value `description`.
+    """
     return quote(checked_name(text, description), safe=":")
 
 

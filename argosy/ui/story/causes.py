@@ -41,7 +41,11 @@ def rank_failure_causes(unhealthy: Sequence[UnhealthyObject], leftovers: Leftove
 
 
 def _rank(window: HistoryWindow, unhealthy: Sequence[UnhealthyObject]) -> list[LikelyCause]:
-    """Return the top causes. Problems that can make objects unhealthy come before the unhealthy objects."""
+    """Return the most likely causes of a test's failure, most likely first.
+
+    Problems such as a crashed program or rejected requests rank above the `unhealthy` objects, because they are often
+    the reason why those objects are unhealthy.
+    """
     return _top_causes(
         programs.find_exits(window, failed=True),
         requests.find_rejected_requests(window, suspects.MIN_REPEATS),
@@ -64,7 +68,11 @@ def _rank(window: HistoryWindow, unhealthy: Sequence[UnhealthyObject]) -> list[L
 
 
 def find_anomalies(window: HistoryWindow) -> list[LikelyCause]:
-    """Return the problems worth showing even if no test failed: rejected or pruned writes, fights and loops."""
+    """Return the problems in a recording that the web UI shows even if no test failed.
+
+    These are repeatedly rejected requests, fields that the API server dropped, writers that revert each other's
+    changes, and objects that are recreated or updated in a loop.
+    """
     return _top_causes(
         requests.find_rejected_requests(window, suspects.MIN_REPEATS),
         requests.find_dropped_fields(window),

@@ -29,7 +29,7 @@ class FieldEdit(NamedTuple):
 
     @property
     def is_bookkeeping(self) -> bool:
-        """Whether the edit only accompanies other changes, as a new resourceVersion does."""
+        """Whether the edited field is one that changes as a side effect of other changes, such as resourceVersion."""
         return _BOOKKEEPING.match(self.field) is not None
 
     def __str__(self) -> str:

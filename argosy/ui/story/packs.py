@@ -45,7 +45,11 @@ def compress_changes(changes: Iterable[ObjectChange]) -> tuple[list[str], dict[i
 
 
 def _edits(change: ObjectChange) -> list[Any]:
-    """Encode a change: `[path, value]` sets a field, `[path]` removes it, and an empty path is the whole object."""
+    """Encode a change to an object as a list of edits for the web UI.
+
+    `[path, value]` sets a field and `[path]` removes one. An empty path stands for the whole object, whose value is
+    None if the object was deleted.
+    """
     if change.op != "changed":
         return [[(), None if change.op == "deleted" else change.body]]
     return [[edit.path] if edit.new is ABSENT else [edit.path, edit.new] for edit in change.edits]

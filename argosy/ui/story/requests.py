@@ -19,7 +19,10 @@ _HARMLESS_FIELDS: Final = re.compile(r"status\.kopf\b|.*metadata\.creationTimest
 
 
 def build_request_entry(t: float, line: RecordingLine, tracks: ObjectTracker) -> JsonObject:
-    """Convert a `refusal` or `warning` line to the web UI's format. `tracks` must be at the line's time."""
+    """Convert a recording's line about a rejected API request or an API warning to the web UI's JSON format.
+
+    `t` is the line's time, and `tracks` must hold the cluster's objects as they were at that time.
+    """
     key, subresource = line.get("key", ""), line.get("subresource", "")
     track = tracks.by_key.get(key)
     resource = "/".join(filter(None, (key.partition("/")[0], subresource)))
@@ -49,8 +52,11 @@ def build_request_entry(t: float, line: RecordingLine, tracks: ObjectTracker) ->
 
 
 def find_rejected_requests(window: HistoryWindow, min_count: int = 1) -> Iterator[LikelyCause]:
-    """Yield rejected requests that never succeeded. Conflicts and missing objects are routine, so they need more
-    repeats, and deleting what is already gone never counts.
+    """Yield a likely cause of a test's failure for each kind of API request that was rejected and never succeeded
+    later.
+
+    A request must have been rejected at least `min_count` times. Conflicts and 404s for missing objects are routine,
+    so they have a higher threshold. A 404 on a delete never counts.
     """
     written = {(change.writer, change.track.key, change.subresource): change.t for change in window.changes}
     defined = {

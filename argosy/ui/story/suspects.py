@@ -102,7 +102,11 @@ def find_reverted_edits(window: HistoryWindow) -> Iterator[LikelyCause]:
 
 
 def _reverted_edits(window: HistoryWindow) -> list[list[RevertedEdit]]:
-    """Return the reverted edits of each object's most contested field."""
+    """Find the edits that another writer undid by restoring the field's old value.
+
+    Return one list of (edit, reverting edit) pairs per object. If several of an object's fields were reverted, only
+    the most often edited one is included.
+    """
     writes = ((change, edit) for change in window.changes for edit in change.edits if _is_intentional(change, edit))
     found: dict[TrackedObject, list[RevertedEdit]] = {}
     for same in group_by_size(writes, lambda write: (write[0].track, write[1].path)):
@@ -118,7 +122,11 @@ def _reverted_edits(window: HistoryWindow) -> list[list[RevertedEdit]]:
 
 
 def _is_intentional(change: ObjectChange, edit: FieldEdit) -> bool:
-    """Return whether an edit counts towards a fight. The status of built-in kinds has several writers by design."""
+    """Return whether an edit should count when looking for two writers that keep reverting each other's changes.
+
+    Bookkeeping fields such as resourceVersion do not count. Neither does the status of a built-in kind, which has
+    several writers by design.
+    """
     return not edit.is_bookkeeping and (change.track.is_custom or edit.path[0] != "status")
 
 
@@ -172,7 +180,12 @@ def find_hot_loops(window: HistoryWindow) -> Iterator[LikelyCause]:
 
 
 def find_ignored_spec_changes(window: HistoryWindow) -> Iterator[LikelyCause]:
-    """Yield custom resource spec changes that owned objects did not follow, or that got no reaction at all."""
+    """Yield a likely cause of a test's failure for each custom resource whose spec change the operator seems to have
+    ignored.
+
+    That is the case if an object that the custom resource owns still has the old value, or if neither it nor its
+    owned objects changed afterwards.
+    """
     spec_changes = {
         change.track: change for change in window.changes if change.track.is_custom and _sets_spec(change)
     }
@@ -210,7 +223,11 @@ def _sets_spec(change: ObjectChange) -> bool:
 
 
 def _fields_with_old_value(value: Any, edit: FieldEdit, field: str = "") -> Iterator[str]:
-    """Yield the fields that hold the edit's old value. Numbers and booleans count only under the same field name."""
+    """Yield the paths of the fields in the JSON `value` that still hold the value which `edit` replaced.
+
+    A number or boolean matches only in a field with the same name as the edited one, to avoid coincidences. `field`
+    is the path of `value` itself, for recursion.
+    """
     if isinstance(value, dict):
         for key, item in value.items():
             if field or key not in ("metadata", "status", "kind", "apiVersion"):

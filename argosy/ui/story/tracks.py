@@ -33,7 +33,7 @@ class TrackedObject:
 
     @property
     def is_noisy(self) -> bool:
-        """Whether the object is written so regularly that its changes mean nothing."""
+        """Whether the object is a Lease, which is renewed so often that its changes are not informative."""
         return self.kind == "Lease" and not self.is_custom
 
     def as_json(self) -> JsonObject:
@@ -100,7 +100,11 @@ class ObjectTracker:
         self._by_uid[meta.uid(obj)] = track
 
     def apply_change(self, t: float, line: RecordingLine) -> ObjectChange | None:
-        """Apply an `object` or `change` line with its whole object. Return None if it deletes an unknown object."""
+        """Update a tracked object from a recording's `object` or `change` line, and return the resulting change.
+
+        The line must hold the whole object rather than a patch. Return None if the object was never registered, or if
+        the line deletes an object that does not exist.
+        """
         track = self.by_key.get(line["key"])
         if track is None:
             return None

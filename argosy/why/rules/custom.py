@@ -97,7 +97,11 @@ def _without_rule(obj: JsonObject) -> RuleResult:
 
 
 def _without_status(snapshot: Snapshot, obj: JsonObject) -> RuleResult:
-    """Diagnose a custom resource without a status. Events are the only possible trace of its controller."""
+    """Diagnose a custom resource that has no `status`.
+
+    Report a problem if its latest Event is a warning, or if its CRD has a status subresource that no controller has
+    written. Otherwise report it as not checked.
+    """
     events = snapshot.events_for(obj)
     if events and events[-1].get("type") == "Warning":
         evidence = (str(events[-1].get("message") or ""),)

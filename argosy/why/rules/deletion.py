@@ -26,7 +26,11 @@ _CRD_CLEANUP_FINALIZER: Final = "customresourcecleanup.apiextensions.k8s.io"
 
 
 def is_deleting_on_schedule(snapshot: Snapshot, obj: JsonObject) -> bool:
-    """Return whether the object is being deleted and not overdue. A pod's timestamp includes its grace period."""
+    """Return whether the object is terminating and has not yet been doing so for too long.
+
+    It becomes overdue `DELETION_TOLERANCE_S` after its deletionTimestamp. For a pod, that timestamp already includes
+    the grace period.
+    """
     return (
         meta.is_deleting(obj)
         and snapshot.now < to_unix_seconds(meta.metadata(obj)["deletionTimestamp"]) + DELETION_TOLERANCE_S
@@ -54,7 +58,10 @@ def blocking_dependents(snapshot: Snapshot, obj: JsonObject) -> list[JsonObject]
 
 
 def _stuck_on_node(snapshot: Snapshot, pod: JsonObject) -> Finding | None:
-    """Return why the kubelet has not finished with an overdue pod, or None if something else holds the pod."""
+    """Return a finding if a pod is stuck terminating because its kubelet has not stopped it.
+
+    Return None if the deletion is not overdue yet, or if something else, such as a finalizer, is blocking it.
+    """
     metadata, node = meta.metadata(pod), meta.spec(pod).get("nodeName")
     grace_s = metadata.get("deletionGracePeriodSeconds")
     # The kubelet confirms a deletion by setting the grace period to 0; after that only finalizers hold a pod.

@@ -32,7 +32,11 @@ def _on_node(container: ContainerDiagnoser) -> list[str]:
 
 
 def _set_image(container: ContainerDiagnoser, advice: str, image: str) -> tuple[str, str]:
-    """Return the advice and command to set the image. Unlike most of a pod's spec, it can be changed in place."""
+    """Return (`advice`, a `kubectl set image` command that gives the container the image `image`).
+
+    The command targets the pod's workload. For a bare pod or a Job's pod it targets the pod itself, because a pod's
+    image can be changed in place.
+    """
     source = pod_template_owner(container.snapshot, container.pod)
     source = container.pod if object_kind(source) == "Job" else source
     return advice, kubectl_command(container.snapshot, "set image", source, f"{container.name}={image}")

@@ -117,7 +117,10 @@ def json_replace_command(snapshot: Snapshot, obj: JsonObject, path: str, value: 
 
 
 def pod_template_owner(snapshot: Snapshot, pod: JsonObject) -> JsonObject:
-    """Return the object to edit to change a pod's spec: the workload with its template, or else the pod."""
+    """Return the workload, such as a Deployment or CronJob, whose pod template produced `pod`.
+
+    That is the object to edit in order to change the pod's spec. Return the pod itself if it has no such workload.
+    """
     found = pod
     for kinds in (("ReplicaSet", "StatefulSet", "DaemonSet", "Job"), ("Deployment", "CronJob")):
         owner = meta.controller_of(found) or {}
@@ -131,7 +134,11 @@ def pod_template_owner(snapshot: Snapshot, pod: JsonObject) -> JsonObject:
 def suggest_spec_change(
     snapshot: Snapshot, pod: JsonObject, advice: str, verb: str = "edit", *words: str
 ) -> tuple[str, str]:
-    """Return the advice and command to change a pod's spec, through its workload or manifest if it has one."""
+    """Return (advice, command) that tell the user how to change a pod's spec.
+
+    Normally the command is `kubectl VERB` on the pod's workload, with `words` as further arguments. For a static pod,
+    the advice points to its manifest on the node. A bare pod or a Job has to be recreated instead.
+    """
     if meta.is_mirror(pod):
         node = str(meta.spec(pod).get("nodeName"))
         command = snapshot.argosy_command("node", "exec", node) + " -- ls /etc/kubernetes/manifests"

@@ -108,7 +108,11 @@ def _awaited_claim(taken: JsonObject) -> list[str]:
 
 
 def find_deletion_blocker(snapshot: Snapshot, obj: JsonObject) -> Finding | None:
-    """Return what blocks the deletion of a snapshot or PVC: pending copies of it, or the removal of its data."""
+    """Return a finding that explains why a deleted VolumeSnapshot or PVC still exists, or None if no reason is found.
+
+    It may still be the data source of an unfinished PVC or VolumeSnapshot. For a VolumeSnapshot, the CSI driver may
+    also not have removed the data yet.
+    """
     namespace, is_snapshot = meta.namespace(obj), object_kind(obj) == SNAPSHOT_KIND
     waiting: list[JsonObject] = []
     if is_snapshot or snapshots.CLONING_FINALIZER in meta.finalizers(obj):

@@ -26,7 +26,12 @@ def _labels(workload: JsonObject) -> str:
 
 
 def _create_failures(snapshot: Snapshot, workload: JsonObject, creators: list[JsonObject]) -> list[Finding]:
-    """Return why a workload's creates are rejected. `creators` holds the workload itself or its ReplicaSets."""
+    """Return a finding if the API server rejects a workload controller's create requests, for example because of a
+    quota.
+
+    `creators` are the objects whose ReplicaFailure condition or FailedCreate Events are checked: the workload itself
+    or its ReplicaSets.
+    """
     for each in creators:
         message = (conditions.get(each, "ReplicaFailure") or {}).get("message")
         if not message and object_kind(each) != "ReplicaSet":

@@ -107,7 +107,11 @@ def find_unsupported_kernel_feature(snapshot: Snapshot, pod: JsonObject) -> list
 
 
 def describe_missing_kernel_features(snapshot: Snapshot, pod: JsonObject) -> str:
-    """Describe the kernel's missing features, as evidence for a failing CNI plugin configured outside its pod."""
+    """Return a phrase listing the kernel features that the pod's node lacks, or an empty string if there are none.
+
+    It serves as a hint when a CNI plugin's pod fails and the pod's spec does not show which features the plugin
+    needs.
+    """
     lacked = _missing_features(snapshot, pod)
     return f"its node's kernel lacks {', '.join(lacked)}" if lacked else ""
 

@@ -125,7 +125,11 @@ class PortIngressPolicy:
         return f"{self._title} allows traffic only from {self._admitted.text}{none}"
 
     def find_blocked_port(self, service: JsonObject) -> Finding | None:
-        """Return a finding if no peer is allowed in. Another rule reports port names that do not resolve."""
+        """Return a finding against `service` if NetworkPolicies block all incoming traffic to this pod port, or else
+        None.
+
+        A named port that the pod does not define gives None, because a separate check reports that.
+        """
         if self._is_open or self._peers or not self._port.first:
             return None
         others = self._inbound.ports

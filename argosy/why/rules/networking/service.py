@@ -75,8 +75,9 @@ def ingress_policy_for_port(snapshot: Snapshot, pod: JsonObject, port: JsonObjec
 
 
 def _has_endpoints(snapshot: Snapshot, service: JsonObject, *, manual_only: bool) -> bool | None:
-    """Return whether any endpoint is ready, or None if unknown. `manual_only` ignores the controller's stale
-    slices.
+    """Return whether a Service has a ready endpoint, or None if its EndpointSlices have not been fetched.
+
+    With `manual_only`, the slices that the EndpointSlice controller manages are ignored, because they may be stale.
     """
     slices = snapshot.endpoint_slices(service)
     if slices is None:
@@ -187,9 +188,10 @@ def _port_text(declared: JsonObject) -> str:
 
 
 def _wrong_ports(snapshot: Snapshot, service: JsonObject, pods: list[JsonObject]) -> list[Finding]:
-    """Return findings for targetPorts that match no port of the pods.
+    """Return a finding for each targetPort of a Service that matches no port of its `pods`.
 
-    A pod need not declare its ports, so a number counts as wrong only if some declared port is not targeted.
+    A pod may listen on ports that it does not declare. So a numeric targetPort is reported only if the pods declare
+    another port that the Service does not use, which suggests a mix-up.
     """
     ports, found = meta.spec(service).get("ports") or (), []
     untargeted = [each for each in _declared(pods[0]) if not any(_is_target(each, port) for port in ports)]
@@ -222,7 +224,10 @@ def _template_labels(obj: JsonObject) -> ItemsView[str, str]:
 
 
 def _workloads_with(snapshot: Snapshot, namespace: str, selector: Mapping[str, str]) -> Iterator[JsonObject]:
-    """Yield the workloads whose pod template has the selector's rarest label."""
+    """Yield the workloads in a namespace whose pod templates might match a Service's `selector`.
+
+    For speed, only the selector's least common label is checked, so the caller must check the other labels.
+    """
     for kind in _WORKLOADS:
         by_label = snapshot.index(kind, namespace, _template_labels)
         yield from min((by_label.get(label, []) for label in selector.items()), key=len)
@@ -278,7 +283,10 @@ def _no_pods(snapshot: Snapshot, service: JsonObject) -> list[Finding]:
 def _near_miss(
     snapshot: Snapshot, namespace: str, selector: Mapping[str, str]
 ) -> tuple[JsonObject, dict[str, str]] | None:
-    """Return a pod and a selector that matches it, found by fixing a misspelled key or value or dropping a label."""
+    """Find a pod that a Service's `selector` almost matches, by correcting one key or value or by dropping one label.
+
+    Return (the pod, a corrected selector that matches it), or None if there is no such pod.
+    """
     values = snapshot.pod_labels(namespace)
     corrected = []
     for key, value in selector.items():
