@@ -197,7 +197,11 @@ async def main(config: Config) -> None:
 
 
 async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]) -> None:
-    """Run the jobs until a signal stops the kubelet or a job fails."""
+    """Run the kubelet's coroutines `jobs` concurrently, until one fails or a signal arrives.
+
+    SIGTERM and SIGINT cancel the jobs at once. SIGPWR announces a node shutdown, so `agent` terminates the pods
+    first.
+    """
     loop = asyncio.get_running_loop()
     tasks = [background.spawn(job, "kubelet") for job in jobs]
     whole = asyncio.gather(*tasks)

@@ -386,8 +386,10 @@ class NodeAgent:
                 self.registration.request_update()
 
     def _clear_pod_cidrs(self) -> None:
-        """Drop the pod CIDRs of the deleted Node, which may be reassigned. Pods get no addresses until there are new
-        ones.
+        """Forget the pod CIDRs after this node's Node object was deleted, because they may be assigned to another
+        node.
+
+        New pods get no IP addresses until this node has pod CIDRs again.
         """
         self._pod_cidrs = []
 
@@ -415,7 +417,12 @@ class NodeAgent:
                 await asyncio.sleep(RETRY_DELAY_S)
 
     async def _run_housekeeping(self) -> None:
-        """Periodically update QoS CPU weights, rotate logs and drop unused referenced objects."""
+        """Do the kubelet's periodic maintenance until cancelled.
+
+        Each round stops watching the ConfigMaps, Secrets and PVCs of removed pods, and retries a failed write of the
+        CNI configuration. It also deletes expired logs, updates the MTU for new pods and the CPU weights of the QoS
+        cgroups, and rotates container logs.
+        """
         while True:
             await asyncio.sleep(HOUSEKEEPING_INTERVAL_S)
             self.objects.retain_pods([uid for uid, worker in self.pods.workers.items() if not worker.is_removed])

@@ -71,7 +71,11 @@ class RunInForkedChild(BaseException):
 
 @dataclass
 class Init:
-    """The supervisor loop: starts due services, reaps children, and waits for a signal or the next deadline."""
+    """Supervises a node's long-running processes, such as containerd and the kubelet.
+
+    Its loop starts the processes that are not running, reaps exited children and rotates logs. It then sleeps until a
+    signal arrives or more work is due.
+    """
 
     services: list[Service]
     environment: dict[str, str]
@@ -268,7 +272,11 @@ def lower_oom_score(path: str = "/proc/self/oom_score_adj") -> None:
 
 
 def supervise(init: Init) -> None:
-    """Run the supervisor, or in a forked child, run the service."""
+    """Supervise the node's processes, such as containerd and the kubelet, until SIGTERM or SIGINT.
+
+    `init` may start a Python service by forking without exec. In that forked child, this function runs the service's
+    main module instead.
+    """
     lower_oom_score()
     try:
         init.run()

@@ -58,7 +58,11 @@ def encode_checkpoint(grants: PodDeviceAllocations, registered: Mapping[str, Ite
 
 
 def decode_checkpoint(state: JsonObject) -> tuple[PodDeviceAllocations, list[str]]:
-    """Parse a checkpoint into allocations and registered resources. Lookup and parse errors propagate."""
+    """Parse the device manager's checkpoint, and return (device allocations, names of the registered resources).
+
+    The allocations are keyed by pod UID, container name and resource name. A corrupt checkpoint raises an error such
+    as KeyError or ValueError.
+    """
     grants: PodDeviceAllocations = {}
     for entry in state["Data"]["PodDeviceEntries"] or ():
         devices: dict[str, NumaNodeSet] = {}

@@ -46,9 +46,12 @@ class DeviceSelection:
 def select_devices(
     resource: str, devices: Mapping[str, Device], free: DeviceIds, reusable: DeviceIds, count: int, hint: TopologyHint
 ) -> DeviceSelection:
-    """Choose devices: first those reusable from init containers, then those on the hint's nodes, then the rest.
+    """Return the required and candidate devices from which a container's `count` devices of `resource` will be
+    picked.
 
-    Raises UnexpectedAdmissionError if too few healthy devices are available.
+    The `reusable` devices, which the pod's init containers held, come first. Next come the `free` devices on the NUMA
+    nodes in `hint`, and then the other free ones. Raises UnexpectedAdmissionError if too few healthy devices are
+    available.
     """
     if not any(device.healthy for device in devices.values()):
         raise UnexpectedAdmissionError(f"no healthy devices present; cannot allocate unhealthy devices {resource}")
@@ -68,9 +71,12 @@ def select_devices(
 def device_topology_hints(
     devices: Mapping[str, Device], free: DeviceIds, reusable: DeviceIds, count: int, machine: NumaNodeSet
 ) -> list[TopologyHint] | None:
-    """Return the topology hints for `count` devices, or None if the plugin reports no topology.
+    """Return a topology hint for each set of NUMA nodes that can supply `count` devices, or None if no device reports
+    a NUMA node.
 
-    Only NUMA nodes that have such devices are combined, because a machine may have dozens of others.
+    The `free` devices count, and so do the `reusable` ones that the pod's init containers held. Of the machine's NUMA
+    nodes (`machine`), only those that have one of `devices` are considered, because a machine may have dozens of
+    others.
     """
     homes = {node for device in devices.values() for node in device.numa_nodes}
     if not homes:

@@ -82,7 +82,11 @@ class DeviceManager:
         return bool(self._requested_counts(pod, container))
 
     def _supply(self, pod: JsonObject, resource: str) -> tuple[DeviceIds, DeviceIds]:
-        """Return the healthy devices that are free, and those reusable from the pod's init containers."""
+        """Return two sets with the IDs of the healthy devices of `resource` that the pod could get.
+
+        The first set holds the devices that no container has. The second holds those that only the pod's non-sidecar
+        init containers have, which its later containers may reuse.
+        """
         usable = frozenset(self.plugins.resources[resource].usable_devices)
         own = self.pod_devices.get(meta.uid(pod), {})
         held = {name: resources[resource].devices for name, resources in own.items() if resource in resources}

@@ -67,8 +67,10 @@ class DevicePlugins:
         self._following: dict[str, asyncio.Task[None]] = {}
 
     def add_expected_resource(self, resource: str) -> None:
-        """Remember a resource from the checkpoint, so that pods do not run without it while its plugin is
-        disconnected.
+        """Track a device plugin resource that the kubelet's checkpoint lists, marking it as disconnected until its
+        plugin registers.
+
+        This keeps pods that request the resource from running without their devices in the meantime.
         """
         self.resources.setdefault(resource, PluginResource(disconnected_at=self._clock.monotonic()))
 

@@ -131,7 +131,11 @@ class DriverRegistry:
         await connection.channel.close()
 
     async def _watch(self, connection: DriverConnection) -> None:
-        """Watch device health. Even for a driver that reports none, the response shows whether it is alive."""
+        """Stream device health from a DRA driver until cancelled, and track whether the driver is reachable.
+
+        The stream is reopened whenever it ends. Only the gRPC status UNAVAILABLE marks the driver as unreachable, so
+        this also works for drivers that do not report health.
+        """
         while True:
             silence = asyncio.get_running_loop().call_later(
                 ASSUME_REACHABLE_AFTER_S, self._set_reachable, connection, True

@@ -100,7 +100,12 @@ class DraManager(ClaimPreparer):
         return list(records.values())
 
     def _add_pod_to_claim(self, wanted: ClaimRecord, pod_uid: str) -> ClaimRecord:
-        """Add the pod to the claim's checkpoint. Raises ClaimError on a UID conflict or a failed write."""
+        """Record in the checkpoint that the pod uses the ResourceClaim `wanted`, and return the claim's updated
+        record.
+
+        Raises ClaimError if the write fails, or if the checkpoint still holds a ResourceClaim with the same name and
+        another UID.
+        """
         record = self._checkpoint.records.get(wanted.key, wanted)
         if record.uid != wanted.uid:
             old = f"old ResourceClaim with same name {record.name} and different UID {record.uid}"
@@ -235,9 +240,11 @@ def _by_driver(records: Sequence[ClaimRecord]) -> Iterator[tuple[str, list[Claim
 
 
 def _uses(pod: JsonObject, container: JsonObject) -> Iterator[tuple[str, str, str]]:
-    """Yield (name in the pod spec, claim name, request) for each claim that the container uses.
+    """Yield (name in the pod's `spec.resourceClaims`, ResourceClaim name, request name) for each claim that the
+    container uses.
 
-    The first is empty for extended resources. An empty request means all requests.
+    The claim that backs extended resources is not in the pod's spec, so its first item is "". An empty request name
+    means that the container uses all of the claim's requests.
     """
     if not claims.has_claims(pod):
         return

@@ -30,9 +30,11 @@ class ImageRecords:
     has_scanned: bool = False
 
     def record_usage(self, images: Iterable[Image], used: Iterable[str], now_s: float) -> None:
-        """Record the images present and their use.
+        """Update the records to cover exactly the node's `images`, and mark the images in use as last used at
+        `now_s`.
 
-        `used` holds the IDs, tags and digests that containers refer to.
+        `used` holds the IDs, tags and digests that containers refer to. Images found by the first call count as
+        infinitely old, because their age is unknown.
         """
         names = set(used)
         there = {image.id: image for image in images}
@@ -67,7 +69,10 @@ def is_used(image: Image, names: set[str]) -> bool:
 
 
 def bytes_to_free(level: SignalLevel, high_percent: float, low_percent: float) -> int:
-    """Return the number of bytes to free, which is 0 below the high threshold."""
+    """Return how many bytes of images must be deleted to bring disk usage down to `low_percent`.
+
+    `level` holds the disk's capacity and available bytes. The result is 0 while usage is below `high_percent`.
+    """
     if level.capacity <= 0:
         return 0
     used = level.capacity - level.available

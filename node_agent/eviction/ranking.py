@@ -31,10 +31,13 @@ class PodConsumption:
 def rank_pods_for_eviction(
     pods: Iterable[JsonObject], usage: Mapping[str, PodConsumption], signal: str
 ) -> list[JsonObject]:
-    """Return non-critical pods in eviction order: those above their requests, then by priority, then by excess.
+    """Return the non-critical pods in the order in which to evict them for the eviction signal `signal`.
 
-    `usage` is keyed by pod UID; a pod without usage data comes first. PIDs cannot be requested, so for PID pressure
-    the order is by priority, then by process count.
+    Pods that use more of the scarce resource than they request come first. Ties go to the lower priority, and then to
+    the pod that exceeds its request by more. `usage` is keyed by pod UID, and a pod without usage data comes before
+    all others.
+
+    PIDs cannot be requested, so for PID pressure the order is by lowest priority, then by most processes.
     """
     resource = RESOURCE_BY_SIGNAL[signal]
 
@@ -117,6 +120,10 @@ class ThresholdTracker:
         self._since_s: dict[Threshold, float] = {}
 
     def past_grace_period(self, met_thresholds: Sequence[Threshold], now_s: float) -> list[Threshold]:
-        """Return the thresholds that have been met for their whole grace period."""
+        """Return those of the currently met eviction thresholds that have been met continuously for their whole grace
+        period.
+
+        The call also records when each threshold was first met, and forgets the thresholds that are no longer met.
+        """
         self._since_s = {item: self._since_s.get(item, now_s) for item in met_thresholds}
         return [item for item in met_thresholds if now_s - self._since_s[item] >= item.grace_s]

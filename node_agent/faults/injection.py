@@ -11,7 +11,7 @@ JOURNAL: Final = "frozen.json"
 
 
 class Injection(Struct, frozen=True):
-    """One fault's effect on one pod or container."""
+    """An instruction to apply one PodFault's effect, such as a pause or packet loss, to one pod or container."""
 
     id: str
     effects: dict[str, dict[str, Any]]

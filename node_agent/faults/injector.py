@@ -76,7 +76,10 @@ class FaultInjector:
         self._active: list[Injection] = []
 
     def apply(self, injections: list[Injection]) -> dict[str, str]:
-        """Make exactly the unexpired injections active, and return the errors by ID."""
+        """Apply these PodFault injections and undo all others. Injections whose deadline has passed are left out.
+
+        Return an error message for each injection that failed, by injection ID.
+        """
         now_s = self._clock.monotonic()
         self._active = [each for each in injections if each.deadline_s is None or each.deadline_s > now_s]
         return {

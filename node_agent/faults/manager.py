@@ -106,7 +106,10 @@ class PodFaultManager:
         return (meta.status(fault).get("nodes") or {}).get(self._node) or []
 
     async def run(self) -> None:
-        """Sync after each change, and periodically while effects are active, until cancelled."""
+        """Apply the PodFaults to this node's pods whenever a fault or pod changes, until cancelled.
+
+        While any fault is in effect on this node, the faults are also reapplied every `RESYNC_S` seconds.
+        """
         while True:
             self._wake.clear()
             await self._sync()
@@ -146,7 +149,11 @@ class PodFaultManager:
         self._results = plan.results
 
     def _plan_pod(self, plan: _Plan, fault: JsonObject, uid: str) -> bool:
-        """Add one pod of a fault to the plan, and return whether its containers must be killed."""
+        """Record in `plan` what the PodFault `fault` must do to the pod with this UID.
+
+        Return whether the pod's containers must be killed, which only the effects `failure` and `containerKill`
+        require.
+        """
         key, effect, worker = (meta.uid(fault), uid), pod_faults.effect_name(fault), self._workers.get(uid)
         plan.results[key] = WAITING, "it is not running"
         if effect == "containerKill":

@@ -31,7 +31,10 @@ class PacketQueue:
     """A netfilter queue (NFQUEUE), in which the kernel holds packets until this process accepts or drops them."""
 
     def __init__(self) -> None:
-        """Bind the queue. The kernel then splits large segments and completes checksums. Raises OSError."""
+        """Open a netlink socket and bind it to the netfilter queue. Raises OSError on failure.
+
+        The kernel splits large offloaded segments and completes checksums before it queues packets for this socket.
+        """
         self._socket = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW, _NETLINK_NETFILTER)
         try:
             self._socket.setsockopt(socket.SOL_SOCKET, _SO_RCVBUFFORCE, BUFFER_BYTES)
@@ -76,7 +79,12 @@ class PacketQueue:
         self._send(_VERDICT, _attribute(_VERDICT_HEADER, struct.pack(">II", 0, packet_id)))
 
     def _accept_unseen(self, message: bytes) -> None:
-        """Accept a packet that a predecessor's rules queued before the kernel acknowledged the binding."""
+        """Accept the packet in a netlink message that arrived while this socket was still binding to the netfilter
+        queue.
+
+        This can happen if a previous fault injector process left its iptables rules behind. Other messages are
+        ignored.
+        """
         if packet := _parse(message):
             self.accept(packet[0])
 

@@ -25,7 +25,12 @@ _QUEUE: Final = f"-j NFQUEUE --queue-num {QUEUE_NUMBER} --queue-bypass"
 
 
 def build_rules(injections: Sequence[Injection], *, ipv6: bool) -> list[str]:
-    """Return the rules of one IP family, as lines for iptables-restore."""
+    """Return the `iptables-restore` lines that send the packets affected by these PodFault injections to the
+    netfilter queue.
+
+    The rules are for IPv6 if `ipv6` is set, and otherwise for IPv4. The list is empty if no injection has an address
+    in that family.
+    """
     rules: list[str] = []
     chains: dict[tuple[str, tuple[str, ...]], str] = {}
     for each in injections:

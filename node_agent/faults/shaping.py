@@ -67,7 +67,7 @@ class _Draws:
 
 
 class Shaper:
-    """The effects of one fault on one direction of one pod's traffic."""
+    """Applies one PodFault's network effects, such as delay or loss, to one direction of one pod's traffic."""
 
     def __init__(self, injection: Injection, rng: Rng) -> None:
         self.injection = injection
@@ -120,7 +120,11 @@ class Shaper:
 
 @functools.lru_cache(64)
 def peer_matcher(peers: tuple[str, ...] | None) -> Callable[[bytes], bool]:
-    """Return a function that says whether a packed address is one of the peers. None stands for all addresses."""
+    """Return a function that tests whether an IP address, given as raw bytes, matches one of the addresses and CIDRs
+    in `peers`.
+
+    If `peers` is None, every address matches.
+    """
     if peers is None:
         return lambda _address: True
     prefixes: dict[tuple[int, int], set[int]] = {}

@@ -35,7 +35,11 @@ class StressWorkers:
         self._runs: dict[str, _Run] = {}
 
     def apply(self, injections: list[Injection]) -> dict[str, str]:
-        """Run the workers of exactly these injections, and return the errors by ID."""
+        """Run CPU or memory stress processes for each of these PodFault injections, and stop those of all other
+        injections.
+
+        Return an error message for each injection whose processes could not be started, by injection ID.
+        """
         wanted, errors, now_s = {each.id for each in injections}, {}, self._clock.monotonic()
         for key, run in list(self._runs.items()):
             run.pids = [pid for pid in run.pids if os.waitpid(pid, os.WNOHANG)[0] == 0]
@@ -64,7 +68,11 @@ class StressWorkers:
             os.waitpid(pid, 0)
 
     def _start(self, injection: Injection, run: _Run) -> None:
-        """Fork a worker, which begins once it is in the cgroups and ends with the container or with this process."""
+        """Fork one process that uses CPU time or memory for a stress fault, and add its PID to `run`.
+
+        The child waits until it has been moved into the container's cgroups. It exits when the container's main
+        process or the fault injector process does.
+        """
         with contextlib.ExitStack() as stack:
             gate, opener = os.pipe()
             stack.callback(os.close, gate)
@@ -106,7 +114,12 @@ class StressWorkers:
 
 
 def _set_oom_score(pid: int, injection: Injection) -> None:
-    """Set a worker's OOM score. By default, exceeding a memory limit kills the container first, as a leak would."""
+    """Set the `oom_score_adj` of the memory or CPU stress process `pid` to the fault's `oomScoreAdj`, which defaults
+    to 0.
+
+    If the fault sets none and the container has a memory limit, the score is -999 where permitted. The OOM killer
+    then kills the container's own processes first, as it would after a real memory leak.
+    """
     path, score = Path(f"/proc/{pid}/oom_score_adj"), injection.effects.get("memoryStress", {}).get("oomScoreAdj")
     path.write_text(str(score or 0), encoding="ascii")
     if score is None and injection.memory_limit_bytes:
@@ -115,7 +128,10 @@ def _set_oom_score(pid: int, injection: Injection) -> None:
 
 
 def _close_all_but(*kept: int) -> None:
-    """Close the inherited descriptors, which would keep the injector's lock and packet queue alive."""
+    """Close all of this forked process's file descriptors except `kept`.
+
+    Otherwise a stress process would keep the fault injector's file lock and netfilter queue open.
+    """
     for descriptor in set(map(int, os.listdir("/proc/self/fd"))) - set(kept):
         with contextlib.suppress(OSError):
             os.close(descriptor)

@@ -124,7 +124,12 @@ class HollowNode:
                 await self._started.wait()
 
     async def run(self) -> None:
-        """Run the node, following its power annotation, until cancelled."""
+        """Run this simulated node's kubelet until cancelled, stopping and starting it as the node is powered off and
+        on.
+
+        The Node annotation `fake.argosy.dev/down: "true"` powers the node off, which also destroys its fake
+        containers.
+        """
         async with asyncio.TaskGroup() as group:
             group.create_task(self._node.run())
             while True:

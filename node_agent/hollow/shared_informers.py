@@ -16,7 +16,10 @@ VIEW_INDEX = "part"
 
 
 class InformerView:
-    """An informer-like view of the objects under one index value of a shared informer."""
+    """Acts as an informer for a subset of a shared informer's objects, such as the pods bound to one simulated node.
+
+    The subset consists of the objects with one index value, which in that example is the node's name.
+    """
 
     def __init__(self, whole: SharedInformer, value: str) -> None:
         self._whole = whole
@@ -29,12 +32,18 @@ class InformerView:
         return self._synced.is_set()
 
     def get(self, key: str) -> JsonObject | None:
-        """Return the cached object with this key, or None if it is missing or belongs to another view."""
+        """Return the shared informer's cached object with this key, if it has this view's index value (such as a
+        node's name).
+
+        Otherwise return None.
+        """
         found = self._whole.informer.get(key)
         return found if found is not None and self._whole.index_value(found) == self._value else None
 
     def list(self) -> list[JsonObject]:
-        """Return the shared informer's cached objects that belong to this view."""
+        """Return the shared informer's cached objects that have this view's index value, such as the pods bound to
+        one node.
+        """
         return self._whole.informer.by_index(VIEW_INDEX, self._value)
 
     def add_handler(
@@ -44,8 +53,9 @@ class InformerView:
         updated: Callable[[JsonObject, JsonObject], None] | None = None,
         deleted: Callable[[JsonObject], None] | None = None,
     ) -> Handler:
-        """Register callbacks for changes to this view's objects. If the view has synced, `added` is called at once
-        for each existing object.
+        """Register callbacks for added, updated and deleted objects, and return the handler that holds them.
+
+        If the initial list has already been loaded, `added` is called at once for each existing object.
         """
         handler = Handler(added, updated, deleted)
         self._handlers.append(handler)

@@ -50,7 +50,11 @@ def subresources_for_path(path: str) -> tuple[str, ...]:
 
 
 class AccessChecker:
-    """Checks requests to the kubelet API. Without a client, only administrators and the API server are allowed."""
+    """Authenticates and authorizes requests to the kubelet API, using TokenReviews and SubjectAccessReviews.
+
+    Without an API client to make those reviews, it allows only the group `system:masters` and the API server's own
+    user.
+    """
 
     def __init__(self, node_name: str, clock: Clock, client: Client | None = None) -> None:
         self._node_name = node_name

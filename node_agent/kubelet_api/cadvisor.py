@@ -23,7 +23,10 @@ _S: Final = 1e9
 
 
 def _throttled(limits: CgroupDetails) -> SampleValue:
-    """Return the throttled periods, or None for a cgroup without a CPU limit, which has no periods."""
+    """Return the number of CFS periods in which a cgroup's CPU use was throttled.
+
+    Return None if the kernel has counted no periods at all, as for a cgroup without a CPU limit.
+    """
     return limits.throttled_periods if limits.cfs_periods else None
 
 

@@ -171,7 +171,12 @@ class ContainerLookup:
         return sorted(found, key=lambda item: (item.attempt, item.created_at), reverse=True)
 
     def _earlier(self, pod: JsonObject, container: str, ran: list[Container]) -> Container | None:
-        """Return the instance named in the status's `lastState`, or else the newest previous one that has ended."""
+        """Return the earlier run of the named container whose log `kubectl logs --previous` shows, or None if there
+        is none.
+
+        `ran` lists the container's runs, newest first. The run named in the container status's `lastState` is
+        preferred. Otherwise it is the newest ended run before the current one.
+        """
         status = _container_status(pod, container)
         wanted = str(((status.get("lastState") or {}).get("terminated") or {}).get("containerID", ""))
         wanted = wanted.rpartition("//")[2]

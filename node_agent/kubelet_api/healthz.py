@@ -25,7 +25,11 @@ class Healthz:
         self.metrics = HealthMetrics()
 
     def check_health(self) -> tuple[int, str]:
-        """Return the HTTP status and body. A kubelet that has just started counts as healthy."""
+        """Return the HTTP status and body for the kubelet's `/healthz`.
+
+        The status is 500 if the kubelet last listed the runtime's containers `MAX_RELIST_AGE_S` or more ago. It is
+        200 otherwise, and also before the first successful list.
+        """
         seen_at = self._relister.last_success_at
         is_well = seen_at is None or self._clock.monotonic() - seen_at < MAX_RELIST_AGE_S
         self.metrics.observe("ping", "healthz", is_healthy=True)

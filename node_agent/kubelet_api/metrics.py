@@ -137,7 +137,10 @@ def volume_metrics(pods: Iterable[JsonObject], volume_manager: PodVolumeManager)
 
 
 def pvc_name(pod: JsonObject, volume: JsonObject) -> str:
-    """Return the name of the volume's PVC, or "" if it has none. A generic ephemeral volume has its own."""
+    """Return the name of the PVC behind one of the pod's volumes, or "" if the volume uses no PVC.
+
+    The PVC of a generic ephemeral volume is named `POD-VOLUME`.
+    """
     if volume.get("ephemeral"):
         return f"{meta.name(pod)}-{volume['name']}"
     return str((volume.get("persistentVolumeClaim") or {}).get("claimName") or "")

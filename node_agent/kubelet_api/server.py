@@ -51,7 +51,7 @@ UPGRADE_HEADERS: Final = (
 
 
 class ServerSettings(Protocol):
-    """The part of the kubelet's config that the server reads."""
+    """The kubelet settings that its HTTPS API server needs: the listen address and the paths of the TLS files."""
 
     @property
     def listen(self) -> str:

@@ -103,9 +103,10 @@ class NodeCgroups:
         return self._root
 
     def container_cgroup_settings(self) -> dict[str, str]:
-        """Return the extra {file: content} settings for each container's cgroup, which exist only on v2.
+        """Return the extra cgroup settings for every container, as content by file name.
 
-        An OOM kill takes down the whole container, which is upstream's default.
+        On cgroup v2 this sets `memory.oom.group`, so that an OOM kill ends all of a container's processes, as in
+        upstream Kubernetes. On cgroup v1 the result is empty.
         """
         return {"memory.oom.group": "1"} if self.is_v2 else {}
 
@@ -202,7 +203,10 @@ class NodeCgroups:
         return sorted({pid for folder in folders for path, _, _ in os.walk(folder) for pid in _processes(path)})
 
     def kill(self, pod_uid: str, container_id: str = "") -> None:
-        """Kill the processes of a pod or container, and their shims, since a hung shim blocks the runtime."""
+        """Send SIGKILL to the processes of a pod, or of one of its containers if `container_id` is given.
+
+        Their parent containerd shims are killed too, because a hung shim blocks the container runtime.
+        """
         pids = self.pids(pod_uid, container_id)
         for pid in dict.fromkeys([*pids, *filter(None, map(_shim_pid, pids))]):
             log.warning("killing a process that the container runtime cannot stop", pid=pid, uid=pod_uid)

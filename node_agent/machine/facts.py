@@ -62,7 +62,10 @@ def read_meminfo() -> dict[str, int]:
 
 
 def thermal_throttle_dirs(processors: str = "/sys/devices/system/cpu") -> list[str]:
-    """Return the CPUs' thermal throttle directories, which are a side channel on other workloads."""
+    """Return the path of each CPU's `thermal_throttle` directory in sysfs.
+
+    These directories are hidden from containers, because their counters leak information about other workloads.
+    """
     return sorted(glob.glob(f"{glob.escape(processors)}/cpu[0-9]*/thermal_throttle"))
 
 

@@ -53,9 +53,10 @@ class IdRangeAllocator:
             raise ContainerConfigError(f"invalid user namespace mappings file {path}: delete the pod {uid}") from None
 
     def _free(self, uid: str) -> IdRange:
-        """Find a free range.
+        """Return a range of host user and group IDs that no other pod on this node has, for the pod with this UID.
 
-        The search starts at a hash of the UID, as nodes on one machine share IDs uncoordinated.
+        The search starts at a hash of the pod's UID. That makes collisions unlikely between nodes that share a
+        machine and cannot see each other's ranges. Raises ContainerConfigError if all ranges are taken.
         """
         allowed, length = self._allowed(), self._length
         taken = [found for other in os.listdir(self._pods) if (found := self._recorded(other))]
@@ -71,8 +72,11 @@ class IdRangeAllocator:
         )
 
     def _allowed(self) -> IdRange:
-        """Return the allocatable IDs: the configured ones, or else all but the first range, which holds the node's
-        users.
+        """Return the span of host user and group IDs from which pods' user namespaces get their ranges.
+
+        It is configured for `SUBID_USER` in /etc/subuid and /etc/subgid. Without such entries it covers all IDs
+        except the lowest pod-sized range, where the node's own users are. Raises ContainerConfigError for invalid
+        entries.
         """
         users, groups = self._subordinate("subuid"), self._subordinate("subgid")
         if not users and not groups:

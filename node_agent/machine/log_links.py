@@ -32,7 +32,11 @@ class LogLinks:
         """The link names, by pod log directory and then by the log's path below it."""
 
     def add(self, log_path: str, name: str) -> None:
-        """Link to a log if it exists. Idempotent. A failure is only logged, so that it stops no container."""
+        """Create a symlink called `name` to the container log at `log_path`, unless the log is missing or is already
+        linked.
+
+        A failure is only logged, so that it does not keep the container from running.
+        """
         directory, own = _split(log_path)
         links = self._links()
         if links.get(directory, {}).get(own) == name or not os.path.exists(log_path):

@@ -59,7 +59,12 @@ class LogRotator:
         log.info("container log rotated", container=container.name, id=container.id[:12])
 
     def _put_back(self, container: ContainerStatus, moved: str) -> None:
-        """Undo the rename, unless the runtime created a new log despite its error. Raises OSError on failure."""
+        """Move a rotated log from `moved` back to the container's log path, after the runtime failed to reopen the
+        log.
+
+        If the runtime created a new log file despite its error, both files stay as they are. Raises OSError on
+        failure.
+        """
         try:
             os.link(moved, container.log_path)
         except FileExistsError:

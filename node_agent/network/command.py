@@ -25,9 +25,9 @@ class CommandError(Exception):
 
 
 async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int] = (0,)) -> str:
-    """Run a tool and return its stdout.
+    """Run the command `arguments` with `text` as its stdin, and return its stdout.
 
-    Raises CommandError if it is missing, times out or exits with another code.
+    Raises CommandError if the program cannot be started, times out, or exits with a code that is not in `allowed`.
     """
     try:
         done = await asyncio.to_thread(_run, arguments, text)

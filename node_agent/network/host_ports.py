@@ -76,7 +76,11 @@ class HostPortRestorer:
             self._known = present
 
     async def _read(self) -> RulesByChain:
-        """Read the plugin's chains one by one: the whole table also holds the rules of every Service."""
+        """Return the iptables rules, by chain, that the portmap CNI plugin uses for hostPorts.
+
+        The chains are listed individually, because the whole table also holds the rules of every Service and may be
+        large.
+        """
         found = await self._list([HOSTPORT_DNAT_CHAIN])
         if found or self._known:
             mapped = [*_mappings(found).values(), *_mappings(self._known).values()]

@@ -43,7 +43,11 @@ class CniNetwork:
         self._pod_cidrs, self._had_tunnel = pod_cidrs, has_tunnel
 
     def sync_tunnel_mtu(self) -> None:
-        """Reconfigure if the tunnel changed. Running pods keep their MTU and rely on TCP MSS clamping and ICMP."""
+        """Rewrite the CNI configuration with a new MTU if the tunnel to other nodes has appeared or disappeared.
+
+        Only new pods get the new MTU. Running pods keep theirs, and rely on TCP MSS clamping and ICMP to limit their
+        packet size.
+        """
         if self._pod_cidrs and self._has_tunnel() != self._had_tunnel:
             self.configure(self._pod_cidrs)
 

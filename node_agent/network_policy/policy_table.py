@@ -125,7 +125,11 @@ class PolicyTableState:
         """A cache of the names and rules of the chains in use, which are slow to build."""
 
     def diff_to(self, desired: DesiredRules) -> list[str]:
-        """Return the statements that reach `desired`, ordered so that no set or chain is missing while in use."""
+        """Return the nft statements that change the NetworkPolicy table to `desired`, and remember that as its new
+        content.
+
+        Sets and chains are created before their first use and deleted only after their last.
+        """
         new, changed, gone = self._change_sets(desired.sets)
         maps, chains = self._maps_of(desired)
         lines = new + changed

@@ -78,7 +78,11 @@ class InformerFactory(Protocol):
 
 
 class DedicatedInformers:
-    """Informers for a single kubelet, limited to what a node may read."""
+    """Creates informers that each have their own watch and serve a single kubelet.
+
+    Pods, Nodes and referenced objects such as Secrets are watched through field selectors, because a node may not
+    read all of them.
+    """
 
     def __init__(self, client: Client, host: Host) -> None:
         self._client = client

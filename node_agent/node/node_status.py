@@ -142,10 +142,13 @@ def capacity_list(config: Config, capacity: Capacity) -> dict[str, str]:
 
 
 def allocatable_list(config: Config, capacity: Capacity) -> dict[str, str]:
-    """Return the capacity minus reservations and huge pages. Raises ValueError if a reservation leaves nothing.
+    """Return the Node's `status.allocatable`: its capacity minus the reserved resources and the memory in huge pages.
 
-    A node with a share of its machine's memory loses the same share of the huge pages. Reserved CPUs count only as
-    far as they leave the machine fewer CPUs than the node offers.
+    A node that gets only a fraction of its machine's memory subtracts only that fraction of the huge pages. Reserved
+    CPUs are first taken from the machine's CPUs that the node does not offer. For example, a 4-CPU node on an 8-CPU
+    machine keeps all 4 if 2 are reserved.
+
+    Raises ValueError if a reservation leaves nothing for pods.
     """
     given, found = settings.parse_settings(config), capacity_list(config, capacity)
     reserved = dict(given.reserved)
@@ -256,7 +259,12 @@ def build_node_status(
 
 
 def _features(old: JsonObject, runtime: RuntimeHealth) -> JsonObject:
-    """Return the runtime's features. A null clears what a newer runtime reported before."""
+    """Return the `runtimeHandlers` and `features` fields of the Node's status, which say what the container runtime
+    supports.
+
+    A field that the previous status `old` has but the runtime no longer reports, as after a downgrade, is set to None
+    to clear it.
+    """
     handlers = [
         {
             "name": item.name,

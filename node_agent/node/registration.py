@@ -155,7 +155,10 @@ class NodeStatusManager:
             await self._update()
 
     def is_marked_unknown(self, node: JsonObject) -> bool:
-        """Return whether the node controller marked this ready node Unknown, which a status update must correct."""
+        """Return whether the Node's Ready condition is Unknown although this kubelet considers itself ready.
+
+        The node controller sets Unknown after missed heartbeats, and the kubelet must then write its status again.
+        """
         found = conditions.get(node, "Ready")
         return self.ready and found is not None and found["status"] == "Unknown"
 
@@ -291,7 +294,11 @@ class NodeStatusManager:
         return max(found, key=lambda node: int(meta.resource_version(node) or 0), default=None)
 
     def _conditions_unchanged(self, old: JsonObject, status: JsonObject) -> bool:
-        """Return whether the server still has our condition statuses. The node controller may set them to Unknown."""
+        """Return whether each condition in the new Node status `status` has the same True, False or Unknown value in
+        `old`.
+
+        `old` is the status on the API server, where the node controller may have set the conditions to Unknown.
+        """
         theirs = {item.get("type"): item.get("status") for item in old.get("conditions") or []}
         return all(theirs.get(item["type"]) == item["status"] for item in status["conditions"])
 
@@ -405,8 +412,10 @@ class NodeStatusManager:
         )
 
     async def _owner(self) -> JsonObject:
-        """Return the owner reference that keeps the lease from outliving its Node. Raises ApiError, 404 without a
-        Node.
+        """Fetch this node's Node object and return an owner reference to it, so that the node's Lease is deleted with
+        the Node.
+
+        Raises ApiError on failure, with the code 404 if the Node does not exist.
         """
         return _as_owner(await self._nodes.get(self._config.node_name))
 

@@ -22,7 +22,11 @@ CALL_TIMEOUT_S = 10.0
 async def register_plugin(
     channel: Channel, socket: str, handler_of: Callable[[str], PluginHandler | None]
 ) -> tuple[PluginInfo, PluginHandler]:
-    """Register the plugin behind a socket, and return it with its handler. Raises PluginError on failure."""
+    """Run the registration handshake with the kubelet plugin at `socket`, and return its description and its handler.
+
+    `channel` is connected to that socket. `handler_of` returns the handler for a plugin type, such as `CSIPlugin`.
+    Raises PluginError on failure.
+    """
     try:
         info = pb.PluginInfo.FromString(
             await channel.unary(GRPC_SERVICE_PATH + "GetInfo", b"", timeout_s=CALL_TIMEOUT_S)

@@ -75,9 +75,11 @@ class PluginRegistry:
                     await watch.wait()
 
     def _make_folders(self) -> None:
-        """Create the two directories that driver manifests mount as a hostPath of type Directory.
+        """Create the kubelet's `plugins_registry` and `plugins` directories, which driver pods mount as hostPath
+        volumes and expect to exist.
 
-        This happens only once, because recreating them would keep a node's directory from being removed.
+        They are created only once, because recreating them would interfere with deleting the node's directory. A
+        failure is only logged.
         """
         try:
             for directory in (self._folder, os.path.join(self._root_dir, "plugins")):

@@ -112,7 +112,11 @@ def _to_reset(containers: Sequence[JsonObject], pod_state: PodState) -> tuple[Co
 
 
 def is_initialized(pod: JsonObject, pod_state: PodState) -> bool:
-    """Return whether init has completed in this sandbox, even if the init containers have since been removed."""
+    """Return whether the pod's init containers have completed in its current sandbox.
+
+    That is inferred from a main container existing in the sandbox, so it stays true after the init containers are
+    removed.
+    """
     return any(
         pod_state.current_container(container["name"]) is not None
         for container in meta.spec(pod).get("containers") or []
@@ -178,7 +182,12 @@ def _sandbox_lost(pod: JsonObject, pod_state: PodState) -> bool:
 def _actions_for_new_sandbox(
     pod: JsonObject, pod_state: PodState, inits: list[JsonObject], mains: list[JsonObject]
 ) -> PodActions:
-    """Return the actions for a pod without a usable sandbox: stop what is left, and start over if work remains."""
+    """Return the actions for a pod that has no usable sandbox. `inits` and `mains` are its init and main container
+    specs.
+
+    Whatever still runs in the pod is stopped. If the restart policy still requires a main container to run, a new
+    sandbox is created and the pod starts over from its first init container, if it has any.
+    """
     attempt = pod_state.sandbox.attempt + 1 if pod_state.sandbox else 0
     if not _may_restart(pod) and attempt and pod_state.containers:
         return PodActions(kill_pod=True)
@@ -200,8 +209,10 @@ def _actions_for_new_sandbox(
 
 
 def _before(pod: JsonObject, container: JsonObject, pod_state: PodState) -> ContainerStatus | None:
-    """Return the container's last status, even from an earlier sandbox, if it has exited and must not restart.
-    Otherwise return None.
+    """Return the status of the container's latest run if that run has exited and must not be restarted, and otherwise
+    None.
+
+    Runs in the pod's earlier sandboxes count too.
     """
     status = pod_state.latest_container(container["name"])
     if status is not None and status.state is ContainerState.EXITED and not should_restart(pod, container, status):

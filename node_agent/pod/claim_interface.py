@@ -37,7 +37,11 @@ class PreparedClaim:
 
 
 class ClaimPreparer:
-    """The devices of ResourceClaims. This base class, used by hollow nodes, runs pods without calling any driver."""
+    """The interface through which the kubelet has DRA drivers prepare and unprepare the devices of pods'
+    ResourceClaims.
+
+    This base class calls no driver and prepares nothing. Hollow (simulated) nodes use it as it is.
+    """
 
     async def prepare(self, pod: JsonObject) -> None:
         """Prepare the devices of the pod's ResourceClaims, as is needed before each new sandbox. Idempotent. Raises

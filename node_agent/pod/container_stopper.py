@@ -160,8 +160,10 @@ class ContainerStopper:
             self._report_failed_hook(pod, status.name, path, "it did not finish within the grace period")
 
     async def _wait_whole_seconds(self, wait: Callable[[], Awaitable[object]], limit_s: int) -> int:
-        """Await `wait()` for at most `limit_s`, and return the seconds spent, rounded down so as not to shorten a
-        grace period.
+        """Await `wait()` for at most `limit_s` seconds, and return the whole seconds that passed. A timeout is not an
+        error.
+
+        The result is rounded down, so that subtracting it from a grace period never cuts that period short.
         """
         clock = self._context.host.clock
         begun = clock.monotonic()
@@ -249,7 +251,9 @@ async def run_cleanup_step(step: Callable[[str], Awaitable[None] | None], pod_ui
 
 
 async def _all(steps: Sequence[object]) -> None:
-    """Run the steps concurrently to completion, then raise the first failure."""
+    """Await all the awaitables in `steps` concurrently. Once all have finished, raise the exception of the first that
+    failed, if any.
+    """
     results = await asyncio.gather(*steps, return_exceptions=True)  # type: ignore[call-overload]
     for result in results:
         if isinstance(result, BaseException):

@@ -156,10 +156,11 @@ class PodManager:
         return admission.check_admission(pod, others, allocatable, node, settings.allowed_sysctls)
 
     def _others(self, pod: JsonObject) -> list[JsonObject]:
-        """Return the other admitted pods that still run, with their allocated resources.
+        """Return this node's admitted, unfinished pods other than `pod`, each with its allocated resources in its
+        spec.
 
-        As upstream, pods whose objects are gone are excluded, because their replacements may already be scheduled
-        here.
+        As in upstream Kubernetes, a pod that is already deleted from the API server is left out even if it still
+        runs. Its replacement may already be scheduled to this node.
         """
         return [
             worker.pod
@@ -219,9 +220,11 @@ class PodManager:
                 await asyncio.shield(asyncio.gather(*tasks, return_exceptions=True))
 
     async def _clean_up_orphans(self, relister: Relister) -> None:
-        """Stop pods that run without an API object, and remove what deleted pods left behind.
+        """Stop the running pods that no longer exist in the API server, and remove the cgroups, volumes and files of
+        deleted pods.
 
-        The informer's first list may come from a lagging server, so a fresh list confirms that a pod is really gone.
+        The informer's cache may have been filled from a lagging API server. So the node's pods are listed afresh to
+        confirm that a pod is really gone.
         """
         if relister.error:
             return
@@ -328,7 +331,10 @@ class PodManager:
         return [worker.reporter.pod_with_status for worker in self._workers.values() if not worker.is_removed]
 
     def get(self, namespace: str, name: str) -> JsonObject | None:
-        """Return the newest pod with this name, preferring a successor to a deleted pod that is still terminating."""
+        """Return this node's pod with the given namespace and name, with its latest status, or None if there is none.
+
+        If a deleted pod is still terminating and a new pod has the same name, the new pod is returned.
+        """
         for worker in reversed(tuple(self._workers.values())):
             if not worker.is_removed and meta.namespace(worker.pod) == namespace and meta.name(worker.pod) == name:
                 return worker.reporter.pod_with_status
@@ -336,7 +342,10 @@ class PodManager:
 
 
 def _resize_rank(worker: PodWorker) -> tuple[int, bool, str]:
-    """Return the sort key: highest priority first, then Guaranteed before Burstable, then longest wait."""
+    """Return the sort key that orders pods for retrying their pending in-place resizes.
+
+    Higher priority comes first, then Guaranteed pods before others, then the resize that has waited longest.
+    """
     pod = worker.reporter.pod_with_status
     since = str((conditions.get(pod, RESIZE_PENDING) or {}).get("lastTransitionTime") or "~")
     return -int(meta.spec(pod).get("priority") or 0), qos_class(pod) != GUARANTEED, since

@@ -27,9 +27,11 @@ ResourceShortfall = Mapping[str, int]
 def select_victims(
     pod: JsonObject, others: Sequence[JsonObject], allocatable: Mapping[str, str]
 ) -> list[JsonObject] | None:
-    """Return the pods to evict, or None if `pod` would not fit even after evicting every candidate.
+    """Return which of `others` to evict so that the critical `pod` fits, or None if no permitted evictions would be
+    enough.
 
-    A QoS class loses pods only for what evicting all pods of the lower classes cannot free.
+    BestEffort pods are preferred, then Burstable, then Guaranteed. Pods of a higher QoS class are chosen only to
+    cover what evicting all pods of the lower classes would not free.
     """
     lack = _lack(pod, others, allocatable)
     lesser = [other for other in others if not is_critical(other) or _outranks(pod, other)]

@@ -146,7 +146,11 @@ class PodRunner:
         return min(RETRY_MAX_S, RETRY_MIN_S * 2.0 ** min(self._volume_failures - 1, 8))
 
     def _report_volume_error(self, error: VolumeError) -> str:
-        """Record an event for a volume error and return its message, or "" if the error may still be transient."""
+        """Record a warning event on the pod for a volume that could not be set up, and return the event's message.
+
+        An error marked `quiet` may be transient. For the first `VOLUME_RETRIES_BEFORE_EVENT` failures it causes no
+        event, and "" is returned.
+        """
         self._volume_failures += 1
         if error.quiet and self._volume_failures <= VOLUME_RETRIES_BEFORE_EVENT:
             return ""
@@ -334,7 +338,11 @@ class PodRunner:
             )
 
     async def _prune(self, pod_state: PodState) -> None:
-        """Remove dead containers beyond those kept for their logs, and sandboxes that hold nothing."""
+        """Remove the pod's old exited containers, and its old stopped sandboxes that no longer have containers.
+
+        For each container name, the latest run and `max_dead_containers` earlier ones are kept, so that their logs
+        can still be read.
+        """
         names = dict.fromkeys(item.name for item in pod_state.containers)
         kept: dict[str, None] = {}
         for name in names:

@@ -167,7 +167,12 @@ class ContainerStarter:
     async def _launch(
         self, pod: JsonObject, config: rt.ContainerConfig, sandbox_id: str, sandbox: rt.SandboxConfig, path: str
     ) -> str:
-        """Create and start a container even if the sync is cancelled, so that a signal can stop it as usual."""
+        """Create and start a container in the runtime, and return its ID. `path` is the container's field path for
+        events.
+
+        This runs to completion even if the pod's sync is cancelled, so that the container can afterwards be stopped
+        with a signal as usual. Raises StartError, or RuntimeFailure if the runtime is unavailable.
+        """
         runtime, step = self._context.runtime, "CreateContainerError"
         try:
             container_id = await runtime.create_container(sandbox_id, config, sandbox)

@@ -47,7 +47,9 @@ DEADLINE_EXCEEDED_FAILURE = PodFailure(
 
 @dataclass(frozen=True)
 class Termination:
-    """The termination of a pod whose object is being deleted or is gone."""
+    """The grace period with which to stop a pod that is being deleted from the API server, or is already gone from
+    it.
+    """
 
     grace_s: int
 
@@ -86,7 +88,11 @@ class PodWorker:
     def __init__(
         self, context: PodContext, admitter: PodAdmitter, pod: JsonObject, *, has_object: bool = True
     ) -> None:
-        """Create the worker. A pod without an object is an orphan found in the runtime, and is only terminated."""
+        """Create the worker that manages one pod on this node.
+
+        Set `has_object` to False for a pod that was found in the container runtime but no longer exists in the API
+        server. The worker then only terminates that pod and reports no status.
+        """
         self._context = context
         self._admitter = admitter
         self._local = LocalPod(context, admitter, pod)
@@ -206,7 +212,9 @@ class PodWorker:
         }
 
     def wake(self) -> None:
-        """Trigger a sync of the pod, and wake its termination if that is waiting."""
+        """Trigger a sync of the pod. If the pod is terminating, also have its readiness checked and reported
+        again.
+        """
         self._wake.set()
         self._terminator.wake()
 

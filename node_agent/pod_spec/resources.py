@@ -48,7 +48,11 @@ def resource_quantity(container: JsonObject, which: str, resource: str) -> quant
 
 
 def effective_limit(pod: JsonObject, container: JsonObject, resource: str) -> quantity.Quantity | None:
-    """Return the container's limit, or else the pod's, because programs size themselves by their own cgroup."""
+    """Return the container's limit for `resource`, or else the pod-level limit, or None if neither is set.
+
+    The pod-level limit is applied to the container too, because programs read their own cgroup's limit to decide how
+    much to use.
+    """
     own = resource_quantity(container, "limits", resource)
     return own if own is not None and own.nano > 0 else resource_quantity(meta.spec(pod), "limits", resource)
 
@@ -111,7 +115,12 @@ def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) ->
 
 
 def _unassigned_bytes(pod: JsonObject) -> int:
-    """Return each container's share of the pod-level memory request that exceeds the containers' own."""
+    """Return each container's equal share, in bytes, of the pod-level memory request that no container requests
+    itself.
+
+    For example, if a pod requests 3Gi and its two containers request 1Gi in total, the share is 1Gi. It is 0 without
+    a pod-level request.
+    """
     spec = meta.spec(pod)
     own = ((spec.get("resources") or {}).get("requests") or {}).get("memory")
     if own is None:
@@ -164,7 +173,10 @@ def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
 
 
 def _of_node(pod: JsonObject, resource: str) -> int:
-    """Return the pod's request against the node, which is 0 for an extended resource backed by a ResourceClaim."""
+    """Return how much of the node's allocatable `resource` the pod requests, in nano units.
+
+    An extended resource that the pod gets through a ResourceClaim counts as 0.
+    """
     by_claim = any(mapping["resourceName"] == resource for mapping in claims.extended_resource_mappings(pod))
     return 0 if by_claim else pod_total_nano(pod, resource)
 

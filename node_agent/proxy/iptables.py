@@ -31,7 +31,11 @@ class RuleApplier(Protocol):
         """
 
     async def sync(self, changed: PortsByService, node: ProxyNodeInfo) -> None:
-        """Write the changed Services; no ports means deleted. After a CommandError, `sync_all` must be called."""
+        """Update the kernel's proxy rules for only the Services in `changed`. A Service with no ports has its rules
+        removed.
+
+        If this raises CommandError, the caller must call `sync_all` next.
+        """
 
     async def is_intact(self) -> bool:
         """Return whether the rules are still present, since another program may have flushed them."""

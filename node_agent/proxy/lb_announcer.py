@@ -145,7 +145,7 @@ class LoadBalancerAddressManager:
 
 @dataclass(frozen=True)
 class NodeLease:
-    """The settings of the lease that shows the controller that a node is alive."""
+    """The node name and duration of the Lease by which a node tells the load balancer controller that it is alive."""
 
     node: str
     duration_s: int

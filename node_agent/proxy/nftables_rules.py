@@ -119,7 +119,11 @@ def render_base_rules(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
 
 
 def _with_node_ports(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
-    """Return matches for the addresses that serve NodePorts. IPv6 loopback does not; see iptables_rules.py."""
+    """Return nftables match expressions for the destination addresses on which this node serves NodePorts.
+
+    There is one for each configured CIDR. Without any, the single expression matches all addresses except the IPv6
+    loopback address.
+    """
     ip, everywhere = ("ip", "") if family == "IPv4" else ("ip6", "ip6 daddr != ::1 ")
     return [f"{ip} daddr {cidr} " for cidr in node.node_port_cidrs_for(family)] or [everywhere]
 
@@ -232,7 +236,11 @@ class _Writer:
         self._put("services" if kind == "vip" else "nodeports", key, f"goto {chain}")
 
     def _lead(self, port: ServicePort, kind: str, key: str, endpoints: Sequence[Endpoint]) -> None:
-        """Route an address or NodePort to its endpoints, through the shared chains unless it has session affinity."""
+        """Add the nftables map elements that send traffic for one Service address or NodePort to `endpoints`.
+
+        `kind` is `vip` for an address or `port` for a NodePort, and `key` is its key in the map. A port with session
+        affinity gets its own chain. Other ports use a chain shared by all ports with that number of endpoints.
+        """
         first = "services" if kind == "vip" else "nodeports"
         if port.affinity_s:
             which = "local" if endpoints is port.local_endpoints else "cluster"
@@ -295,7 +303,11 @@ class ServiceTableState:
         self._sizes: set[tuple[str, int]] = set()
 
     def diff_to(self, desired: Mapping[str, ServiceRules]) -> list[str]:
-        """Return the statements that bring these Services to `desired`, and record that as the new state."""
+        """Return the nft statements that give each Service in `desired` its new rules, and remember those rules as
+        applied.
+
+        Services that are not in `desired` are left unchanged.
+        """
         before = {key: self._pieces.get(key, NO_RULES) for key in desired}
         removed: dict[str, dict[str, str]] = {}
         added: dict[str, dict[str, str]] = {}

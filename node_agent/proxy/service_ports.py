@@ -59,9 +59,11 @@ class ProxyNodeInfo:
         return next((cidr for cidr in self.cluster_cidrs if ip_family(cidr) == family), "")
 
     def local_cidr(self, family: IpFamily) -> str:
-        """Return the CIDR of this node's own pods.
+        """Return this node's pod CIDR in the IP family, or the cluster's pod CIDR if the node has none.
 
-        Other nodes' pods count as external: if they were forwarded to a third node, its reply would bypass this one.
+        The proxy treats traffic from outside this CIDR as external, even if it comes from another node's pod.
+        Otherwise, when this node forwarded such traffic to a third node, the reply would not return through this
+        node.
         """
         own = next((cidr for cidr in self.pod_cidrs if ip_family(cidr) == family), "")
         return own or self.cluster_cidr(family)
@@ -323,7 +325,11 @@ def _candidate(item: JsonObject, port: int, node: ProxyNodeInfo) -> EndpointInfo
 
 
 def select_endpoints(candidates: Sequence[EndpointInfo], node: ProxyNodeInfo | None = None) -> tuple[Endpoint, ...]:
-    """Return the endpoints that get traffic: the ready ones, filtered by hints, or else draining ones (KEP-1669)."""
+    """Return the endpoints of a Service port that should receive traffic.
+
+    These are the ready endpoints, narrowed by topology hints if `node` is given. If none is ready, they are the
+    terminating endpoints that are still serving (KEP-1669).
+    """
     ready = [item for item in candidates if item.ready]
     if not ready:
         return tuple(item.endpoint for item in candidates if item.draining)

@@ -57,8 +57,10 @@ class ResourceAdmission:
             self.durations_ms.observe((self._clock.monotonic() - begun_s) * 1000)
 
     async def readmit(self, pod: JsonObject) -> None:
-        """Complete the assignment of a pod admitted by a previous kubelet, keeping what it has. May raise
-        AdmissionError.
+        """Assign any devices, exclusive CPUs and memory that are still missing to a pod that a previous kubelet
+        admitted.
+
+        The pod's existing assignments are kept. Raises AdmissionError if the missing resources cannot be assigned.
         """
         for container in requests.containers_in_start_order(pod):
             await self.assign_container(pod, container)

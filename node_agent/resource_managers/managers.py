@@ -140,8 +140,10 @@ class ResourceManagers(ResourceAssigner):
         self._changed()
 
     def release_ended_pods(self) -> None:
-        """Release ended pods' CPUs and memory. Devices stay until the next admission, as their health may explain a
-        failure.
+        """Free the exclusive CPUs and pinned memory of the pods that have ended.
+
+        Their devices are freed only when the next pod is admitted. Until then, the device health in a pod's status
+        may explain why it failed.
         """
         if any(self._pinned()) and self._keep_only(self._node.active_pod_uids(), self._pinned()):
             self._changed()
@@ -247,8 +249,11 @@ class ResourceManagers(ResourceAssigner):
             ) from None
 
     async def _renew(self, uid: str, name: str) -> None:
-        """Reallocate devices after a reboot. Raises UnexpectedAdmissionError on failure, and fails the pod after
-        `DEVICE_WAIT_AFTER_REBOOT_S`.
+        """Call the device plugins' Allocate again for the container `name` of the pod `uid`, because the node has
+        rebooted.
+
+        Raises UnexpectedAdmissionError on failure. Once failures have lasted for `DEVICE_WAIT_AFTER_REBOOT_S`, the
+        pod is also marked Failed.
         """
         try:
             await self.devices.reallocate_stale(uid, name)

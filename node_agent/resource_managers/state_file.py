@@ -29,10 +29,10 @@ class StateFile:
     """The checkpoint file that preserves one resource manager's assignments across kubelet restarts and reboots."""
 
     def __init__(self, path: str, manager: Checkpointable, *, always: bool = True) -> None:
-        """Restore the manager from the file. Unless `always`, no file is written until the state first changes.
+        """Restore the state of the resource manager `manager` from the checkpoint file at `path`, if the file exists.
 
-        Upstream's kubelet refuses to start with a corrupt file. This one continues, and assigns its pods' resources
-        again.
+        If `always` is False, `save` creates no file until the state first changes. A corrupt file is logged and
+        ignored, so pods get their resources assigned again. Upstream's kubelet refuses to start in that case.
         """
         self._path = path
         self._manager = manager

@@ -223,7 +223,11 @@ class _Reader:
         self._rest = b""
 
     def read(self, formatter: LogFormatter) -> bytes:
-        """Return the next lines' output. It may be empty; `more` says whether the file had more data."""
+        """Read the next chunk of the container's log file, and return its complete lines as formatted by `formatter`.
+
+        The result may be empty before the end of the file. Check the attribute `self.more` to learn whether any data
+        was read.
+        """
         data = os.pread(self.fd, CHUNK_BYTES, self.offset)
         self.more = bool(data)
         self.offset += len(data)

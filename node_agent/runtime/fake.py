@@ -62,7 +62,10 @@ class _FakeContainer:
         return self.annotations.get(f"{key}.{self.row.name}", self.annotations.get(key, ""))
 
     def check(self) -> None:
-        """Raise RuntimeFailure if an annotation requests a create failure or is malformed."""
+        """Raise RuntimeFailure if the pod's annotations make the creation of this fake container fail.
+
+        That happens if `fake.argosy.dev/create` is `fail`, or if an annotation that needs a number has another value.
+        """
         if self.setting("create") == "fail":
             raise rt.RuntimeFailure("failed to create containerd task: told to fail")
         for name in NUMERIC_ANNOTATIONS:

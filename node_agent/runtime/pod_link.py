@@ -27,7 +27,11 @@ _SIOCSIFTXQLEN: Final = 0x8943
 
 
 def fix_pod_interface(sandbox_id: str) -> None:
-    """Fix the interface of a sandbox in Argosy's own network, leaving others alone. Failures are only logged."""
+    """Set the queue length and IPv6 address retention of a pod's network interface, which older CNI plugins leave
+    unset.
+
+    A sandbox that was not set up with Argosy's own CNI configuration is left alone. Failures are only logged.
+    """
     try:
         with open(
             f"{cni_results.RESULT_CACHE_DIR}/{cni_results.NETWORK_NAME}-{sandbox_id}-{POD_INTERFACE}", "rb"

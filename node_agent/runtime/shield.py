@@ -24,7 +24,11 @@ _LEFT: Final[set[asyncio.Task[Any]]] = set()
 
 
 def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
-    """Delay the caller's cancellation until the call has finished, so that later code sees its effect."""
+    """Decorate an async method so that it runs to completion even if its caller is cancelled.
+
+    The caller gets its CancelledError only after the method has finished, so that cleanup code sees what the method
+    did.
+    """
 
     @functools.wraps(method)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:

@@ -114,7 +114,11 @@ class ContainerdShims(ShimManager):
         return int(pid) if pid.isdigit() and container_id in _read(f"/proc/{pid}/cgroup") else 0
 
     def _sandbox_of(self, pid: int) -> str:
-        """Return the sandbox of one of our shims; empty for those of Docker or another cluster on this machine."""
+        """Return the ID of the sandbox that the containerd shim process `pid` serves.
+
+        Return "" if the process is not a shim of this node's containerd. It may belong to Docker or to another
+        cluster on the same machine, for example.
+        """
         words = _read(f"/proc/{pid}/cmdline").rstrip("\0").split("\0")
         flags = dict(pairwise(words))
         if os.path.basename(words[0]) != SHIM_BINARY or flags.get("-namespace") != CONTAINERD_NAMESPACE:

@@ -79,8 +79,10 @@ class _Choice:
                 self.take(whole[part])
 
     def take_by_cache(self) -> None:
-        """Take whole L3 caches, then the rest from a single cache if one can supply it in the minimum number of
-        cores.
+        """Select CPUs so that they span as few L3 caches as possible.
+
+        Entirely free caches are selected first. The CPUs still needed are then taken from a single cache, if one can
+        supply them with the minimum number of cores.
         """
         threads, levels = self._layout.threads_per_core, (*self.levels[: self.levels.index("numa") + 1], "cache")
         for cache in self.parts(*levels):

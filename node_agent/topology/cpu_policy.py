@@ -101,9 +101,10 @@ class StaticCpuPolicy:
         self.assignments.setdefault(uid, {})[container["name"]] = chosen
 
     def _whole_cores(self, usable: CpuSet, count: int) -> CpuSet:
-        """Return `usable` without the siblings of reserved CPUs.
+        """Return the CPUs in `usable` that share no physical core with a reserved CPU.
 
-        Raises AdmissionError if whole cores cannot supply `count`.
+        Raises AdmissionError if `count`, the number of CPUs requested, is not a multiple of the threads per core or
+        exceeds the CPUs that remain.
         """
         threads, cpus = self.layout.threads_per_core, self.layout.cpus
         reserved_cores = {cpus[number].core for number in self._reserved}

@@ -27,8 +27,10 @@ class AdmissionError(Exception):
 
 
 class UnexpectedAdmissionError(AdmissionError):
-    """Upstream's UnexpectedAdmissionError: any other failure to allocate for a pod that the scheduler thought would
+    """The kubelet could not allocate devices, CPUs or memory for a pod, although the scheduler expected the pod to
     fit.
+
+    As in upstream Kubernetes, this is the rejection reason for failures that have no more specific one.
     """
 
     def __init__(self, cause: str) -> None:

@@ -26,7 +26,11 @@ def non_sidecar_init_names(pod: JsonObject) -> list[str]:
 
 
 def reusable_from_init(pod: JsonObject, assigned: Mapping[str, Iterable[T]]) -> frozenset[T]:
-    """Return the items in `assigned`, keyed by container name, that only non-sidecar init containers hold."""
+    """Return the CPUs or devices that only the pod's non-sidecar init containers hold, which later containers may
+    reuse.
+
+    `assigned` maps each container's name to the CPUs or devices that it holds.
+    """
     names = non_sidecar_init_names(pod)
     lasting = {item for name, items in assigned.items() if name not in names for item in items}
     return frozenset(item for name in names for item in assigned.get(name, ()) if item not in lasting)

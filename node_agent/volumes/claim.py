@@ -102,7 +102,11 @@ class EphemeralVolume(_PvcBackedVolume):
 
 
 def _unusable(claim: JsonObject, pod: JsonObject, *, is_ephemeral: bool) -> str:
-    """Return why the pod may not use the PVC, or "". One being deleted stays usable while it is protected."""
+    """Return a message that says why the pod may not use the PVC `claim`, or "" if it may.
+
+    The PVC must be bound and, for an ephemeral volume, owned by the pod. A PVC that is being deleted stays usable if
+    it still has its protection finalizer or the pod has already started.
+    """
     if is_ephemeral and not storage.is_owned_by(claim, pod):
         return f"PVC {meta.key(claim)} was not created for pod {meta.key(pod)} (pod is not owner)"
     started = any(item.get("containerID") for item in meta.status(pod).get("containerStatuses") or ())

@@ -79,7 +79,12 @@ def _is_idle(device: str) -> bool:
 
 
 async def _prepare(device: str, fs_type: str, *, read_only: bool) -> None:
-    """Format an empty device or check a matching one. Other data or partitions are kept and raise CommandError."""
+    """Make a block device ready to mount: format it as `fs_type` if it is empty, or run fsck if it already has that
+    filesystem.
+
+    If `read_only` is set, fsck is skipped and an empty device raises CommandError. A device with another filesystem
+    or with partitions is left untouched and also raises CommandError.
+    """
     found = await run(["blkid", "-p", "-o", "export", device], allowed=(0, _NOTHING_FOUND))
     facts = dict(line.partition("=")[::2] for line in found.splitlines())
     if "TYPE" not in facts and "PTTYPE" not in facts:

@@ -267,7 +267,11 @@ class LocalPathProvisioner:
         )
 
     def _node_changed(self, node: JsonObject) -> None:
-        """Watch snapshots only while the control plane's annotation says that this node has some."""
+        """Start or stop reconciling this node's VolumeSnapshotContents after its Node object changed.
+
+        They are watched only while an annotation on the Node, which the control plane sets, says that the node has
+        volume snapshots.
+        """
         is_wanted = snapshots.HAS_SNAPSHOTS_MARKER in meta.annotations(node)
         if is_wanted and self._serving is None and self._copier is not None:
             self._contents = SnapshotContentReconciler(
@@ -278,9 +282,10 @@ class LocalPathProvisioner:
             self._node_gone(node)
 
     def _node_gone(self, _node: JsonObject) -> None:
-        """Stop serving snapshots.
+        """Stop reconciling this node's VolumeSnapshotContents, because its Node was deleted or no longer has
+        snapshots.
 
-        The control plane marks them lost, and each is checked again if the Node returns.
+        The control plane marks a deleted Node's snapshots as lost. Each is checked again if the Node returns.
         """
         if self._serving is not None:
             self._serving.cancel()

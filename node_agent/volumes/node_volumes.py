@@ -343,7 +343,11 @@ class NodeVolumes:
                 del self._local_users[path]
 
     async def _hide_sub_paths(self, pod_uid: str) -> None:
-        """Unmount the pod's subPaths, which would keep CSI volumes busy. `_delete` reports any that are stuck."""
+        """Unmount the pod's subPath bind mounts, which would keep its CSI volumes from being unmounted.
+
+        Failures are ignored here. Any mount that remains is reported later, when the pod's volume directories are
+        deleted.
+        """
         directory = os.path.join(self._pods, pod_uid, "volume-subpaths")
         with contextlib.suppress(OSError):
             await asyncio.to_thread(lambda: mounts.unmount_all(directory) if os.path.isdir(directory) else None)

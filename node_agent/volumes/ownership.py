@@ -59,7 +59,11 @@ def set_volume_ownership(path: str, group: int, policy: str) -> None:
 
 
 def _own(name: str, group: int, folder: int) -> None:
-    """Apply the group to a file or symlink, and the mode to a regular file. Skips one that has vanished."""
+    """Give the entry `name` in the open directory `folder` to the group ID `group`, without following symlinks.
+
+    A regular file is also made readable and writable by its owner and group, unless the group already has both
+    rights. An entry that no longer exists is skipped.
+    """
     try:
         status = os.stat(name, dir_fd=folder, follow_symlinks=False)
         if status.st_gid != group:

@@ -106,9 +106,9 @@ class VolumePlugin(Protocol):
 
 
 def is_read_only(volume: JsonObject) -> bool:
-    """Return whether the pod marks the volume read-only.
+    """Return whether a `persistentVolumeClaim`, `csi` or `nfs` volume in a pod's spec sets `readOnly`.
 
-    A PersistentVolume's own `readOnly` applies to attachment.
+    The `readOnly` field of a PersistentVolume is not considered, because it governs how the volume is attached.
     """
     return any((volume.get(kind) or {}).get("readOnly") for kind in ("persistentVolumeClaim", "csi", "nfs"))
 

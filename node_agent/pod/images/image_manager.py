@@ -154,7 +154,11 @@ class ImageManager:
             raise ImageError(error.reason, f"{error.message}. {_PULLED_ANYWAY}", error.retry_s) from None
 
     async def _warn_missing_secrets(self, pod: JsonObject) -> None:
-        """Warn about missing pull secrets, even if the image is present, because the next node may not have it."""
+        """Record a warning event on the pod if any of its `imagePullSecrets` cannot be fetched, unless that was
+        already reported.
+
+        The warning is useful even if this node has the image, because the pod's next node may have to pull it.
+        """
         missing = []
         for name in filter(None, (entry.get("name") for entry in meta.spec(pod).get("imagePullSecrets") or [])):
             try:

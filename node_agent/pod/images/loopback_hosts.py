@@ -1,6 +1,8 @@
-"""Configures containerd for a loopback registry that is known only from an image name, such as `localhost:5001/app`.
+"""Configures containerd to pull from registries on localhost, such as the one in the image name `localhost:5001/app`.
 
-containerd needs a hosts directory per registry and supports no patterns, so each port gets a symlink to a shared one.
+containerd looks for each registry's configuration in a directory named after its host and port, and supports no
+wildcards. So when an image names such a registry, that directory is created as a symlink to one configuration that
+all ports share.
 """
 
 from __future__ import annotations
@@ -14,8 +16,10 @@ _ON_LOOPBACK: Final = re.compile(r"((?:localhost|127\.0\.0\.1):[1-9][0-9]{0,4})/
 
 
 def link_registry_config(hosts_dir: str, reference: str) -> None:
-    """Symlink the containerd config of the image's loopback registry to the shared directory, unless it has its own.
-    Without this config, containerd would dial the node's own loopback address.
+    """Configure containerd for the registry in the image `reference`, if that registry is on localhost.
+
+    The registry's configuration directory becomes a symlink to the shared configuration `hosts_dir`, unless it
+    already exists. Without this, containerd would connect to the node's own loopback address.
     """
     found = _ON_LOOPBACK.match(reference)
     if hosts_dir and found:

@@ -40,10 +40,15 @@ class CheckpointStore(Protocol):
     """
 
     def load(self, kind: str) -> dict[str, JsonObject]:
-        """Return all objects of a kind by name. Unreadable ones are returned empty."""
+        """Return all saved records in the category `kind`, by name. A record that cannot be read is returned as an
+        empty dict.
+        """
 
     def save(self, kind: str, name: str, content: JsonObject | None) -> None:
-        """Save an object, or remove it if `content` is None. Idempotent. Raises OSError if the write fails."""
+        """Save `content` as the record `name` in the category `kind`, or delete that record if `content` is None.
+
+        Repeating a call is harmless. Raises OSError if the write fails.
+        """
 
 
 class NullCheckpointStore:
@@ -164,7 +169,11 @@ class PullRecords:
         return bool(known.get("anyone"))
 
     def _trusts_loaded(self, reference: str) -> bool:
-        """Return whether the policy lets every pod use this image if it was preloaded."""
+        """Return whether every pod may use the image `reference` without credentials if it was preloaded rather than
+        pulled.
+
+        That is the case under the policy `NeverVerifyPreloadedImages`, and for images on the allowlist.
+        """
         name = repository_name(reference)
         return self._policy == NEVER_VERIFY_PRELOADED or any(
             name.startswith(item[:-1]) if item.endswith("*") else name == repository_name(item)

@@ -123,7 +123,11 @@ def check_resize_fit(
 
 
 def widest_limits(before: PodCgroupLimits, after: PodCgroupLimits) -> PodCgroupLimits:
-    """Return pod limits wide enough for both the old and the new containers. 0 means unlimited."""
+    """Return the limits for a pod's cgroup while an in-place resize changes them from `before` to `after`.
+
+    The CPU quota and the memory limit are each the larger of the two values, where 0 means unlimited. The CPU shares
+    and huge pages are those of `after`.
+    """
 
     def wider(left: int, right: int) -> int:
         return max(left, right) if left and right else 0

@@ -83,7 +83,10 @@ class PodResizer:
         self._context.files.save_allocation(self._uid, {"allocated": self._allocated, "actual": self._actual})
 
     def allocated_pod(self, pod: JsonObject) -> JsonObject:
-        """Return the pod with its allocated resources."""
+        """Return `pod` with the container resources that the kubelet has allocated to it in its spec.
+
+        These differ from the requested resources while an in-place resize is pending. `pod` itself is not modified.
+        """
         if self._allocated is None:
             return pod
         if self._seen is None or self._seen[0] is not pod:
@@ -153,7 +156,10 @@ class PodResizer:
     # Actuation
 
     def actual_resources(self, pod: JsonObject, pod_state: PodState) -> dict[str, JsonObject]:
-        """Return the actual resources of each running container by ID."""
+        """Return the requests and limits currently applied to each running, resizable container, by container ID.
+
+        During an in-place resize, these may lag behind the resources that the kubelet has allocated.
+        """
         current = {
             item["name"]: item.get("resources") or {}
             for item in allocation.resizable_containers(self.allocated_pod(pod))

@@ -38,9 +38,11 @@ class MirrorPodReconciler:
         running: Callable[[], Mapping[str, MirrorReporter]],
         is_expected: Callable[[JsonObject], bool],
     ) -> None:
-        """Create the reconciler. `running` returns the static pods' reporters by namespace/name.
+        """Create the reconciler of mirror pods. `informer` watches this node's pods, and `node` returns its Node
+        object.
 
-        `is_expected` returns whether a mirror's pod may still be adopted from a previous kubelet.
+        `running` returns the status reporter of each running static pod, by `namespace/name`. `is_expected` takes a
+        mirror pod, and returns whether its static pod may still be adopted from a previous kubelet.
         """
         self._context = context
         self._informer = informer
@@ -115,8 +117,10 @@ class MirrorPodReconciler:
 
 
 def _shows(mirror: JsonObject, pod: JsonObject) -> bool:
-    """Return whether the mirror represents the pod. A terminal mirror cannot show a running pod, as its phase is
-    final.
+    """Return whether the mirror pod `mirror` belongs to the static pod `pod` and can still show its status.
+
+    A mirror that is being deleted cannot. Nor can a Succeeded or Failed mirror whose phase differs from the static
+    pod's, because those phases are final.
     """
     phase = meta.status(mirror).get("phase")
     return (

@@ -128,7 +128,11 @@ class StaticPodManager:
                 self._manager.terminate_orphan(sandbox)
 
     def _is_free(self, pod: JsonObject) -> bool:
-        """Return whether no worker has the pod's UID, and no terminating pod has its name or host ports."""
+        """Return whether this static pod can start without clashing with another pod on the node.
+
+        It cannot while the kubelet still manages a pod with the same UID, or while a terminating pod has the same
+        name or a conflicting host port.
+        """
         workers = self._manager.workers
         ending = [
             worker.pod

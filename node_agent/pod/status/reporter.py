@@ -63,7 +63,9 @@ class PodStatusReporter:
 
     @property
     def pod_with_status(self) -> JsonObject:
-        """The pod with the status that is being written."""
+        """The Pod object with the latest status that the kubelet has computed, even if the API server does not have
+        that status yet.
+        """
         if self._wanted is None:
             return self.pod
         if self._local is None or self._local[0] is not self.pod:

@@ -38,7 +38,7 @@ _MODES: Final = {
 
 @dataclass(frozen=True)
 class DriverInfo:
-    """The information about a volume's driver that requests depend on."""
+    """The facts about a CSI driver that are needed to build its stage and publish requests for one volume."""
 
     capabilities: frozenset[int]
     spec: JsonObject

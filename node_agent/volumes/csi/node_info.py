@@ -77,8 +77,10 @@ class NodeInfoPublisher:
         return await csi_nodes.update({**found, "spec": {"drivers": [*others, entry] if entry else others}})
 
     async def _own_csi_node(self, node: JsonObject) -> JsonObject:
-        """Return this Node's CSINode, creating it if needed. A previous Node's is replaced, as it is about to be
-        collected.
+        """Return the CSINode that the Node object `node` owns, creating it if needed.
+
+        A CSINode left by an earlier Node with the same name is deleted and recreated, because the garbage collector
+        would soon delete it.
         """
         csi_nodes = self._client.csinodes
         try:

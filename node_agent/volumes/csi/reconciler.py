@@ -80,7 +80,10 @@ class VolumeReconciler:
         self._skip_backoff = asyncio.Event()
 
     def request_sync(self, *, skip_backoff: bool = False) -> None:
-        """Trigger a reconcile. `skip_backoff` also skips the current backoff."""
+        """Schedule the driver calls that bring this CSI volume to the state that its pods need.
+
+        If `skip_backoff` is set, they are made without waiting out the delay that follows a failure.
+        """
         self._sync_requested.set()
         if skip_backoff:
             self._skip_backoff.set()
@@ -289,7 +292,11 @@ class VolumeReconciler:
 
 @contextlib.contextmanager
 def _step(name: str, paths: VolumePaths, reason: str = "") -> Iterator[None]:
-    """Convert any exception in the block into the VolumeError reported to the pod."""
+    """Convert any exception in the `with` block into a VolumeError, which is reported in an event on the pod.
+
+    `name` identifies the CSI operation that the block performs. The event's `reason` defaults to FailedMount, or to
+    FailedMapVolume for a block volume.
+    """
     try:
         yield
     except Exception as error:

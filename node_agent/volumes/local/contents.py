@@ -50,9 +50,10 @@ class SnapshotContentReconciler:
         self._cache.add_handler(added=lambda content: self._queue.add(meta.name(content)), updated=self._changed)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        """Queue an updated VolumeSnapshotContent for reconciling, unless its status changed and it is not released.
+        """Queue an updated VolumeSnapshotContent for reconciling, unless the update changed its status.
 
-        Otherwise this node's own error report in the status would trigger a retry without backoff.
+        Status changes are skipped because this node's own error report would otherwise trigger a retry without
+        backoff. A content whose snapshot data is due for deletion is always queued.
         """
         if meta.status(old) == meta.status(new) or snapshots.is_released(new):
             self._queue.add(meta.name(new))
@@ -77,7 +78,12 @@ class SnapshotContentReconciler:
         return snapshots.snapshot_handle(content).partition("/")[2] or f"snapshot-{meta.uid(content)}"
 
     async def _reconcile(self, key: str) -> float | None:
-        """Create or delete one content's snapshot. Raises ApiError or OSError to be retried."""
+        """Create the snapshot data for the VolumeSnapshotContent named `key`, or delete the data if it is no longer
+        wanted.
+
+        Always return None, which schedules no further reconcile. Raises ApiError or OSError on failure, so that the
+        work queue retries.
+        """
         content = self._cache.get(key)
         if content is None or not snapshots.is_local_path(content):
             return None

@@ -63,8 +63,11 @@ class VolumeCopier:
             return None
 
     async def copy(self, source: str, target: str, pvc_key: str = "") -> None:
-        """Copy `source` unless `target` exists, which means it is complete. Pods using the PVC `pvc_key` are
-        frozen.
+        """Copy the directory `source` to `target` atomically. Do nothing if `target` exists, since only a complete
+        copy has that name.
+
+        If `pvc_key` gives a PVC's `namespace/name`, the pods that use that PVC are frozen during the last pass of the
+        copy.
         """
         async with self._lock:
             if self.completed_at_ns(target) is not None:

@@ -24,7 +24,9 @@ POLL_INTERVAL_S: Final = 0.005
 
 @dataclass(frozen=True)
 class _Interface:
-    """The freezer's files in one version of cgroups."""
+    """The file names and values with which one cgroup version (v1 or v2) freezes and thaws a cgroup and reports that
+    it is frozen.
+    """
 
     switch: str
     frozen: str
@@ -52,8 +54,11 @@ class PodFreezer:
 
     @contextlib.asynccontextmanager
     async def freeze_pvc_pods(self, claim_key: str) -> AsyncIterator[None]:
-        """Freeze the PVC's pods within the block. Raises OSError on failure, or on exit if a new pod may have
-        written.
+        """Keep the pods that use the PVC `claim_key` (`namespace/name`) frozen for the duration of the `async with`
+        block.
+
+        Raises OSError if they cannot be frozen. It also raises OSError on exit if another pod began to use the PVC
+        meanwhile, because that pod may have written to the volume.
         """
         users = self._users(claim_key)
         with contextlib.ExitStack() as stack:

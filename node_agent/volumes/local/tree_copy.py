@@ -133,7 +133,11 @@ class TreeCopy:
         return f"{self._pool}/{status.st_dev}-{status.st_ino}"
 
     def _copy(self, descriptor: int, status: os.stat_result) -> None:
-        """Copy a non-directory into the pool. Pipes, sockets and devices are recreated, never opened."""
+        """Copy the open file `descriptor`, which is not a directory, into the scratch directory along with its
+        attributes.
+
+        Symlinks, pipes, sockets and devices are recreated rather than read.
+        """
         target = self._pooled(status)
         if stat.S_ISLNK(status.st_mode):
             os.symlink(os.readlink("", dir_fd=descriptor), target)
