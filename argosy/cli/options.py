@@ -33,9 +33,10 @@ def format_error(error: Exception) -> str:
 
 
 def use_kubeconfig(file: str) -> str:
-    """Export `--kubeconfig` as ARGOSY_KUBECONFIG, where the code that writes contexts reads it.
+    """Handle `--kubeconfig` by storing the file's absolute path in the ARGOSY_KUBECONFIG environment variable.
 
-    Raises ValueError if it lists several files.
+    Argosy later writes the cluster's context to the file that this variable names. Return `file` unchanged. Raises
+    ValueError if it lists several files.
     """
     if os.pathsep in file:
         raise ValueError(f"--kubeconfig {file}: expected one file; only the KUBECONFIG variable can list several")

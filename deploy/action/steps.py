@@ -60,7 +60,10 @@ def get_boolean_input(name: str) -> bool:
 
 
 def append_to_runner_file(variable: str, line: str) -> None:
-    """Append a line to one of the runner's files. Raises StepError on a newline, which would add a second setting."""
+    """Append a line to the GitHub Actions file that the environment variable `variable` names, such as GITHUB_PATH.
+
+    Raises StepError if `line` contains a newline, because the runner would read the rest as a second setting.
+    """
     if "\n" in line or "\r" in line:
         raise StepError(f"{line!r}: must be a single line")
     with open(os.environ[variable], "a", encoding="utf-8") as file:
@@ -97,7 +100,10 @@ def cluster_flags() -> list[str]:
 
 
 def install_dir() -> Path:
-    """Return the install directory of the requested version. The runner empties it after each job."""
+    """Return the directory into which the GitHub Action installs the requested Argosy version.
+
+    It is under RUNNER_TEMP, which the GitHub runner empties after each job.
+    """
     version = get_input("version")
     if not re.fullmatch(r"(\w[\w./+-]*)?", version, re.ASCII):
         raise StepError(f"version: expected a tag, branch or commit of Argosy, got {version!r}")
@@ -105,7 +111,11 @@ def install_dir() -> Path:
 
 
 def pip_requirement() -> str:
-    """Return the requirement for pip to install. Raises StepError if a local action is given a version."""
+    """Return the pip requirement for the Argosy version that the GitHub Action should install.
+
+    Without the `version` input, that is the action's own source directory. Raises StepError if `version` is set
+    although the workflow refers to the action by a local path.
+    """
     version, repository = get_input("version"), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
     if not version:
         return f"argosy[cluster] @ {SOURCE_DIR.as_uri()}"
@@ -149,7 +159,10 @@ def install() -> Path:
 
 
 def kubectl_version() -> str:
-    """Return the requested kubectl release with its v, or an empty string. Raises StepError if it is malformed."""
+    """Return the action's `kubectl_version` input in the form `v1.36.0`, adding the leading "v" if it is missing.
+
+    Return an empty string if the input is not set. Raises StepError if it is malformed.
+    """
     version = get_input("kubectl_version")
     if version and not re.fullmatch(r"v?\d+\.\d+\.\d+(-[a-z]+\.\d+)?", version, re.ASCII):
         raise StepError(f"kubectl_version: expected a release such as v1.36.0, got {version!r}")

@@ -30,7 +30,10 @@ def compute_controls(name: str, faults: Iterable[Fault]) -> FaultSettings:
 
 
 def write_control_files(cluster: LocalCluster, names: Iterable[str]) -> None:
-    """Rewrite the control files of these processes. Raises OSError or FaultError."""
+    """Rewrite the files that tell the named processes which clock and disk faults to simulate.
+
+    The contents are computed from the cluster's active faults. Raises OSError or FaultError.
+    """
     faults = journal.list_active_faults(cluster.layout)
     for name in names:
         fault_controls.write_faults(cluster.layout.fault_controls_file(name), compute_controls(name, faults))

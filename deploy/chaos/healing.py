@@ -25,9 +25,10 @@ class Healed(NamedTuple):
 
 
 def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Sequence[str]) -> Healed:
-    """Heal the faults with these IDs, names or targets, or all if `ids` is empty. Raises FaultError.
+    """Heal the faults with these IDs, object names or targets, or all faults if `ids` is empty. Raises FaultError.
 
-    `cluster` is None if it is not on this machine. Components come first, because their faults may keep the API down.
+    Faults on cluster components are healed before fault objects such as ApiFaults are deleted, because a component's
+    fault may keep the API server down. Pass None as `cluster` if the cluster runs on another machine.
     """
     recorded = journal.list_faults(cluster.layout) if cluster else []
     local = [id_ for id_ in ids if any(id_ in (fault.id, *fault.targets) for fault in recorded)]

@@ -81,7 +81,10 @@ def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) 
 
 
 def _undo_interrupted(cluster: LocalCluster, wanted: Fault) -> None:
-    """Heal faults of this kind left by an interrupted command, so that a retry does not add a duplicate."""
+    """Heal any fault of the same kind as `wanted` that an interrupted command left half injected or half healed.
+
+    Running the command again would otherwise add a duplicate fault.
+    """
 
     def is_possible() -> bool:
         with contextlib.suppress(FaultError):

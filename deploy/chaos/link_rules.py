@@ -38,7 +38,11 @@ class LinkFaults:
 
 
 def render_nft_script(ports: Mapping[str, str], numbers: Mapping[str, int], link_faults: LinkFaults) -> str:
-    """Return an nft script that atomically replaces all rules. `ports` maps each attached member to its port."""
+    """Return an nft script that atomically replaces all partition and packet loss rules on the cluster's virtual LAN.
+
+    `ports` maps each attached host, such as a node, to its device on the bridge. `numbers` gives each host the number
+    with which its frames are marked.
+    """
     # Create the table before deleting it: nft has no "delete if it exists" before 1.0.8.
     lines = [f"table netdev {NFT_TABLE}", f"delete table netdev {NFT_TABLE}"]
     chains = []

@@ -100,9 +100,10 @@ def reapply_link_faults(layout: Layout, config: ClusterConfig) -> None:
 
 
 def apply_link_faults(cluster: LocalCluster, changed: Iterable[str]) -> None:
-    """Apply the active link faults. `changed` lists members whose shaping may have to be removed.
+    """Make the links of the cluster's virtual LAN match the active network faults, such as delays and partitions.
 
-    Raises CommandError, OSError or FaultError.
+    `changed` names the hosts whose links to update even if no fault delays or limits them, as after a fault is
+    healed. Raises CommandError, OSError or FaultError.
     """
     lan = cluster.layout.netns_name("lan")
     if lan not in netns.list_namespaces():

@@ -79,7 +79,12 @@ class _PlanState:
     steps: list[Step] = field(default_factory=list)
 
     def keeps_quorum(self, step: Step, targets: Sequence[str]) -> bool:
-        """Return whether enough etcd members, API servers and nodes stay healthy if this step breaks `targets`."""
+        """Return whether enough etcd members, API servers and nodes stay up if the scheduled fault `step` breaks
+        `targets`.
+
+        Faults that are already scheduled around the same time are counted too. The result is always True if the
+        `keep_quorum` option is off.
+        """
         if not self.options.keep_quorum:
             return True
         broken = set(targets)

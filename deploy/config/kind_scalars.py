@@ -55,7 +55,10 @@ def _field(record: RecordType, name: str, written: Any, resolved: Any) -> Any:
 
 
 def _entry(kind: SchemaType, written: Any, resolved: Any) -> Any:
-    """Convert a map value. A key without a value gets Go's zero value."""
+    """Convert one value of a YAML map to the schema type `kind`, as `decode_by_schema` does.
+
+    A missing value becomes False for a boolean and an empty string otherwise, as it does in kind's Go parser.
+    """
     value = decode_by_schema(kind, written, resolved)
     if value is None:
         return False if isinstance(kind, BooleanType) else ""

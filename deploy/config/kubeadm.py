@@ -363,5 +363,8 @@ def _flags(process: str) -> dict[str, str]:
 
 @lru_cache(maxsize=16)
 def _documents(patch: str) -> list[Document]:
-    """Parse a patch once, although it applies to every node and aliases can repeat it."""
+    """Parse the text of a kubeadm patch into YAML documents.
+
+    The result is cached, because the same patch applies to every node and YAML aliases can repeat it.
+    """
     return parse_documents("the patch", patch)

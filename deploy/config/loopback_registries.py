@@ -76,7 +76,12 @@ def is_loopback_registry(registry: str) -> bool:
 
 
 def build_hosts_files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, str]], secret: str) -> dict[str, str]:
-    """Return the files for `LOOPBACK_HOSTS_DIR` by path, given each registry's `hosts.toml` and credentials."""
+    """Return the `hosts.toml` files, by path in the node, that let containerd pull from registries on the host's
+    loopback.
+
+    `hosts` holds each registry's original `hosts.toml`, and `auth` its credentials. The new files send those pulls to
+    Argosy's registry gateway, and authenticate to it with `secret`.
+    """
     led = {}
     for registry, text in {**dict.fromkeys(filter(is_loopback_registry, auth), ""), **hosts}.items():
         # Skip an invalid mounted file: containerd logs what is wrong with it.
@@ -127,7 +132,10 @@ def _route_via_gateway(
 
 
 def _absolute(paths: Any, registry: str) -> Any:
-    """Resolve certificate paths, possibly in nested lists, against the registry's usual directory."""
+    """Make the certificate paths of a `hosts.toml` absolute. `paths` is one path or a possibly nested list of paths.
+
+    A relative path is resolved against the directory in which containerd normally finds that registry's `hosts.toml`.
+    """
     if isinstance(paths, list):
         return [_absolute(item, registry) for item in paths]
     return paths and os.path.join(HOSTS_DIR, registry, paths)

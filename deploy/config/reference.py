@@ -45,7 +45,10 @@ def _rows(record: RecordType, prefix: str) -> Iterator[tuple[str, ...]]:
 
 
 def _description(item: Field) -> str:
-    """Return the field's help text, followed by its default and its flag. The page says that false is the default."""
+    """Return a configuration field's description for the reference table: its help text, its default and its flag.
+
+    A default of `false` is left out, because the reference page states it once for all fields.
+    """
     default = f"Default: {item.default}." if item.default not in ("", "false") else ""
     parts = (item.help, "Required." if item.required else default, f"(`{item.flag}`)" if item.flag else "")
     return " ".join(filter(None, parts))

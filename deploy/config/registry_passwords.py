@@ -32,7 +32,11 @@ def basic_auth_header(login: Mapping[str, str]) -> dict[str, str]:
 
 
 def add_auth_headers(hosts: Mapping[str, str], logins: RegistryCredentials) -> dict[str, str]:
-    """Return each registry's `hosts.toml`, created if missing, with its password. Raises ValueError for a token."""
+    """Return each registry's `hosts.toml` with its credentials from `logins` added as HTTP headers.
+
+    `hosts` maps each registry to its existing file. A registry that has only credentials gets a new file. Raises
+    ValueError if a login uses an identity token, which is not supported.
+    """
     for host, login in logins.items():
         if login.get("identitytoken"):
             release = ".".join(map(str, AUTH_HEADERS_MIN_CONTAINERD))

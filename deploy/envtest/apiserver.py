@@ -117,9 +117,11 @@ def _check_apis(flags: FlagSet) -> None:
 
 
 def _advertised(flags: FlagSet, bound: str) -> str:
-    """Return the address to advertise: as upstream, the bind address, or the machine's own instead of loopback.
+    """Return the IP address that the API server advertises as the endpoint of the `kubernetes` Service.
 
-    If the result is a loopback address, the `kubernetes` Service gets no endpoints.
+    That is `--advertise-address` if given, or else the bind address `bound`. As in kube-apiserver, a loopback or
+    wildcard bind address is replaced by this machine's own. If the result is a loopback address, the Service gets no
+    endpoints.
     """
     reconciler = flags.get_string("endpoint-reconciler-type", "lease")
     if reconciler not in ("lease", "none"):

@@ -31,7 +31,10 @@ def write_assets(folder: Path, kubectl: str | None) -> None:
 
 
 def _script(program: str, flags: Iterable[FlagSpec]) -> str:
-    """Return a program's script. It prints `--help` without Python, as envtest requests that before each start."""
+    """Return the text of the shell script that envtest runs as `program`, which is `etcd` or `kube-apiserver`.
+
+    The script answers `--help` without starting Python, to save time: envtest asks for the help before each start.
+    """
     python = shlex.join([sys.executable, *PYTHON_ARGS_BY_PROGRAM[program]])
     return f"""#!/bin/sh
 if [ "$1" = --help ] || [ "$1" = -h ]; then

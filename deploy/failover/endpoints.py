@@ -60,7 +60,11 @@ class EndpointReconciler:
                     written, resync_s = found, self._clock.monotonic() + RESYNC_PERIOD_S
 
     def _objects(self, found: LiveBackends) -> list[ResourceObject]:
-        """Return the desired objects. A Service with no live backend keeps its endpoints, which may come back."""
+        """Return the desired Endpoints and EndpointSlices of the `kubernetes`, DNS and metrics Services.
+
+        DNS or metrics is left out if no control plane serves it now. Its old endpoints then stay, because they may
+        come back.
+        """
         endpoints, slice_ = endpoint_slice.build_apiserver_endpoints(found.api, self._config.port)
         wanted = [("", "v1", "endpoints", endpoints), ("discovery.k8s.io", "v1", "endpointslices", slice_)]
         if found.dns:
@@ -71,7 +75,11 @@ class EndpointReconciler:
         return [item for item in wanted if item[2] != "services"]
 
     async def _write(self, item: ResourceObject) -> None:
-        """Update one object, unless the user has replaced DNS or metrics with their own. Raises ApiError."""
+        """Update one Endpoints or EndpointSlice object in the API to match `item`. Raises ApiError.
+
+        A missing object is created only for the `kubernetes` Service. DNS and metrics objects that a user has
+        replaced are left alone.
+        """
         group, version, plural, wanted = item
         resource, is_api = self._client.resource(group, version, plural), meta.name(wanted) == "kubernetes"
         try:

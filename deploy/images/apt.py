@@ -101,7 +101,11 @@ def parse_depends(text: str) -> DependencyGraph:
 
 
 def resolve_dependencies(roots: Sequence[str], graph: DependencyGraph) -> list[str]:
-    """Return `roots` and their dependencies, sorted. Prefer an alternative already chosen, or else the first."""
+    """Return the sorted names of the Debian packages in `roots` and of everything that they depend on.
+
+    A dependency with alternatives (`a | b`) adds nothing if one of them is already included. Otherwise its first
+    alternative is used.
+    """
     packages = dict.fromkeys(roots)
     waiting = list(roots)
     while waiting:

@@ -144,7 +144,11 @@ class _Archive:
                     yield ArchivedImage(name and normalize_image_name(name), (_platform(config),))
 
     def filtered_indexes(self, wanted: Collection[str]) -> dict[str, Any]:
-        """Return the archive's lists of images by file name, reduced to the wanted names."""
+        """Return the archive's `index.json` and `manifest.json`, keyed by file name, listing only the `wanted`
+        images.
+
+        A file that the archive does not have is left out.
+        """
         lists: dict[str, Any] = {}
         if "index.json" in self._members:
             index = self._json("index.json")
@@ -159,7 +163,11 @@ class _Archive:
         return lists
 
     def _complete_platforms(self, item: dict[str, Any], depth: int) -> Iterator[str]:
-        """Yield the platforms under an index entry whose blobs are all in the archive."""
+        """Yield each platform, such as `linux/amd64`, for which the archive holds an image's config and all of its
+        layers.
+
+        `item` is the image's entry in the OCI index, and `depth` limits how many nested manifests are followed.
+        """
         blob = _blob(item)
         if blob not in self._members or not depth:
             return

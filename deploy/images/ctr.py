@@ -93,7 +93,10 @@ class Ctr:
 
 @contextlib.contextmanager
 def _selection(archive: str, names: Collection[str]) -> Iterator[int]:
-    """Yield a pipe that delivers the archive with only these image names. A copy on disk could fill the disk."""
+    """Yield the read end of a pipe that streams a copy of the image archive, listing only the images in `names`.
+
+    A pipe is used because a temporary copy of a large archive could fill the disk.
+    """
     from argosy.deploy.images import archive_contents
 
     def feed() -> None:

@@ -37,7 +37,10 @@ def builtin_archive_path(layout: Layout) -> str:
 
 
 def is_out_of_date(layout: Layout, catalog: Catalog, node: str) -> bool:
-    """Return whether the node has missed a load or a removal, judging by its checkpoint alone."""
+    """Return whether a node's images lag behind the images that were loaded into or removed from the cluster.
+
+    This compares `catalog` with the file that records what the node last applied. It does not query containerd.
+    """
     applied = {
         name: version for name, version in _read_checkpoint(layout, node).items() if version != BUILTIN_VERSION
     }
@@ -45,9 +48,9 @@ def is_out_of_date(layout: Layout, catalog: Catalog, node: str) -> bool:
 
 
 def sync_node_images(layout: Layout, catalog: Catalog, node: str, ctr: Ctr) -> list[ImportFailed]:
-    """Import and remove images until the node matches the catalog, and return the imports that failed.
+    """Import and remove images in a node's containerd until it has the built-in images and matches `catalog`.
 
-    The caller holds the node's lock. Raises CtrError, OSError.
+    Return the imports that failed. The caller must hold the lock on this node's images. Raises CtrError or OSError.
     """
     from argosy.deploy.images import archive_contents
 

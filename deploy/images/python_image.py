@@ -95,7 +95,11 @@ def build_image(
 
 
 def _tree(source: Path, target: str, without: Collection[str] = ()) -> Files:
-    """Return a file, or the files under a directory except hidden ones, caches and the top-level names `without`."""
+    """Return the files that copy `source` to the path `target` in an image, as a map from image path to host path.
+
+    A directory is walked recursively. Hidden files, `__pycache__` and the top-level entries named in `without` are
+    skipped.
+    """
     if not source.is_dir():
         return {target: source} if source.is_file() else {}
     found: Files = {}
@@ -176,7 +180,10 @@ def _layer(files: Files, user_id: int) -> bytes:
 
 
 def _bytecode(source: Path) -> bytes:
-    """Return a module's .pyc file, or nothing if it does not compile. A read-only container cannot cache its own."""
+    """Compile a Python module and return the contents of its .pyc file, or empty bytes if it does not compile.
+
+    The image includes these files because a container with a read-only file system cannot cache bytecode itself.
+    """
     try:
         code = importlib.machinery.SourceFileLoader(source.stem, str(source)).get_code(source.stem)
     except (SyntaxError, ValueError):

@@ -54,7 +54,7 @@ class JoinToken:
 
 @dataclass(frozen=True)
 class TokenInfo:
-    """A token as `argosy token list` shows it, without its secret."""
+    """The details of a join token that `argosy token list` shows. The token's secret part is not included."""
 
     token_id: str
     expires_s: float | None

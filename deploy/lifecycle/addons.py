@@ -172,7 +172,10 @@ async def _await_gateways(layout: Layout, config: ClusterConfig) -> None:
 
 
 async def await_gateway_class(api: Client, layout: Layout) -> None:
-    """Wait until the controller has processed the GatewayClass. Raises StartupTimeoutError."""
+    """Wait until Argosy's GatewayClass has a status from the built-in Gateway controller, or belongs to another one.
+
+    Raises StartupTimeoutError on timeout.
+    """
     logs = f"`argosy logs ingress-1{cluster_name_flag(layout.name)}`"
     await bring_up.retry_until_done(
         partial(gateway_api.is_gateway_class_processed, api), f"Gateways are not served: see {logs}", READY_TIMEOUT_S
@@ -251,7 +254,11 @@ async def _has_no_balancers(api: Client) -> bool | None:
 
 
 def _describe_pushed_images(layout: Layout) -> str:
-    """Describe the pushed images, which are kept and served again if the registry is added back."""
+    """Return a phrase that says where the local registry stores pushed images, or an empty string if it has no
+    storage.
+
+    These images are kept when the registry add-on is removed, and are served again if it is added back.
+    """
     return f"pushed images ({layout.registry_dir})" if os.path.isdir(layout.registry_dir) else ""
 
 
@@ -302,7 +309,11 @@ async def _ignore_not_found() -> AsyncIterator[None]:
 
 
 async def _clear_ingress_addresses(api: Client, own: Sequence[str]) -> str:
-    """Clear the removed ingress's addresses from Ingresses, and describe those that remain. Raises ApiError."""
+    """Clear the load balancer status of each Ingress that shows one of the removed ingress controller's IPs, `own`.
+
+    Return a phrase such as `Ingresses (2)` that counts those Ingresses, or an empty string if there are none. Raises
+    ApiError.
+    """
     count = 0
     for item in (await api.ingresses.list()).items:
         shown = (meta.status(item).get("loadBalancer") or {}).get("ingress") or ()

@@ -103,10 +103,11 @@ async def wait_for_api_server(api: Client, sockets: Sequence[str], timeout_s: fl
 async def wait_for_nodes(
     api: Client, names: Sequence[str], timeout_s: float, stale_boot_ids: Collection[str] = (), *, own_cni: bool = True
 ) -> None:
-    """Wait until the named nodes are Ready and schedulable or, without `own_cni`, lack only their CNI.
+    """Wait until the named nodes are Ready and no longer tainted as down. Raises StartupTimeoutError on timeout.
 
-    `stale_boot_ids` holds the previous boot IDs of restarted nodes, whose Ready condition is stale until they report
-    again.
+    If `own_cni` is false, the user installs the CNI plugin later, so a node that only waits for one counts too. A
+    node that still reports a boot ID in `stale_boot_ids` does not count, because its status dates from before its
+    restart.
     """
 
     def is_open(node: JsonObject) -> bool:

@@ -157,7 +157,7 @@ def mounts_below(folders: tuple[str, ...]) -> list[str]:
 
 
 def recorded_child_pids(layout: Layout) -> set[int]:
-    """Return the children that a supervisor recorded and that still run."""
+    """Return the PIDs of the cluster's processes that its supervisor recorded on disk and that are still running."""
     try:
         with open(layout.children_file, encoding="utf-8") as file:
             read = json.load(file)

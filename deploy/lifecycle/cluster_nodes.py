@@ -43,7 +43,11 @@ def add_node(
 def build_node_config(
     config: ClusterConfig, name: str, *, cpus: float, memory_bytes: int, disk_bytes: int
 ) -> NodeConfig:
-    """Return the node that would be added. Raises ConfigError if the cluster cannot have it."""
+    """Return the configuration for a new node of this cluster, without adding the node.
+
+    Raises ConfigError if no node can be added here, because the cluster is API-only or its nodes are separate
+    machines.
+    """
     if config.api_only:
         raise ConfigError(f"cluster {config.name!r} is API-only (`up --api-only`), so nodes cannot be added")
     if not config.is_on_lan:
@@ -54,7 +58,10 @@ def build_node_config(
 
 
 def remove_node(layout: Layout, name: str) -> None:
-    """Mark a node as leaving, so that the supervisor removes it. Raises ConfigError or ControlError."""
+    """Mark a node for removal in the cluster's configuration, which makes the supervisor process remove it.
+
+    Raises ConfigError or ControlError.
+    """
     config = require_config(layout)
     if any(node.name == name for node in config.nodes):  # An earlier request may have been carried out by now.
         config = config.with_node(replace(config.get_node(name), leaving=True))

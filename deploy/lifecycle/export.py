@@ -55,7 +55,10 @@ class ExportError(UserError):
 
 
 def create_export_dir(folder: str) -> None:
-    """Create the export directory. Raises ExportError unless it is new or empty, as its contents change owner."""
+    """Create the directory for `argosy export logs`. Raises ExportError if that fails or the directory is not empty.
+
+    It must be empty because everything in it is later handed over to the user who ran `sudo`.
+    """
     try:
         os.makedirs(folder, exist_ok=True)
         if os.listdir(folder):
@@ -127,7 +130,10 @@ def redacted_config(layout: Layout) -> str:
 
 
 async def list_objects(api: Client, found: dict[str, list[JsonObject]]) -> None:
-    """List objects into `found` by plural. On ApiError, `found` keeps what was listed so far."""
+    """List the API objects for `argosy export logs`, and store them in `found` by resource name, such as `pods`.
+
+    If a request raises ApiError, `found` keeps what was listed so far.
+    """
     for plural in EXPORTED_RESOURCES:
         kind = _kind(plural)
         found[plural] = (await api.resource(kind.group, kind.version, plural).list()).items

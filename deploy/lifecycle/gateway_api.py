@@ -55,7 +55,10 @@ async def clear_statuses(api: Client) -> bool:
 
 
 async def _all(api: Client, kind: str) -> list[JsonObject]:
-    """List the objects of a kind, or none if its CRD is missing. Raises ApiError."""
+    """List all objects of a Gateway API kind, such as HTTPRoute. Raises ApiError.
+
+    The list is empty if that kind's CRD is not installed.
+    """
     try:
         return list((await api.resource(GROUP, storage_version(kind), PLURAL_BY_KIND[kind]).list()).items)
     except ApiError as error:

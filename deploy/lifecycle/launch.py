@@ -163,7 +163,10 @@ def _is_healthy(layout: Layout) -> bool:
 
 
 def wait_until_healthy(layout: Layout) -> None:
-    """Wait until every process is healthy, unless faults have been injected. Raises LaunchError on timeout."""
+    """Wait until all of the cluster's supervised processes are healthy. Raises LaunchError on timeout.
+
+    Return at once if `argosy chaos` has injected faults, because processes may then be down on purpose.
+    """
     limit_s = time_limits.step_timeout_s(HEALTHY_TIMEOUT_S)
     if not os.path.isdir(layout.chaos_dir) and not wait_until(lambda: _is_healthy(layout), limit_s, SLOW_POLL_S):
         raise LaunchError(
@@ -209,7 +212,10 @@ def stop_cluster(layout: Layout) -> None:
 
 
 def _end_supervisor(layout: Layout, *, remove: bool, within_s: float = STOP_TIMEOUT_S) -> bool:
-    """Stop the supervisor and its children, and return whether it exited in time. Raises ControlError."""
+    """Ask the supervisor process to stop the cluster, and return whether it exited within `within_s` seconds.
+
+    `remove` tells the supervisor that the cluster is being deleted. Raises ControlError.
+    """
     pid = int(control_socket.call(layout, "stop", timeout_s=time_limits.step_timeout_s(5.0), remove=remove)["pid"])
     return wait_until(lambda: children.read_start_ticks(pid) == 0, within_s, SLOW_POLL_S)
 

@@ -31,7 +31,10 @@ def update_node_registries(layout: Layout, config: ClusterConfig) -> None:
 
 
 def _remove_registry_dirs(root: str, folder: str, mounts: Sequence[Mount]) -> None:
-    """Remove the registries' directories, except those that contain or are inside a user's mount."""
+    """Delete the per-registry directories in containerd's hosts directory `folder`, in the node whose root is `root`.
+
+    A directory is kept if it overlaps one of `mounts`, because it then holds the user's own files.
+    """
     targets = [os.path.normpath(mount.target) for mount in mounts]
     with contextlib.suppress(FileNotFoundError):
         for entry in os.scandir(root + folder):

@@ -155,7 +155,10 @@ def remove_unit(layout: Layout) -> bool:
 
 
 def _removed_path(layout: Layout) -> str:
-    """Return where the unit file is while it is being removed, so that an interrupted removal can be finished."""
+    """Return the hidden path to which the cluster's systemd unit file is moved while the unit is being removed.
+
+    A file at this path shows that a removal was interrupted and must be finished.
+    """
     return f"{UNIT_DIR}/.{unit_name(layout)}.removed"
 
 
@@ -211,7 +214,7 @@ def _is_forking(layout: Layout) -> bool:
 
 
 def _supervisor_as_main_process(layout: Layout) -> int:
-    """Return the supervisor's pid if it is the unit's main process, and otherwise 0."""
+    """Return the supervisor's PID if systemd reports it as the MainPID of the cluster's unit, and otherwise 0."""
     pid = supervisor_pid(layout)
     return pid if _systemctl("show", "--property=MainPID", "--value", unit_name(layout)) == str(pid) else 0
 

@@ -95,10 +95,11 @@ def create_cgroup(group: str, *, cpus: float, memory_bytes: int) -> list[str]:
 
 
 def create_bpf_cgroup(group: str) -> list[str]:
-    """On a hybrid host, also create the cgroup in the v2 hierarchy, and return its directory. Raises OSError.
+    """Create a node's cgroup `group` in the v2 hierarchy of a host that mounts both cgroup v1 and v2. Raises OSError.
 
-    CNI agents mount that hierarchy and attach BPF programs to its root. Without a cgroup for the node, those programs
-    would apply to all of the host's sockets.
+    Return the directories created, which are none on other hosts. CNI agents in a node attach BPF programs to the
+    root of the v2 hierarchy that they see. Without this cgroup, those programs would apply to all of the host's
+    sockets.
     """
     found = list_hierarchies()
     directories = [] if is_unified(found) else [f"{item.path}/{group}" for item in found if item.version == 2]
@@ -150,7 +151,11 @@ def kill_processes(group: str) -> int:
 
 
 def thaw(group: str) -> None:
-    """Thaw a v1 cgroup tree. Processes frozen for a volume copy cannot be killed, and would block PID 1's exit."""
+    """Unfreeze the cgroup `group` and its descendants in the cgroup v1 freezer hierarchy.
+
+    A node's processes may be frozen while a volume is copied. Frozen processes cannot be killed, so they would keep
+    the node's PID 1 from exiting.
+    """
     for item in list_hierarchies():
         if "freezer" in item.options.split(","):
             for directory, _, _ in os.walk(f"{item.path}/{group}"):
@@ -230,9 +235,10 @@ def _controllers(path: str) -> set[str]:
 
 
 def _move_processes_to_leaf(root: str) -> None:
-    """Move the processes of a container's root cgroup into a leaf, so that it can delegate controllers.
+    """If Argosy runs in a container, move all processes from the container's root cgroup `root` into a child cgroup.
 
-    The host's real root, which has no `cgroup.type`, is exempt from that rule.
+    cgroup v2 lets a cgroup enable controllers for its children only while it has no processes of its own. The host's
+    real root cgroup is exempt from that rule, so nothing is done there.
     """
     if not os.path.exists(f"{root}/cgroup.type"):
         return

@@ -177,7 +177,11 @@ def spawn(
 
 
 def adopt_process(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = None) -> RunningProcess | None:
-    """Watch a process that was started elsewhere. Return None if it has exited or its PID was reused."""
+    """Open a pidfd for a process that was started elsewhere, and return a handle for watching it.
+
+    Return None if the process has exited, or if `ticks` is set and differs from its start time, which means that the
+    PID was reused. `fds` holds the descriptor numbers of the process's listening sockets by name.
+    """
     try:
         pidfd = syscalls.pidfd_open(pid)
     except OSError:
@@ -190,7 +194,7 @@ def adopt_process(pid: int, *, ticks: int = 0, fds: Mapping[str, int] | None = N
 
 
 def duplicate_socket(running: RunningProcess, name: str) -> socket.socket:
-    """Duplicate a listening socket that a running process was given. Raises OSError."""
+    """Copy the listening socket called `name` out of another running process with pidfd_getfd(2). Raises OSError."""
     sock = socket.socket(fileno=syscalls.pidfd_getfd(running.pidfd, running.listen_fds[name]))
     if sock.type == socket.SOCK_STREAM and not sock.getsockopt(socket.SOL_SOCKET, socket.SO_ACCEPTCONN):
         sock.close()

@@ -60,7 +60,11 @@ def _check_removals(line: Sequence[str]) -> None:
 
 @contextlib.contextmanager
 def _prevent_service_start(services: Collection[str]) -> Iterator[None]:
-    """Keep packages from starting these services, unless the machine has a policy of its own."""
+    """Keep Debian packages that are installed during the block from starting these services.
+
+    This writes a temporary `policy-rc.d` script. If the machine already has its own, that one is left in effect
+    instead.
+    """
     with contextlib.suppress(FileNotFoundError), open(POLICY_RC_PATH, "rb") as existing:
         if existing.read().startswith(POLICY_HEADER.encode()):
             os.unlink(POLICY_RC_PATH)  # An interrupted installation left it behind.

@@ -84,7 +84,10 @@ def find_packaged() -> KubectlBinary | None:
 
 
 def install(source: KubectlBinary) -> None:
-    """Copy the packaged kubectl to TARGET, where it outlives the environment. Raise OSError or ChecksumMismatch."""
+    """Copy the kubectl from Argosy's Python environment to a system directory, and verify the copy's checksum.
+
+    The copy keeps working if that environment is deleted. Raises OSError or ChecksumMismatch.
+    """
     new = f"{INSTALL_PATH}.argosy-new"
     os.makedirs(os.path.dirname(INSTALL_PATH), exist_ok=True)
     try:
@@ -108,7 +111,10 @@ def _packaged_path() -> str | None:
 
 
 def _verify(path: str, name: str) -> None:
-    """Raise ChecksumMismatch, calling the file `name`, unless it is upstream's kubectl for this architecture."""
+    """Raise ChecksumMismatch unless the file at `path` has the SHA-256 of the official kubectl for this architecture.
+
+    The error message refers to the file as `name`.
+    """
     with open(path, "rb") as file:
         found = hashlib.file_digest(file, "sha256").hexdigest()
     if found != SHA256.get(platform.machine()):

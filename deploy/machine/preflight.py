@@ -115,7 +115,10 @@ def check_server_ports(config: ClusterConfig) -> None:
 
 
 def check_etcd_ports(config: ClusterConfig) -> None:
-    """Raise PreflightError unless etcd's ports are free on the host's address, to which it moves from loopback."""
+    """Raise PreflightError if etcd's client or peer port is in use on this machine's network address.
+
+    With several control planes, etcd must listen on that address instead of on loopback.
+    """
     for item in build_host_topology(config, HostDnsConfig()).etcd_members:
         for port in (item.client_port, item.peer_port):
             if not is_port_free(port, item.ip):
@@ -158,7 +161,10 @@ def choose_port(requested: int, default: int, excluded: Collection[int] = ()) ->
 
 
 def check_file_system(config: ClusterConfig) -> None:
-    """Raise PreflightError if nodes without their own disk would put pods' overlays on another overlay."""
+    """Raise PreflightError if the state directory is on overlayfs and any node has no dedicated disk.
+
+    Containers' root file systems are overlays too, and cannot be stored on another overlay.
+    """
     if any(not node.disk_bytes for node in config.nodes) and file_system_type(STATE_ROOT) == "overlay":
         raise PreflightError(str(disk.OVERLAY_PROBLEM))
 

@@ -19,7 +19,11 @@ _UNSTABLE_FLAGS: Final = ("temporary", "deprecated", "tentative", "secondary")
 
 
 def resolve_host_addresses(given: str, flag: str, towards: str = "", family: str = IPV4) -> tuple[str, ...]:
-    """Return the comma-separated addresses in `given`, or else one chosen by routing. Raises HostAddressError."""
+    """Return this machine's IP addresses for a cluster, at most one per IP family. Raises HostAddressError.
+
+    `given` is the comma-separated value of the command-line flag `flag`. If it is empty, use the source address of
+    the route to the host `towards`, or of the default route.
+    """
     parts = [part.strip() for part in given.split(",") if part.strip()] or [_source_address(towards, family)]
     found = tuple(machine_network.validate_host_address(part, flag) for part in parts)
     if len(set(map(ip_family, found))) < len(found):

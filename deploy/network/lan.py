@@ -177,7 +177,10 @@ class Lan:
         return [f"{netns.NETNS_DIR}/{name}" for name in self._existing()]
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Route pod CIDRs to node addresses in the LAN's namespace, for the control plane and the uplink."""
+        """Add a route for each pod CIDR via its node's address, in the network namespace of the LAN's bridge.
+
+        The control plane and replies from outside the cluster reach pods through these routes.
+        """
         commands = [f"route replace {cidr} via {gateway}" for cidr, gateway in sorted(routes.items())]
         netns.run_ip_batch(commands, self._layout.netns_name("lan"))
 
@@ -233,7 +236,11 @@ class Lan:
             netns.set_sysctls(path, _UPLINK_IPV6)
 
     def _on_link(self, address: str) -> list[str]:
-        """Return the addresses, with prefix lengths, for the LAN host that has the IPv4 address `address`."""
+        """Return the addresses, with prefix lengths, to assign to the interface of the LAN host with this IPv4
+        address.
+
+        They are `address` itself and, if the LAN has IPv6, the matching IPv6 address.
+        """
         six = [f"{address_in_family(address, IPV6)}/{IPV6_LINK_PREFIX_BITS}"] if self._has_ipv6 else []
         return [f"{address}/{LAN_PREFIX_BITS}", *six]
 

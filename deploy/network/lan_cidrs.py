@@ -36,9 +36,10 @@ class CidrInUseError(UserError):
 
 
 def choose_lan_cidr(config: ClusterConfig) -> str:
-    """Return the first free CIDR for a new cluster's LAN, or the default one if none is free.
+    """Return the first free CIDR for a new cluster's virtual LAN, or the default, 10.77.0.0/16, if none is free.
 
-    A configuration that names an address in 10.77.0.0/16 gets that CIDR, as it has always meant the LAN.
+    The default is also returned if an etcd server or registry in `config` has an address inside it. Such an address
+    is taken to be on the cluster's own LAN.
     """
     named = _addresses_in(config)
     if any(address in ipaddress.ip_network(LAN_CIDR) for address in named):

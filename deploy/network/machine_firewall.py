@@ -35,7 +35,9 @@ def uses_host_firewall(config: ClusterConfig) -> bool:
 
 
 def build_accept_rules(config: ClusterConfig) -> AcceptRules:
-    """Return the iptables chains that this control plane or node adds to the machine."""
+    """Return the iptables rules with which this control plane or node accepts its pods' traffic in the host's
+    firewall.
+    """
     owner = (
         accept_rules.control_plane_chain_owner(config.name)
         if config.has_control_plane

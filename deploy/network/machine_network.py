@@ -134,8 +134,9 @@ class MachineNetwork:
         return []
 
     def set_pod_routes(self, routes: dict[str, str]) -> None:
-        """Route pod CIDRs to node addresses so that the API server reaches pods. Local nodes and nodes behind the
-        VXLAN tunnel are skipped.
+        """Add a host route for each pod CIDR via its node's address, so that the API server can reach pods.
+
+        This machine's own node is skipped. So are nodes in other subnets, which are reached through the VXLAN tunnel.
         """
         with open(f"{self._marks}/routes", "w", encoding="ascii"):
             pass

@@ -132,7 +132,10 @@ def _read(head: bytes, key: str) -> _Pull:
 
 
 async def _until_client_disconnects(transfer: asyncio.Task[None], client: asyncio.StreamReader) -> None:
-    """Wait for the transfer, without a timeout, until the client disconnects. Raises the task's error."""
+    """Wait until the task `transfer` finishes or the client disconnects, whichever comes first.
+
+    There is no timeout. A disconnect cancels the task. If the task fails, its error is raised.
+    """
     gone = asyncio.create_task(client.read(1))
     try:
         await asyncio.wait((transfer, gone), return_when=asyncio.FIRST_COMPLETED)

@@ -146,6 +146,9 @@ async def connect(addresses: TargetResolver, host: str, port: int, end: Callable
 
 
 def _hang_up(task: asyncio.Task[ProtocolT]) -> None:
-    """Abort a connection that lost the race but still succeeded."""
+    """Abort the connection that a finished connect task has opened, if it succeeded.
+
+    Several addresses of a host are tried concurrently, and only the first connection is kept.
+    """
     if not task.cancelled() and task.exception() is None and (transport := task.result().transport) is not None:
         transport.abort()

@@ -49,10 +49,10 @@ def routes_to_node(node: JsonObject) -> dict[str, str]:
 
 
 def routes_to_pod(pod: JsonObject, config: ClusterConfig) -> dict[str, str]:
-    """Return the routes to a running pod, as a map from each pod address to its node's address.
+    """Return the routes to a running pod, as a map from each pod IP to its node's address.
 
-    The kubelet reports these addresses and is not trusted. So pod addresses inside the cluster's private LAN are
-    ignored, and on the host's network so are those outside the pod CIDR.
+    The kubelet reports the pod IPs and is not trusted, so some are ignored. If the cluster runs on a private LAN, IPs
+    inside the LAN's own CIDR are ignored. If it runs on the host's network, IPs outside the pod CIDRs are ignored.
     """
     status = meta.status(pod)
     if meta.spec(pod).get("hostNetwork") or status.get("phase") in ("Succeeded", "Failed"):
@@ -160,7 +160,10 @@ class PodRouteReconciler:
             await client.close()
 
     def _has_api(self) -> bool:
-        """Return whether an API socket exists. Until then, the client (20 MB) is not imported."""
+        """Return whether the Unix socket of any API server exists yet.
+
+        The API client is imported only after that, because it takes 20 MB of memory.
+        """
         return any(os.path.exists(path) for path in self._sockets)
 
     async def watch_nodes(self, client: Client) -> None:

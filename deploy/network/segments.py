@@ -37,7 +37,7 @@ table {ip} argosy-segments {{
 
 
 def _ranges(lan: str, family: str) -> list[str]:
-    """Return the node CIDR of every possible segment."""
+    """Return the CIDR of each subnet in which `argosy up --segments` can place nodes, in the given IP family."""
     firsts = (node_ip(number, lan, MAX_SEGMENTS) for number in range(1, MAX_SEGMENTS + 1))
     return [_range_of(address, family) for address in firsts]
 
@@ -64,7 +64,11 @@ def route_via_gateway(namespace: str, address: str, lan: str, *, ipv6: bool) -> 
 
 
 def install_router_rules(path: str, lan: str, bridge: str, *, ipv6: bool) -> None:
-    """Install the router's rules in the network namespace at `path`. Raises CommandError."""
+    """Install the nftables rules that filter traffic between the subnets of `argosy up --segments`.
+
+    `path` is the network namespace of the router between those subnets, and `lan` is the whole LAN's CIDR. Raises
+    CommandError.
+    """
     # Otherwise br_netfilter, if loaded, would apply the rules to traffic within a segment too.
     netns.set_sysctls(path, {"bridge/bridge-nf-call-iptables": "0", "bridge/bridge-nf-call-ip6tables": "0"})
     rules = _RULES.format(ip="ip", bridge=bridge, lan=lan, nodes=", ".join(_ranges(lan, IPV4)))

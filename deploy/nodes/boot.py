@@ -87,7 +87,11 @@ def clone_mount_tree(source: str) -> int:
 
 
 def bind_mount(source: str, target: str, *, read_only: bool = False, tree: int | None = None) -> None:
-    """Bind-mount a directory or file, creating the mount point. `tree` is a copy of it to attach and close."""
+    """Bind-mount the directory or file `source` at `target`, creating the mount point.
+
+    If `tree` is given, it is a descriptor from `clone_mount_tree(source)`. That copy of the mounts is attached
+    instead, and the descriptor is closed.
+    """
     if os.path.isdir(source):
         os.makedirs(target, exist_ok=True)
     else:
@@ -167,7 +171,10 @@ def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
 
 
 def write_in_place(path: str, text: str, mode: int) -> None:
-    """Write a file in place. It keeps its blocks, so that a node that has booted before can boot on a full disk."""
+    """Overwrite a file without truncating or replacing it first.
+
+    This reuses the file's disk blocks, so a node that has booted before can boot again on a full disk.
+    """
     with open(os.open(path, os.O_WRONLY | os.O_CREAT, mode), "w", encoding="utf-8") as file:
         os.fchmod(file.fileno(), mode)
         file.write(text)

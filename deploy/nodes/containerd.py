@@ -49,9 +49,11 @@ def default_oci_runtime() -> str:
 
 
 def user_namespaces_handler(config: ClusterConfig) -> str:
-    """Return the runtime handler for user namespaces: runc, unless a patch configures the runtime.
+    """Return the containerd runtime handler for pods with user namespaces: `runc`, or an empty string for the
+    default.
 
-    crun resolves mount sources as the pod's root user, which cannot enter containerd's directories.
+    The default is used only if one of the user's containerd patches configures the runtime. crun is avoided because
+    it resolves mount sources as the pod's root user, who cannot enter containerd's directories.
     """
     return "" if any("runtime" in patch for patch in config.containerd) else "runc"
 

@@ -30,7 +30,10 @@ def detach_loop_devices(directory: str) -> None:
 
 
 def _of_other_namespaces() -> dict[tuple[int, int], list[str]]:
-    """Return the loop devices whose backing path exists only in a container, by the file's device and inode."""
+    """Return the loop devices whose backing file's path does not exist here, as when a container attached them.
+
+    The result maps each backing file's (device number, inode) to the paths of its loop devices.
+    """
     found: dict[tuple[int, int], list[str]] = {}
     for note in glob.glob("/sys/block/loop*/loop/backing_file"):
         device = "/dev/" + note.split("/")[3]

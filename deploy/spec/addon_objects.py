@@ -110,7 +110,10 @@ def build_ingress_endpoint_slice(
 
 
 def build_service_objects(name: str, addresses: Sequence[str], port: int, target_port: int) -> list[ResourceObject]:
-    """Return a Service and its EndpointSlice, given the addresses of the control-plane groups."""
+    """Return a Service without a selector and its EndpointSlice, for an HTTPS server that runs on the control planes.
+
+    The Service forwards `port` to `target_port` on each of the control planes' `addresses`.
+    """
     ports = [{"name": "https", "port": target_port, "protocol": "TCP"}]
     labels = {"k8s-app": name}
     return [

@@ -293,7 +293,9 @@ class ClusterConfig:
 
     @property
     def has_proxy(self) -> bool:
-        """Whether nodes run the proxy process, for Services or for the pod network."""
+        """Whether nodes run Argosy's equivalent of kube-proxy, which implements both Services and the built-in pod
+        network.
+        """
         return self.has_builtin_cni or self.proxy_mode != "none"
 
     @property

@@ -202,7 +202,10 @@ class Layout:
 
     @property
     def children_file(self) -> str:
-        """The PID and start time of every child, from which a new supervisor adopts them."""
+        """The file in which the supervisor saves the PID and start time of each process that it runs.
+
+        If the supervisor is killed, the next one reads this file to take those processes over.
+        """
         return f"{self.run_dir}/children.json"
 
     @property
@@ -212,7 +215,10 @@ class Layout:
 
     @property
     def renewal_lock_file(self) -> str:
-        """The lock held around `lock_file` during certificate renewal, so that commands wait instead of failing."""
+        """The lock file that background certificate renewal holds for as long as it holds `lock_file`.
+
+        A command that finds the cluster locked by a renewal can then wait for it instead of failing.
+        """
         return f"{os.path.dirname(self.run_dir)}/.{self.name}.renewal"
 
     @property
@@ -222,7 +228,7 @@ class Layout:
 
     @property
     def pid_file(self) -> str:
-        """The supervisor's PID file for systemd, which removes it."""
+        """The file from which systemd reads the PID of the cluster's supervisor. systemd also deletes the file."""
         return f"{self.run_dir}/supervisor.pid"
 
     @property
@@ -307,7 +313,10 @@ class Layout:
         return [self.api_socket(number) for number in range(1, apiservers + 1)]
 
     def endpoints_file(self, process: str) -> str:
-        """Return the file in which an API server saves etcd's endpoints once they differ from its flags."""
+        """Return the file in which the API server named `process` saves the current etcd endpoints.
+
+        It is written once etcd's members differ from those on that server's command line.
+        """
         return f"{self.state_dir}/{process}.endpoints"
 
     def etcd_data_dir(self, name: str) -> str:
@@ -322,7 +331,9 @@ class Layout:
         return f"{self.node_dir(node)}/var/lib/kubelet/pki"
 
     def ingress_dir(self, number: int) -> str:
-        """Return the directory for the nginx configuration and certificates of one control-plane group."""
+        """Return the directory for the nginx configuration and certificates of the ingress on control plane
+        `number`.
+        """
         return f"{self.run_dir}/ingress-{number}"
 
     def log_file(self, process: str) -> str:

@@ -95,7 +95,10 @@ LEGACY_SUPERVISOR_MODULE: Final = "deploy.supervisor"
 
 
 def is_supervisor(line: Sequence[str], cluster: str) -> bool:
-    """Return whether a command line is that of the cluster's supervisor, under either module name."""
+    """Return whether a command line is that of the named cluster's supervisor process.
+
+    The module name that older Argosy releases used for the supervisor is recognized too.
+    """
     at = line.index("--name") + 1 if "--name" in line else len(line)
     return line[at : at + 1] == [cluster] and (SUPERVISOR_MODULE in line or LEGACY_SUPERVISOR_MODULE in line)
 
@@ -308,7 +311,11 @@ def _scheduler(
 
 
 def _serving_flags(layout: Layout, item: ControlPlaneLocation, port: int) -> tuple[str, ...]:
-    """Return the flags that serve a process's metrics and health on upstream's port."""
+    """Return the flags that make a control-plane process serve its metrics and health endpoints over TLS.
+
+    It listens on the address of the control plane `item`. `port` is the one that the same component uses in
+    Kubernetes.
+    """
     certificate = f"{layout.pki_dir}/components"
     return (
         "--listen",
@@ -385,9 +392,10 @@ def _ingress(
 
 
 def _hollow_nodes(layout: Layout, config: ClusterConfig, topology: Topology) -> ProcessSpec:
-    """Return the hollow nodes' process. They are tainted if there are real nodes, so pods must opt in.
+    """Return the specification of the process that simulates the cluster's hollow nodes, which run no containers.
 
-    They listen only on a LAN. On the host's network, they would listen on all of its addresses.
+    If the cluster also has real nodes, the hollow ones are tainted, so pods must opt in. Their kubelet port is opened
+    only on a private LAN, because on the host's network it would be open on all of the host's addresses.
     """
     name, first = "hollow-nodes", topology.control_planes[0]
     port = KUBELET_PORT if config.is_on_lan else 0

@@ -104,7 +104,7 @@ class ControlPlaneLocation:
 
     @property
     def ip(self) -> str:
-        """The address on which its processes listen."""
+        """The primary IP address on which this control plane's processes listen."""
         return self.ips[0]
 
 
@@ -146,7 +146,7 @@ class NodeLocation:
 
     @property
     def ip(self) -> str:
-        """The address on which its kubelet listens."""
+        """The primary IP address on which this node's kubelet listens."""
         return self.ips[0]
 
 
@@ -250,7 +250,10 @@ def lan_addresses(config: ClusterConfig, address: str) -> tuple[str, ...]:
 
 
 def first_hollow_ips(config: ClusterConfig) -> tuple[str, ...]:
-    """Return the first hollow node's addresses. The others count up from there."""
+    """Return the IP addresses of the first hollow (simulated) node, one per IP family.
+
+    The other hollow nodes get the addresses that follow.
+    """
     return tuple(
         routed_address_in_family(translate_to_lan(config.lan, FIRST_HOLLOW_IP), family)
         for family in config.ip_families

@@ -37,7 +37,7 @@ class ListeningSockets:
         return {name: self._sockets[name] for name in names}
 
     def names_with_changed_port(self, wanted: Mapping[str, Listener]) -> set[str]:
-        """Return the names of the sockets whose port has changed."""
+        """Return the names of the open listening sockets whose port differs from the one in `wanted`."""
         ports = {name: sock.getsockname()[1] for name, sock in self._sockets.items()}
         return {name for name, item in wanted.items() if ports.get(name, item.port) != item.port}
 

@@ -45,7 +45,11 @@ class ContainerLogTailer:
         self._read_s: float | None = None
 
     def read_new_output(self, directories: Iterable[str], now_s: float) -> Iterator[RecordingLine]:
-        """Yield `output` lines for new data in the nodes' `var/log/pods`, and a `gap` where data was skipped."""
+        """Yield recording lines for what containers have logged since the last call.
+
+        `directories` are the nodes' `var/log/pods` directories. A line of type `output` holds log text, and one of
+        type `gap` marks skipped data.
+        """
         known, self._listings = self._listings, {}
         found = {log: None for directory in directories for log in self._logs(directory, 2, known, now_s)}
         for path, inode in found:

@@ -145,7 +145,11 @@ def read_last_error(path: str) -> str:
 
 
 def _identity(supervisor: Supervisor, item: NodeConfig) -> tuple[str, str]:
-    """Return the client identity and CA for probing a kubelet. A joined machine has only the node's own."""
+    """Return (client certificate path without its suffix, CA file) for checking a kubelet's health over TLS.
+
+    A control plane uses the API server's kubelet client certificate. A joined machine lacks that, so it uses the
+    node's own.
+    """
     layout = supervisor.layout
     if supervisor.config.has_control_plane:
         return f"{layout.pki_dir}/apiserver-kubelet-client", f"{layout.pki_dir}/ca.crt"

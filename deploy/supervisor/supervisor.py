@@ -309,7 +309,11 @@ class Supervisor:
         self._step("control plane started")
 
     async def _wait_for_stage(self, condition: Callable[[], bool]) -> None:
-        """Poll `condition` for a limited time, so that a hung stage cannot block the later ones."""
+        """Poll `condition`, which tells whether one group of processes has started, until it is true or a timeout
+        passes.
+
+        A timeout is not an error, so a hung process cannot keep the later ones from starting.
+        """
         loop = asyncio.get_running_loop()
         deadline_s = loop.time() + time_limits.attempt_timeout_s(STAGE_TIMEOUT_S)
         while not await asyncio.to_thread(condition):

@@ -208,7 +208,10 @@ def _load(module: str) -> str:
 
 
 def _fork_orphan() -> int:
-    """Double-fork, so that the supervisor becomes the parent. Return the new PID, or 0 in the new process."""
+    """Fork twice and let the intermediate process exit, so that the new process is reparented to the supervisor.
+
+    Like `os.fork`, return the new PID in the caller and 0 in the new process.
+    """
     reader, writer = os.pipe()
     between = os.fork()
     if between == 0:

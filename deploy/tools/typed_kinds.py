@@ -83,7 +83,9 @@ def _tidy(name: str, text: str) -> str:
 
 
 def _resource_definitions(catalog: DefinitionCatalog) -> dict[str, str]:
-    """Return the definition of the objects of each resource that the client has an attribute for."""
+    """Return the name of the OpenAPI definition for each built-in resource of the client, by plural such as
+    `pods`.
+    """
     kinds = {(kind.group, kind.plural): kind.kind for kind in BUILTIN_KINDS}
     attributes = [each for each in vars(BuiltinResources).values() if hasattr(each, "plural")]
     found = {}

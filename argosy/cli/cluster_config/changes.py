@@ -137,10 +137,11 @@ def _check_immutable_flags(existing: ClusterConfig, options: UpOptions) -> None:
 
 
 def has_flags(config: ClusterConfig, flags: dict[str, list[str]]) -> bool:
-    """Return whether the cluster's components already run with these `--flag` values.
+    """Return whether the cluster's components already run with these `--flag` values, which are keyed by process.
 
-    Only the end of each list is compared, because an audit policy or a scheduler configuration adds flags of its own.
-    Raises ValueError if a flag belongs to an add-on that is not enabled.
+    The given flags must match the end of each process's saved flags. Earlier saved flags are ignored, because an
+    audit policy or a scheduler configuration adds flags of its own. Raises ValueError if a flag belongs to an add-on
+    that is not enabled.
     """
     from argosy.deploy.spec import addon_list
 

@@ -39,7 +39,10 @@ def list_clusters(
 
 
 def _describe(name: str) -> dict[str, str | int]:
-    """Return a cluster's row in the listing. The state `leftovers` means that it has no readable configuration."""
+    """Return a cluster's row for `argosy clusters`: its name, state, numbers of nodes and etcd members, and context.
+
+    The state is `leftovers` if the cluster has no readable configuration.
+    """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.spec import cluster, restore_marker

@@ -52,7 +52,10 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
 
 
 def _delete_pod_faults(name: str) -> None:
-    """Delete the PodFaults, which would otherwise return on the next start. A broken API must not delay the stop."""
+    """Delete the cluster's PodFault objects before it stops, so that the faults do not return on the next start.
+
+    Errors are ignored, because a broken API server must not hold up `argosy stop`.
+    """
     from argosy.base.errors import UserError
     from argosy.deploy.chaos.fault_objects import FaultObjects
 

@@ -49,7 +49,11 @@ def up(options: UpOptions) -> None:
 
 
 def _prestart_supervisor(options: UpOptions) -> contextlib.AbstractContextManager[PrestartedSupervisor | None]:
-    """Start the supervisor's process early to save time, unless it is clear that none will be needed."""
+    """Start the cluster's supervisor process early, so that it imports its modules while `argosy up` does other work.
+
+    Return a context manager that yields that process. It yields None if no supervisor will be started, for example
+    for an API-only cluster or without root.
+    """
     if (
         options.api_only
         or sys.platform != "linux"

@@ -237,7 +237,9 @@ def _target_state(layout: Layout) -> str:
 
 
 def _wait_ready(layout: Layout, node: str) -> None:
-    """Wait until the node has its images and is Ready in its current boot, and its pods run again."""
+    """Wait until a node has its container images, has reported Ready since it last booted, and runs its pods
+    again.
+    """
     from argosy.cli.startup import processes
     from argosy.deploy.lifecycle import image_loading, launch
     from argosy.deploy.lifecycle.crash_safety import node_boots

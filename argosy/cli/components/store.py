@@ -53,7 +53,11 @@ def replace(member: MemberArgument, name: NameOption = DEFAULT_NAME) -> None:
 
 
 def _change_membership(name: str, command: str, member: str, step: str) -> tuple[Layout, str]:
-    """Run or resume an etcd membership change. Return the cluster's layout and the member's name."""
+    """Run or resume `command`, such as `store add`, for an etcd member of the cluster called `name`.
+
+    `step` is the progress message to show. If `member` is empty, the name of the member to add is chosen here. Return
+    (the cluster's layout, the member's name).
+    """
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.store import control_planes, store_members

@@ -71,10 +71,10 @@ def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
 
 
 def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject] = (), its_flag: str = "") -> None:
-    """Print a table of the active faults: `faults` on cluster components, and `objects` such as ApiFaults and
-    PodFaults.
+    """Print a table of the active faults: `faults` on cluster components, and `objects` such as ApiFaults.
 
-    The table suggests heal commands. If `cluster` is empty, they select the cluster with the flags in `its_flag`.
+    Each fault without an expiry is shown with the `argosy chaos heal` command that ends it. That command names
+    `cluster`. If `cluster` is empty, the command-line flags in `its_flag` are appended to the command instead.
     """
     its_flag = cluster_name_flag(cluster) if cluster else its_flag
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]

@@ -73,7 +73,10 @@ def _read_project(root: Path) -> dict[str, Any]:
 
 
 def _module_of(path: Path) -> tuple[Path, str]:
-    """Return the directory to import a file from, and its module name there."""
+    """Return (the directory to put on the import path, the dotted module name) for importing a Python file.
+
+    For example, `/src/app/main.py` gives `/src` and `app.main` if `app` is a package.
+    """
     path = path.resolve(strict=True)
     root, parts = path.parent, [path.stem]
     while (root / "__init__.py").exists():

@@ -47,7 +47,10 @@ def qualified_resource_name(kind: Kind) -> str:
 
 
 def known_kinds(history: History, t: float) -> list[Kind]:
-    """Return the built-in kinds and those of every recorded CRD, as of time `t` or else in its last state."""
+    """Return the built-in kinds, and the kinds that the CRDs in a recording define.
+
+    Each CRD is read as it was at the time `t`. If it did not exist then, its last recorded state is used.
+    """
     found = [kind for kind in (*kinds.BUILTIN_KINDS, *FAULT_KINDS) if not kind.virtual]
     for key in history.all_keys():
         if key.startswith(f"{CRD_RESOURCE}/"):

@@ -97,7 +97,11 @@ def _write_html(recording: str, html: str) -> None:
 
 @contextlib.contextmanager
 def _live(name: str) -> Iterator[tuple[TimelineFeed, ClusterActions]]:
-    """Follow the cluster's recording. If the cluster is not being recorded, record it for the duration."""
+    """Yield what the web UI needs for a running cluster: a live feed of its recording, and the actions that the UI
+    offers.
+
+    If the cluster is not being recorded, a recording is started, and is stopped again when the block ends.
+    """
     from argosy.base.errors import UserError
     from argosy.cli.startup.processes import api_url
     from argosy.deploy.lifecycle import recording

@@ -67,7 +67,12 @@ class RecordingQuery:
         return f"{max(0.0, t - self.history.start_s):.3f}s"
 
     def key_filter(self) -> Callable[[str], bool]:
-        """Return a predicate for the selected object keys. It covers all namespaces unless one was given."""
+        """Return a function that tells whether the command's arguments select an object's key, such as
+        `pods/default/web`.
+
+        Without arguments, everything matches except a few noisy resources. All namespaces match unless the command
+        names one.
+        """
         namespace, choices = self.namespace or "", self.selections() if self.arguments else []
         if choices:
             return lambda key: any(choice.matches(key, namespace) for choice in choices)

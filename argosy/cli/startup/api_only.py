@@ -52,8 +52,10 @@ def resolve_config(
 
 
 def report_running(layout: Layout, config: ClusterConfig, *, is_resumed: bool) -> None:
-    """Report that the cluster is running. After an interrupted start, first wait until it is ready or raise
-    StartupTimeoutError.
+    """Print that the API-only cluster is running.
+
+    Set `is_resumed` if an earlier start was interrupted. The function then first waits until the cluster is ready,
+    and raises StartupTimeoutError if that takes too long.
     """
     if is_resumed:
         _await_ready(layout, config)

@@ -72,7 +72,11 @@ def join(layout: Layout, options: JoinOptions, progress: Progress) -> None:
 
 
 def _new_plane(layout: Layout, options: JoinOptions, progress: Progress) -> ClusterConfig:
-    """Fetch the cluster's keys and return this machine's configuration, which is not saved yet."""
+    """Fetch the keys of the cluster that this machine joins as a control plane, and return this machine's
+    configuration.
+
+    The caller must save the configuration.
+    """
     host, port = options.server
     preflight.check_can_run_control_plane()
     addresses = host_addresses.resolve_host_addresses(options.address, "--advertise-address", towards=host)

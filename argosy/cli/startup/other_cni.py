@@ -12,7 +12,10 @@ if TYPE_CHECKING:
 
 
 def target_node_state(config: ClusterConfig) -> str:
-    """Return the node state that startup waits for, as worded in progress messages."""
+    """Return the words with which progress messages describe a started node.
+
+    That is "Ready", or "waiting for a CNI plugin" if the user must install the pod network.
+    """
     return "Ready" if config.has_builtin_cni else "waiting for a CNI plugin"
 
 

@@ -155,7 +155,11 @@ class PodChaos:
         return InjectedPodFault(self._objects, fault if self._dry_run else self._await_effect(fault))
 
     def _await_effect(self, fault: JsonObject) -> JsonObject:
-        """Return a new fault once it has taken effect. Otherwise delete it and raise FaultError."""
+        """Wait until a newly created PodFault has taken effect, and return its latest version.
+
+        If it does not take effect, delete it and raise FaultError. A fault that acts only once, such as a kill, is
+        deleted in either case.
+        """
         is_kept = False
         try:
             latest = self._objects.call(

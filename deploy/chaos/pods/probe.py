@@ -141,7 +141,10 @@ class TrafficProbe:
             self._answered.notify_all()
 
     async def _send_steadily(self) -> None:
-        """Send on a schedule without waiting for responses, so that an outage does not reduce the request count."""
+        """Send the probe's requests at a fixed rate until the probe stops or reaches its limit on requests.
+
+        No request waits for an earlier response, so an outage does not reduce the number that are sent.
+        """
         client, due_s = http.StreamHttpClient(), self._clock.monotonic()
         async with asyncio.TaskGroup() as group:
             while not self._stopping.is_set() and len(self._samples) < MAX_REQUESTS:

@@ -108,7 +108,10 @@ async def _find_source(client: Client, layout: Layout, source: str, namespace: s
 
 
 def _pod_netns(pod: JsonObject) -> str:
-    """Return the path of a pod's network namespace, through its oldest process, which is the sandbox's."""
+    """Return the /proc path of a pod's network namespace. Raises FaultError if the pod does not run on this machine.
+
+    The path is that of the pod's oldest process, which belongs to the pod sandbox.
+    """
     pids = []
     for path in Path("/proc").glob("[0-9]*/cgroup"):
         with contextlib.suppress(OSError):

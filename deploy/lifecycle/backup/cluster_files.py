@@ -61,7 +61,10 @@ def files_to_back_up(layout: Layout, config: ClusterConfig, *, with_images: bool
 
 
 def node_disks(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """Yield the name and path of each node's disk, which holds its volumes and whatever pods wrote to host paths."""
+    """Yield (name in the backup, path on the host) for each node's /var directory.
+
+    That directory holds the node's volumes and whatever pods wrote to host paths.
+    """
     return _of_nodes(layout, config, ("var",))
 
 
@@ -73,12 +76,15 @@ def is_excluded(name: str) -> bool:
 
 
 def static_pod_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """Yield the name and path of each node's directory of static pods."""
+    """Yield (name in the backup, path on the host) for each node's directory of static pod manifests."""
     return _of_nodes(layout, config, (_STATIC_PODS,))
 
 
 def volume_dirs(layout: Layout, config: ClusterConfig) -> Iterator[tuple[str, str]]:
-    """Yield the name and path of each volume's directory, without which its pods cannot start."""
+    """Yield (name in the backup, path on the host) for each node's volumes directory and for each volume in it.
+
+    A pod cannot start after a restore if the directory of its volume is missing.
+    """
     for name, path in _of_nodes(layout, config, (_VOLUMES,)):
         yield name, path
         for entry in sorted(os.scandir(path), key=lambda entry: entry.name):

@@ -73,7 +73,11 @@ class Extractor:
 
     @contextlib.contextmanager
     def _safe_path(self, name: str, reported: str = "") -> Iterator[str]:
-        """Create the parent directories of `name`, and yield a short path to it that passes through no symlink."""
+        """Yield a path at which the tar member `name` can safely be created, after creating its parent directories.
+
+        The path goes through a /proc descriptor of the parent directory, so it follows no symlink. Raises BackupError
+        if `name` leads outside the target directory. Error messages show `reported` instead of `name` if it is set.
+        """
         *parents, last = parts = name.split("/")
         outside = BackupError(f"{self._source.name}: {reported or name!r} points outside the cluster's directory")
         if not {"", ".", ".."}.isdisjoint(parts):

@@ -45,9 +45,10 @@ NODE_LEASE_TIMEOUT_S: Final = 60.0
 
 @contextmanager
 def open_backup(path: str, layout: Layout) -> Iterator[BackupReader]:
-    """Yield a verified backup for a cluster that does not exist, or whose restore was interrupted.
+    """Open and verify the backup file at `path`, in order to restore it as the cluster `layout`.
 
-    Raises BackupError, OSError.
+    Raises BackupError if that cluster already exists, unless it is left from an interrupted restore that this one can
+    finish. May also raise OSError.
     """
     marker = restore_marker.read_marker(layout)
     down = f"run `argosy down{cluster_name_flag(layout.name)}` to remove it"
@@ -139,7 +140,11 @@ def _saved_configuration(backup: BackupReader) -> ClusterConfig:
 
 
 def _configuration(found: ClusterConfig, about: BackupMetadata, layout: Layout) -> ClusterConfig:
-    """Choose the new cluster's ports and address range, and save its configuration, which reserves them."""
+    """Adapt the backed-up configuration `found` to the restored cluster, save it and return it.
+
+    This chooses the new cluster's ports and address range. Saving the configuration keeps other clusters from taking
+    them.
+    """
     config = replace(
         cluster_files.relocate_flag_paths(found, Layout(about.cluster), layout), name=layout.name, in_memory=False
     )
@@ -199,7 +204,11 @@ async def wait_for_node_leases(layout: Layout, config: ClusterConfig, since: flo
 
 
 def _free_registry_port(config: ClusterConfig) -> int:
-    """Return the registry's old port or the next free one. Existing pods still pull from the old port."""
+    """Return the port for the restored cluster's local registry, or 0 if it has no registry.
+
+    The original port is kept if it is free, because the restored pods' image names contain it. Otherwise the next
+    free port is used.
+    """
     port = config.local_registry_port
     if not port:
         return 0

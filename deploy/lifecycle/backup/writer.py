@@ -98,7 +98,11 @@ class BackupWriter:
             self._output.write(tar_members.encode_header(member))
 
     def _add_content(self, member: tarfile.TarInfo, handle: int, size_bytes: int) -> None:
-        """Add a regular file with the size that it had: one that grows is cut, and one that shrinks is padded."""
+        """Write the tar header and exactly `size_bytes` of content for the regular file that is open as `handle`.
+
+        A pod may be changing the file meanwhile. If it has grown, the rest is cut off. If it has shrunk, it is padded
+        with zeros.
+        """
         member.size = size_bytes
         with open_files.open_descriptor(open_files.proc_fd_path(handle), os.O_RDONLY) as source:
             ranges = list(open_files.data_ranges(source, size_bytes))

@@ -62,13 +62,19 @@ def is_stopping(layout: Layout) -> bool:
 
 
 def check_running(layout: Layout) -> None:
-    """Raise NotRunningError unless a supervisor listens, so that a change which needs one is not even begun."""
+    """Raise NotRunningError unless the cluster's supervisor process is listening on its control socket.
+
+    Commands call this first, so that they do not begin a change that needs a running cluster.
+    """
     with contextlib.suppress(control_socket.SupervisorTimeoutError):
         control_socket.call(layout, "ping", timeout_s=launch.PING_TIMEOUT_S)
 
 
 def _await_supervisor(layout: Layout) -> None:
-    """Wait until no supervisor is about to listen or about to exit. Raises LaunchError."""
+    """Wait until the cluster's supervisor process has finished starting or stopping, if it is doing either.
+
+    Raises LaunchError if a stop does not finish in time.
+    """
     with contextlib.suppress(FileNotFoundError, ValueError):
         with open(layout.starting_file, "rb") as file:
             pid, ticks = json.load(file)

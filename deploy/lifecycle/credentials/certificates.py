@@ -94,9 +94,10 @@ def ensure_etcd_client_certificate(layout: Layout, config: ClusterConfig, host: 
 
 
 def find_expiring(layout: Layout, config: ClusterConfig, host: Host) -> dict[str, float]:
-    """Return the certificate files that expire soon, with their expiry in Unix seconds, skipping unreadable ones.
+    """Return the expiry time in Unix seconds of each of the cluster's certificates that expires soon, by file path.
 
-    These are CAs, which are never renewed, and certificates whose renewal is long overdue.
+    Such a certificate is either a CA, which is never renewed, or one whose renewal is long overdue. Unreadable files
+    are skipped.
     """
     folders = [layout.pki_dir]
     if not config.has_control_plane:

@@ -70,7 +70,10 @@ def merge(file: str, added: KubeconfigData) -> None:
 
 
 def update_client_certificate(file: str, renewed: KubeconfigData) -> None:
-    """Replace the certificate of the user entry that has the same name and key, if there is one."""
+    """Copy the client certificate of the only user in `renewed` into the kubeconfig `file`.
+
+    Only a user entry with the same name and the same private key is updated. If there is none, nothing changes.
+    """
     if not os.path.exists(file):
         return
     (mine,) = renewed["users"]
@@ -114,7 +117,11 @@ def remove_cluster_entries(file: str, cluster: str) -> bool:
 
 
 def _entry_names(config: KubeconfigData, cluster: str) -> list[str]:
-    """Return the names of a cluster's entries. A real kind cluster's are left out, as it has another CA."""
+    """Return the names under which an Argosy cluster appears in the kubeconfig `config`.
+
+    The alias `kind-NAME` is included only if it has the same CA as the cluster's own entry. Otherwise it may belong
+    to a real kind cluster.
+    """
     own, alias = context_name(cluster), kind_context_name(cluster)
     authorities = {
         str(item.get("name")): item["cluster"].get("certificate-authority-data")

@@ -28,7 +28,11 @@ log = logs.get("deploy.user_kubeconfigs")
 
 
 def get_sudo_user(environment: Mapping[str, str]) -> pwd.struct_passwd | None:
-    """Return the user who ran sudo, or None without sudo or if KUBECONFIG selects the file."""
+    """Return the account of the non-root user who ran `sudo`, whose kubeconfig should be updated too, or None.
+
+    The result is also None if KUBECONFIG is set and ARGOSY_KUBECONFIG is not, because only that KUBECONFIG is then
+    written.
+    """
     uid = environment.get("SUDO_UID", "")
     is_roots = environment.get("KUBECONFIG") and not environment.get(well_known.KUBECONFIG_ENV_VAR)
     if not uid.isdecimal() or int(uid) == 0 or is_roots:
@@ -76,7 +80,10 @@ def clear_discovery_cache(environment: Mapping[str, str], server: str) -> None:
 
 
 def update_admin_certificate(layout: Layout) -> None:
-    """Update the administrator's certificate in every remembered kubeconfig. Raises OSError."""
+    """Write the administrator's current certificate into each kubeconfig to which the cluster's context was added.
+
+    A kubeconfig that cannot be updated only causes a warning in the log. Raises OSError.
+    """
     names = (kubeconfig.context_name(layout.name), kubeconfig.kind_context_name(layout.name))
     renewed = [kubeconfig.build_admin_kubeconfig(layout.name, "", layout, name) for name in names]
 

@@ -110,7 +110,10 @@ def check_ports_before_start(layout: Layout, config: ClusterConfig) -> None:
 
 
 def check_changed_ports(before: ClusterConfig, after: ClusterConfig) -> None:
-    """Check a changed configuration, allowing the ports that the cluster already holds. Raises ConfigError."""
+    """Raise ConfigError if the host ports that the new configuration `after` publishes cannot be used.
+
+    Ports that the old configuration `before` publishes count as free, because the cluster itself holds them.
+    """
     _check_nodes(after)
     check_ports(after, held=list(_published(before)))
 

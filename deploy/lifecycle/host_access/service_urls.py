@@ -251,7 +251,10 @@ def urls_for_ingress(
 
 
 def _published(config: ClusterConfig, shown: str, port: int) -> str:
-    """Return the host address that is forwarded to a node's port. Raises NoUrlError if there is none."""
+    """Return the `HOST:PORT` on this machine that `argosy up -p` forwards to the TCP port `port` of a node.
+
+    Raises NoUrlError if there is none. `shown` is the name by which that error refers to the Service or Ingress.
+    """
     for item in config.port_mappings:
         if (item.port, item.protocol) == (port, "TCP"):
             return join_host_port(item.address, item.host_port)
@@ -261,7 +264,10 @@ def _published(config: ClusterConfig, shown: str, port: int) -> str:
 
 
 def _hosts(spec: JsonObject) -> dict[str, str]:
-    """Return each host with its first path, using `/` instead of a path that looks like a pattern."""
+    """Return a map from each host name in an Ingress's spec to the first path of its rules.
+
+    A path with anything but letters, digits and slashes may be a pattern, so it is replaced by `/`.
+    """
     found: dict[str, str] = {}
     nothing: list[JsonObject] = [{}]
     for rule in spec.get("rules") or nothing:
@@ -277,9 +283,9 @@ def _has_tls(spec: JsonObject, host: str) -> bool:
 
 
 def forwarding_netns(layout: Layout, config: ClusterConfig) -> str:
-    """Return a node's network namespace from which to reach cluster IPs, or empty for the host's.
+    """Return the path of a running node's network namespace, from which a port forward can reach ClusterIPs.
 
-    Raises NoUrlError.
+    Return an empty string if the node uses the host's own network. Raises NoUrlError if no node runs on this machine.
     """
     if not config.is_on_lan and config.nodes:
         return ""

@@ -121,7 +121,11 @@ def _apply(layout: Layout, wanted: Catalog, nodes: Sequence[str]) -> list[Import
 
 @contextlib.contextmanager
 def _staging_directory(layout: Layout) -> Iterator[str]:
-    """Yield a directory to receive an archive in. That can take long, so the catalog is not locked meanwhile."""
+    """Yield a temporary directory into which `argosy image load` copies an image archive.
+
+    Copying can take long, so it happens here without the lock on the cluster's image catalog. Directories that killed
+    loads left behind are deleted first.
+    """
     parent = f"{layout.images_dir}/incoming"
     os.makedirs(parent, mode=0o700, exist_ok=True)
     # The exclusive lock is free only if no load is running, and then everything here was left by a killed one.

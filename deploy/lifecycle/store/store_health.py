@@ -61,7 +61,10 @@ def find_problems(layout: Layout, config: ClusterConfig) -> list[EtcdProblem]:
 
 
 def member_addresses(layout: Layout, config: ClusterConfig, topology: Topology) -> dict[str, str]:
-    """Return the serving members' addresses by name. An external etcd's members are named by address."""
+    """Return the client address of each etcd member that serves clients, by member name.
+
+    For an external etcd, each member's address also serves as its name.
+    """
     if config.endpoint is not None:
         return {
             item.member: item.client_address

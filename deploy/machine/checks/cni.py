@@ -13,7 +13,7 @@ REQUIRED_PLUGINS: Final = ("bridge", "host-local", "loopback", "portmap", "bandw
 
 
 def check(plan: CheckScope) -> Iterator[CheckResult]:
-    """Report plugins that are missing from the directory which containerd is given."""
+    """Report whether the directory in which containerd looks for CNI plugins has all that the pod network needs."""
     directory = containerd.cni_bin_dir()
     missing = [name for name in REQUIRED_PLUGINS if not os.access(f"{directory}/{name}", os.X_OK)]
     if not os.path.exists(f"{directory}/bridge"):

@@ -21,7 +21,10 @@ from argosy.pod_network.firewall import advice
 
 
 def check(plan: CheckScope) -> Iterator[CheckResult]:
-    """Check the control planes and nodes on this machine, or default ones if there are none."""
+    """Report any traffic that the host's firewall would block for the control planes and nodes on this machine.
+
+    If there are none yet, the default configurations of `argosy server` and `argosy join` are checked instead.
+    """
     if os.geteuid() != 0:
         yield CheckResult(CheckStatus.NOT_CHECKED, "only root can read the firewall's rules", "run it with sudo")
         return

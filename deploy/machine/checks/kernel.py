@@ -69,7 +69,11 @@ def _unbuilt(options: dict[str, str]) -> Iterator[CheckResult]:
 
 
 def _uninstalled(options: dict[str, str], release: str) -> Iterator[CheckResult]:
-    """Report modules that are neither loaded nor on disk. In a container the host may still load them."""
+    """Yield a warning if kernel modules that Argosy uses are neither loaded nor installed for this kernel `release`.
+
+    `options` is the kernel's build configuration. This is only a warning, because inside a container the host may
+    still load the modules.
+    """
     index = ""
     with contextlib.suppress(OSError):
         index = Path(MODULE_INDEX_PATH.format(release=release)).read_text("utf-8")
