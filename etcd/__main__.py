@@ -99,7 +99,11 @@ async def _run(config: Config, host: Host) -> None:
 
 
 def _lock(data_dir: str) -> IO[bytes]:
-    """Lock the data directory for this process. Raises OSError if another process holds the lock."""
+    """Take an exclusive lock on etcd's data directory, and return the open lock file, which holds the lock until it
+    is closed.
+
+    Raises OSError if another process holds the lock.
+    """
     os.makedirs(data_dir, mode=0o700, exist_ok=True)
     file = open(os.path.join(data_dir, "LOCK"), "wb")  # noqa: SIM115  # held for the process's life
     try:

@@ -147,7 +147,11 @@ class Config:
         return _id("member", self.cluster_token, name)
 
     def wal_owner_id(self) -> int:
-        """Derive the ID in every WAL segment that ties the log to one member of one cluster."""
+        """Return the ID that is written into each write-ahead log file, to detect a log that belongs to another
+        member or cluster.
+
+        It is derived from this member's name, the cluster token and the names of all members.
+        """
         return _id("owner", self.name, self.cluster_token, *sorted(self.peer_addresses()))
 
 

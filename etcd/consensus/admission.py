@@ -208,9 +208,11 @@ class PeerAdmission:
         self._raft.on_disconnected(peer)
 
     def filter_message(self, peer: str, message: messages.PeerMessage) -> bool:
-        """Handle admission messages, and return whether the caller should act on the message.
+        """Return whether a message from `peer` should be processed further, which requires that the peer has been
+        admitted to Raft.
 
-        Raises msgspec.DecodeError if an introduction is malformed.
+        Introductions and removal notices are handled here, and the result for them is False. Raises
+        msgspec.DecodeError if an introduction is malformed.
         """
         if isinstance(message, messages.Hello):
             self._handle_introduction(peer, messages.decode_introduction(message))
@@ -324,7 +326,11 @@ class PeerAdmission:
                     self._evaluate_peer(peer)
 
     def _record_identities(self, identities: dict[str, str]) -> None:
-        """Record the identities that are new to this member on disk, and pass them on to all peers."""
+        """Save the data directory IDs of members that this member did not know yet, and tell all connected peers
+        about them.
+
+        `identities` maps member names to directory IDs.
+        """
         met = self._identity.known_peers
         new = {name: other for name, other in identities.items() if other != LEGACY_IDENTITY and not met.get(name)}
         if not new:

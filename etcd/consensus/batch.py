@@ -153,7 +153,11 @@ class Batcher:
         self.schedule_flush()
 
     def fail_in_flight(self) -> None:
-        """Fail all in-flight requests after a leader change, since they may or may not be applied."""
+        """Fail all client requests that were proposed to Raft but not yet applied, with etcd's "leader changed"
+        error.
+
+        They are not retried, because the new leader may still commit them.
+        """
         batches, self._in_flight = self._in_flight, {}
         for batch, timer in batches.values():
             timer.cancel()

@@ -91,7 +91,11 @@ class Membership:
         return found
 
     def removal_notices(self) -> dict[str, bytes]:
-        """Return the encoded removal notice for each removed member, by key. Only voters send these."""
+        """Return, by member name, the encoded message that tells each removed member that it is no longer in the
+        cluster.
+
+        The result is empty unless this member is a voter, because only voters send these messages.
+        """
         voters = self.table.voters
         if all(row.key != self.own_key for row in voters):
             return {}

@@ -109,7 +109,7 @@ class Raft:
 
     @property
     def needs_tick(self) -> bool:
-        """Whether a tick now would have work to do besides checking timers."""
+        """Whether `tick` should be called now, because log entries are ready to be written, committed or applied."""
         engine, wal = self._engine, self._wal
         commit_index = engine.commit_index
         return bool(
@@ -229,9 +229,10 @@ class Raft:
         self._engine.propose(command, callback)
 
     def propose_change(self, change: bytes, callback: ProposalCallback) -> bool:
-        """Propose a membership change, with a callback as in `propose`.
+        """Propose an encoded membership change to Raft, and return False if this member may not propose one now.
 
-        Return False if this member may not propose one now. Raises WalFailed if the log has failed.
+        `callback` is later called with the outcome, as for `propose`. Raises WalFailed if the write-ahead log has
+        failed.
         """
         return not self._guard.is_rejecting_proposals and self._engine.propose_change(change, callback)
 

@@ -66,7 +66,11 @@ class RaftGuard:
         """The peers whose release does not support membership changes."""
 
     def send(self, node: RaftNode, message: dict[str, Any]) -> bool:
-        """Send, defer or suppress a message from the engine. Return False if it cannot be sent."""
+        """Send a message from the Raft engine to the member `node`, and return False if it cannot be sent.
+
+        An acknowledgement is held back until its entries are on disk, and is skipped if the same one was just sent.
+        Both cases return True.
+        """
         if self._wal.failure is not None or (node.id in self._older and _has_change(message)):
             return False
         if message["type"] == "next_node_idx":
@@ -229,7 +233,11 @@ def _has_change(message: dict[str, Any]) -> bool:
 
 
 def _covers(later: tuple[str, Acknowledgement], earlier: tuple[str, Acknowledgement]) -> bool:
-    """Return whether the later of two deferred acknowledgements makes the earlier one redundant."""
+    """Return whether the AppendEntries acknowledgement `later` makes sending `earlier` unnecessary.
+
+    Each is a (peer, message) pair. That is so if both report success to the same peer in the same term, and `later`
+    reaches at least as far in the log.
+    """
     (peer, last), (other, first) = later, earlier
     return bool(
         peer == other

@@ -161,7 +161,7 @@ class LeadershipCheck:
 
 
 class AppliedWaiters:
-    """Futures that wait for this member to have applied an index."""
+    """Lets callers wait, with a timeout, until this etcd member has applied the Raft log up to a given index."""
 
     def __init__(self) -> None:
         self._heap: list[tuple[int, int, asyncio.Future[None], float]] = []

@@ -145,9 +145,10 @@ class Reconfiguration:
                 ) from None
 
     def _propose(self, change: MemberChange) -> asyncio.Future[int] | None:
-        """Propose a change and return a future for its index.
+        """Propose a membership change to Raft, and return a future for the log index at which it is applied.
 
-        Return None if an earlier change is still in progress or this leader has only just been elected.
+        Return None if the change cannot be proposed now, for example because an earlier one is still in progress or
+        this leader has only just been elected.
         """
         if self._machine.members is None:
             founders = self._membership.table.rows
@@ -253,7 +254,7 @@ class Reconfiguration:
 
 
 class _NotLeader(Exception):
-    """The change was not appended to the log, because another member is or will be the leader."""
+    """A membership change was not appended to the Raft log, because another member is or will be the leader."""
 
 
 def _require(started: int, members_then: int) -> None:

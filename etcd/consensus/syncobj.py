@@ -318,7 +318,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
     # Events
 
     def tick(self) -> None:
-        """Run one step of Raft. Raises WalFailed if the log has failed."""
+        """Let pysyncobj do its pending work once, such as handling timeouts, appending proposals and applying
+        committed entries.
+
+        Raises WalFailed if the write-ahead log has failed.
+        """
         if self._SyncObj__raftState == _FOLLOWER and self._is_undisturbed():
             self._SyncObj__applyLogEntries()
             self._checkCommandsToApply()
@@ -486,7 +490,11 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
     # Overrides of pysyncobj's private methods
 
     def _SyncObj__doApplyCommand(self, entry: bytes) -> object:
-        """Apply an entry: a command, a membership change, or a new leader's no-op."""
+        """Apply one committed Raft log entry, and return the result for its proposer. This overrides pysyncobj's
+        method.
+
+        The entry is a command, a membership change, or the no-op that a new leader appends, whose result is None.
+        """
         if entry[0] == _COMMAND:
             return self._apply(entry[1:])
         if entry[0] == MEMBER_CHANGE_ENTRY_TYPE:

@@ -93,7 +93,11 @@ class ContenderQueue:
             return  # the key is deleted anyway when its lease expires
 
     async def oldest_key(self, name: bytes, call: Call) -> pb.RangeResponse:
-        """Return the oldest key under a name. The response has no keys if the queue is empty."""
+        """Read the oldest key in the queue of the lock or election `name`, which belongs to the current holder or
+        leader.
+
+        Return the range response, which has no keys if the queue is empty.
+        """
         return await self.range(_edge_key_request(name, pb.RangeRequest.ASCEND), call)
 
     async def newest_key_until(self, name: bytes, until: int, call: Call) -> pb.RangeResponse | None:
@@ -142,7 +146,9 @@ def _delete(key: bytes) -> pb.RequestOp:
 
 
 def _edge_key_request(name: bytes, order: pb.RangeRequest.SortOrder) -> pb.RangeRequest:
-    """Build a request for the oldest or the newest key under a name, depending on `order`."""
+    """Build a range request for the oldest key in the queue of the lock or election `name`, or the newest if `order`
+    is DESCEND.
+    """
     return pb.RangeRequest(
         key=name + b"/", range_end=name + b"0", limit=1, sort_order=order, sort_target=pb.RangeRequest.CREATE
     )

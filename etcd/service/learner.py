@@ -17,7 +17,10 @@ _RANGE: Final = "/etcdserverpb.KV/Range"
 
 
 def restrict_for_learner(store: EtcdBackend, methods: Methods) -> Methods:
-    """Wrap the methods so that they reject unsupported calls while this member is a learner."""
+    """Wrap etcd's gRPC handlers so that most calls are rejected while this member is a Raft learner.
+
+    A learner serves only a few calls, such as Status and serializable reads.
+    """
 
     def unary(name: str, handler: Unary) -> Unary:
         def answer(request: bytes, call: Call) -> Awaitable[bytes]:

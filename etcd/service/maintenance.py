@@ -83,7 +83,10 @@ class MaintenanceService:
             raise to_rpc_error(error) from None
 
     async def defragment(self, data: bytes, call: Call) -> bytes:
-        """Do nothing: the state is in memory and WAL segments are deleted whole, so nothing fragments."""
+        """Serve etcd's Defragment RPC by returning success without doing anything.
+
+        Argosy's etcd has nothing to defragment, because it keeps its state in memory and deletes log files whole.
+        """
         parse_request(pb.DefragmentRequest, data)
         return self._store.state_machine.encode_header()
 
@@ -126,7 +129,10 @@ class MaintenanceService:
         return self._store.state_machine.encode_header()
 
     async def snapshot(self, requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
-        """Stream this member's state. This works without a leader, which is when a backup is needed most."""
+        """Serve etcd's Snapshot RPC: yield this member's data as a snapshot file, in serialized chunks.
+
+        This works without a leader, so that a backup can still be taken from a cluster that has lost its quorum.
+        """
         async for request in requests:
             parse_request(pb.SnapshotRequest, request)
         store = self._store

@@ -45,7 +45,10 @@ class NospaceAlarm:
         return (machine.member_id, int(pb.NOSPACE)) in machine.alarms
 
     def check_space(self) -> None:
-        """Raise the alarm if space is short. Clear it once there is room, unless a client raised it."""
+        """Activate etcd's NOSPACE alarm if the storage quota is exceeded or the disk is nearly full.
+
+        Deactivate the alarm once there is room again, unless a client activated it.
+        """
         raised = self._is_raised()
         if self._is_ours is None and self._store.leader_id():
             self._when_idle(self._find)

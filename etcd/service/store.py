@@ -180,7 +180,10 @@ def parse_request(message: type[M], data: bytes) -> M:
 
 
 def parse_request_with(reader: Callable[[bytes], R], data: bytes, what: str) -> R:
-    """Decode a request with `reader`, turning DecodeError into RpcError. Other exceptions propagate."""
+    """Decode a serialized request by calling `reader`, and return the result.
+
+    If the protobuf is malformed, raise an RpcError that names the request type `what`. Other exceptions propagate.
+    """
     try:
         return reader(data)
     except DecodeError:

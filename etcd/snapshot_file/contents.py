@@ -127,7 +127,10 @@ class SnapshotFileContents:
         return [(lease.ID, lease.TTL) for lease in found]
 
     def _find_alarms(self) -> list[tuple[int, int]]:
-        """Return the alarms except NOSPACE, which says nothing about the machine that restores the file."""
+        """Return the snapshot file's alarms as (member ID, alarm type) pairs.
+
+        NOSPACE alarms are left out, because the machine that restores the file may have enough space.
+        """
         found = [pb.AlarmMember.FromString(key) for key, _ in self._bolt.iter_bucket(buckets.ALARM_BUCKET)]
         return [(alarm.memberID, int(alarm.alarm)) for alarm in found if alarm.alarm != pb.NOSPACE]
 

@@ -83,7 +83,10 @@ class ChangeLog:
             self._pack()
 
     def __getitem__(self, number: int) -> KeyVersion:
-        """Return the change with this number. Raises IndexError if it is not held."""
+        """Return the key version that the change with sequence number `number` wrote.
+
+        Raises IndexError if that change has been dropped or does not exist yet.
+        """
         if not self.start <= number < self.end:
             raise IndexError(number)
         first = self.end - len(self._recent)
@@ -108,7 +111,10 @@ class ChangeLog:
         yield from (item.encoded for item in self._recent[max(start - first, 0) :])
 
     def first_at_revision(self, revision: int) -> int:
-        """Return the number of the first held change at or after `revision`, or `end` if there is none."""
+        """Return the sequence number of the oldest retained change made at or after `revision`.
+
+        If there is none, return the number that the next change will get.
+        """
         return max(self.start, self._revisions_start + bisect_left(self._revisions, revision))
 
     def revision_of(self, number: int) -> int:

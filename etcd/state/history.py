@@ -53,7 +53,10 @@ class MvccHistory:
     # Reading
 
     def get(self, key: bytes, revision: int | None = None) -> KeyVersion | None:
-        """Return a key's version at `revision` (by default the newest), or None. The revision is not validated."""
+        """Return a key's version at `revision`, by default the newest, or None if the key did not exist then.
+
+        The caller must make sure that `revision` has not been compacted.
+        """
         item = self.current.get(key)
         if revision is None or (item is not None and item.mod_revision <= revision):
             return item
@@ -202,7 +205,9 @@ class MvccHistory:
     # Snapshots
 
     def capture(self) -> HistoryView:
-        """Return a cheap point-in-time view for a snapshot writer in another thread."""
+        """Return a frozen view of all key versions, from which another thread can write a snapshot while writes
+        continue.
+        """
         return HistoryView(self)
 
     def load(self, revision: int, compacted: int, versions: Iterable[bytes]) -> None:
@@ -246,7 +251,7 @@ class MvccHistory:
 
 
 class HistoryView:
-    """A point-in-time view of all versions."""
+    """A frozen view of all versions of etcd's keys, which later writes do not affect."""
 
     def __init__(self, history: MvccHistory) -> None:
         self._compacted = history.compacted_revision

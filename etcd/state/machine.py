@@ -235,7 +235,10 @@ class StateMachine:
             users.require_root(name)
 
     def hash_kv(self, revision: int) -> int:
-        """Return the CRC of all uncompacted versions up to `revision`. Raises EtcdError if it is unavailable."""
+        """Return a CRC-32 of the key versions between the compacted revision and `revision`, for etcd's HashKV RPC.
+
+        A `revision` of 0 means the current one. Raises EtcdError if `revision` is compacted or in the future.
+        """
         ranges.check_revision(self.history, revision, self.history.revision)
         until = revision if revision > 0 else self.history.revision
         checksum = zlib.crc32(b"%d" % self.history.compacted_revision)

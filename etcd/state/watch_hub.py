@@ -168,7 +168,10 @@ class WatchHub:
             group.flush()
 
     def resync_watchers(self) -> None:
-        """Make all watchers catch up from their positions, after a snapshot has replaced the history."""
+        """Make every watcher read the events that it has missed from the key history.
+
+        Call this after a snapshot from the leader has replaced that history.
+        """
         head = self.revision + 1
         self.revision = self.history.revision
         self._position = self.history.changes.end

@@ -48,7 +48,10 @@ class TxnPlan:
 
     @property
     def is_serializable(self) -> bool:
-        """Whether all reads of a read-only transaction are serializable, so that it needs no read barrier."""
+        """Whether every read in this read-only transaction sets `serializable`.
+
+        Such a transaction can be served from this member's state, without first catching up with the leader.
+        """
         return all(
             operation.is_serializable if kind == "txn" else operation.serializable
             for kind, operation in self.operations
@@ -56,7 +59,9 @@ class TxnPlan:
 
     @property
     def has_put(self) -> bool:
-        """Whether any branch contains a put, and so may need space."""
+        """Whether any branch of the transaction, including nested ones, has a put and so may need more storage
+        space.
+        """
         return any(kind == "put" or (kind == "txn" and operation.has_put) for kind, operation in self.operations)
 
 

@@ -128,7 +128,9 @@ class LogIndex:
         self._changed()
 
     def first_position_within(self, end: int, size_bytes: int) -> int:
-        """Return the lowest position from which the entries before `end` total at most `size_bytes`."""
+        """Return the position at which the longest run of log entries starts that ends before position `end` and fits
+        in `size_bytes`.
+        """
         while end > 0 and self._sizes[end - 1] <= size_bytes:
             end -= 1
             size_bytes -= self._sizes[end]

@@ -118,7 +118,10 @@ class IdentityFile:
         self._change(met={**self._identity.met, **identities})
 
     def record_member(self, member: MemberIdentity, removed: Container[str]) -> None:
-        """Record this member's identity and forget those of removed members. Raises OSError if the write fails."""
+        """Save this member's IDs and name, and forget the data directory IDs of the members named in `removed`.
+
+        Raises OSError if the write fails.
+        """
         met = {name: other for name, other in self._identity.met.items() if name not in removed}
         self._change(met=met, member=member)
 

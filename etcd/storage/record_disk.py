@@ -113,7 +113,10 @@ class RecordingDisk:
         return self._disk.exists(path)
 
     def sync_dir(self, path: str) -> None:
-        """Sync a directory, and make its shadow contain exactly the names that it has now."""
+        """Sync a real directory, and update its shadow copy to list the same files.
+
+        This is the point at which file creations, renames and deletions start to survive a simulated power failure.
+        """
         self._disk.sync_dir(path)
         target = self._target(path)
         names = {name: self._inodes.get(f"{path}/{name}") for name in self._disk.listdir(path)}

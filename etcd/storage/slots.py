@@ -54,7 +54,11 @@ def write_slot(file: File, value: SlotValue) -> None:
 
 
 def read_latest_slot(file: File, path: str, kind: type[N]) -> N | None:
-    """Return the newest complete value, or None if there is none. Raises WalCorrupt if it cannot be decoded."""
+    """Read the file's two slots, and return the newer value with a valid checksum as a `kind`, or None if neither has
+    one.
+
+    Raises WalCorrupt, naming `path`, if a slot has a valid checksum but cannot be decoded.
+    """
     found: list[Any] = []
     for at in (0, 1):
         slot = file.pread(SLOT_BYTES, at * SLOT_BYTES)

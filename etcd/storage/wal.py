@@ -173,7 +173,7 @@ class Wal(LogIndex):
 
     @property
     def needs_flush(self) -> bool:
-        """Whether records are waiting for `flush` and the writer is free to take them."""
+        """Whether log records are buffered and no disk write is in progress, so that `flush` would start one."""
         return bool(self._buffer) and not self._busy
 
     def disk_bytes(self) -> int:
@@ -209,7 +209,11 @@ class Wal(LogIndex):
             self._record(_TRUNCATE, index, 0, b"")
 
     def deleteEntriesTo(self, at: int) -> None:
-        """Drop the entries before position `at`, which a durable snapshot covers, except the last `retain_bytes`."""
+        """Drop the log entries before position `at`, because a snapshot on disk now covers them.
+
+        The newest `retain_bytes` of those entries are kept, so that a slightly lagging follower does not need the
+        snapshot.
+        """
         self.drop_first(self.first_position_within(at, self._retain_bytes))
         self._drop_segments()
 
@@ -372,7 +376,12 @@ class Wal(LogIndex):
         self._written_last = max(self._written_last, group.last)
 
     def _begin_segment(self, number: int, need_bytes: int) -> Segment:
-        """Create a zero-filled segment, synced before it gets its name. Raises OSError, such as ENOSPC."""
+        """Create and return the next WAL segment file, filled with zeros and with room for at least `need_bytes` of
+        records.
+
+        It is synced under a temporary name and then renamed, so a crash leaves no partial segment. Raises OSError,
+        such as ENOSPC.
+        """
         capacity = max(self._segment_bytes, _SEGMENT.size + need_bytes)
         path = f"{self._path}/{number:016d}.wal"
         temporary = f"{self._path}/next.tmp"

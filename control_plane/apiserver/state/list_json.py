@@ -29,7 +29,10 @@ def _without_type_fields(raw: bytes) -> bytes:
 
 
 def list_json(result: ListResult, items: Iterator[bytes] | None = None) -> bytes:
-    """Return a list's JSON by joining `items`, by default the whole objects' cached bytes."""
+    """Return the JSON of a Kubernetes list response, such as a PodList, for `result`.
+
+    `items` supplies the JSON of each item. By default, the cached JSON of the complete objects is used.
+    """
     served, metadata = result.resource, list_metadata(result)
     head = orjson.dumps({"kind": served.kind.list_kind, "apiVersion": served.api_version, "metadata": metadata})
     texts = list(items or result.iter_json()) or [b""]

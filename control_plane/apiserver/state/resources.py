@@ -94,7 +94,10 @@ class ServedResource:
 
     @property
     def selectable_fields(self) -> Mapping[str, FieldGetter]:
-        """The field selector labels of this version, with their getters."""
+        """The fields that a field selector can use in this API version, such as `spec.nodeName`.
+
+        Each maps to a function that reads the field from an object.
+        """
         if self.conversion is not None and self.conversion.fields is not None:
             return self.conversion.fields
         return self.kind.fields

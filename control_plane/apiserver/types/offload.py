@@ -46,7 +46,10 @@ _request: ContextVar[tuple[str, int]] = ContextVar("request", default=("", 0))
 
 
 def begin_request(caller: str) -> None:
-    """Attribute the current task's offloaded work from now on to a new request by `caller`."""
+    """Record that the current asyncio task is starting a new API request for the user `caller`.
+
+    The thread pools use this to schedule the task's CPU-heavy jobs fairly among users and requests.
+    """
     _request.set((caller, next(_numbers)))
 
 

@@ -72,7 +72,11 @@ async def handle_health_request(store: EtcdBackend, target: str) -> HttpResponse
 
 
 async def _run_checks(store: EtcdBackend, checks: Mapping[str, HealthCheck], verbose: bool) -> HttpResponse:
-    """Run the checks and build the response. It lists the results if `verbose` is set or any check fails."""
+    """Run the given health checks on an etcd member, and return an HTTP response with status 200, or 503 if any
+    fails.
+
+    The body lists each check's result if `verbose` is set or any check fails.
+    """
     lines, status = [], 200
     for name, check in checks.items():
         try:

@@ -157,7 +157,9 @@ def _endings(labels: tuple[str, ...]) -> list[tuple[Code, str]]:
 
 
 class _Times:
-    """The latency histogram of the methods that have been called."""
+    """The Prometheus histogram of etcd's gRPC latencies, with a row for each method that has been called at least
+    once.
+    """
 
     bounds: Sequence[float] = LATENCY_BUCKETS_S
     labels: Sequence[str] = METHOD_LABELS

@@ -59,7 +59,10 @@ class CacheEntry:
         return orjson.dumps({**meta.outline(self.obj), "apiVersion": api_version})
 
     def in_version(self, version: ServedVersion | None, api_version: str) -> tuple[JsonObject, bytes]:
-        """Return the object and its JSON in a served version, or in the storage version if `version` is None."""
+        """Return (object, its JSON) converted to the API version named `api_version`, caching the result.
+
+        `version` performs the conversion. If it is None, the object is returned as it is stored.
+        """
         if version is None:
             return self.obj, self.raw
         if self._forms is None:

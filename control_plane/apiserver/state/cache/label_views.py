@@ -26,7 +26,11 @@ class LabelSelectorCache:
         self._views: OrderedDict[Selector, OrderedEntries] = OrderedDict()
 
     def matching_entries(self, selector: Selector, entries: Iterable[CacheEntry]) -> OrderedEntries:
-        """Return the entries that match `selector`. `entries` must be all of them, and is scanned on a cache miss."""
+        """Return the watch cache entries that match the label selector `selector`.
+
+        `entries` must hold all of the resource's entries. It is scanned only if the result for this selector is not
+        cached yet.
+        """
         found = self._views.get(selector)
         if found is None:
             found = self._views[selector] = OrderedEntries(entry for entry in entries if _matches(selector, entry))

@@ -132,7 +132,10 @@ class ResourceCache:
         self.close_watchers()
 
     def record_missed_change(self, revision: int) -> None:
-        """Record that a change could not be read: close all watchers and clear the history, so that they relist."""
+        """Close all watches and clear the change history, because the change at `revision` could not be read.
+
+        Clients then cannot resume from before that change, and must list the resource again.
+        """
         self.history.clear(revision)
         self.close_watchers()
 

@@ -154,7 +154,9 @@ class CacheWatcher:
         return self.take_events()
 
     def cancel_timer(self) -> None:
-        """Cancel the timer that `next_events` leaves running between calls."""
+        """Cancel the timer that limits how long `next_events` waits. That timer otherwise keeps running between
+        calls.
+        """
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None

@@ -42,7 +42,10 @@ class FutureRevision(Exception):
 
 
 class ResponseTooLarge(Exception):
-    """A response exceeds the message size limit, or is presumed to because it timed out."""
+    """An etcd response is larger than the gRPC message size limit.
+
+    This is also raised when reading a page of keys times out, on the assumption that the page was too large.
+    """
 
 
 class RequestTooLarge(errors.ApiError):
@@ -221,7 +224,7 @@ async def _timed(call: Awaitable[bytes], report_latency: Callable[[float], None]
 
 
 class _RetryBudget:
-    """The retry deadline and backoff of one call."""
+    """Tracks how much longer one etcd call may be retried, and how long to wait before the next attempt."""
 
     def __init__(self) -> None:
         self._clock = asyncio.get_running_loop().time
@@ -234,7 +237,10 @@ class _RetryBudget:
         return self._clock() >= self._gives_up_at
 
     async def record_failure(self, error: RpcError, endpoints: int) -> None:
-        """Count a failed attempt, and back off once all endpoints were tried. Raises ApiError after the deadline."""
+        """Count a failed attempt at an etcd call, and sleep before the retry if all endpoints have been tried.
+
+        `endpoints` is the number of etcd endpoints. Raises ApiError once the time allowed for retries has run out.
+        """
         self.failures += 1
         if self.is_expired:
             if error.code is Code.DEADLINE_EXCEEDED:

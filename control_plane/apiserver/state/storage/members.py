@@ -107,9 +107,11 @@ class EtcdMemberSyncer:
         self._save(response.header.cluster_id)
 
     async def _list_members(self) -> tuple[EtcdEndpoint, pb.MemberListResponse] | None:
-        """Return a linearizable member list with the endpoint that served it, or None if no endpoint can.
+        """Fetch etcd's current member list, and return (the endpoint that answered, its response), or None if none
+        answered.
 
-        Tries the current endpoint, then the others, and then previously known addresses.
+        The current endpoint is tried first, then the client's other endpoints, and then addresses that were known
+        earlier.
         """
         current = self._endpoints.current
         others = [endpoint for endpoint in self._endpoints.all if endpoint is not current]
@@ -164,7 +166,11 @@ class EtcdMemberSyncer:
 
 
 def _addresses(members: Iterable[pb.Member]) -> list[str]:
-    """Return the members' client addresses, skipping unstarted (nameless) members and learners, which serve none."""
+    """Return the `host:port` addresses at which the given etcd members serve clients.
+
+    Learners are skipped, and so are members that have not started yet, which have no name. Neither can serve the API
+    server.
+    """
     urls = [url for member in members if member.name and not member.isLearner for url in member.clientURLs]
     return [host_port_from_url(url) for url in urls if _is_dialled(url)]
 

@@ -147,7 +147,10 @@ class EtcdStorage:
             raise undecryptable_error(kv.key.decode(), str(error)) from None
 
     def is_stale(self, key: str) -> bool:
-        """Return whether a value may be encrypted with an old key, so that even a no-op update must rewrite it."""
+        """Return whether the value of the etcd key `key` may be encrypted with an outdated encryption key.
+
+        If so, even an update that changes nothing must write the value again, to re-encrypt it.
+        """
         return self._transformer.is_stale(key)
 
     def forget_key(self, key: str) -> None:

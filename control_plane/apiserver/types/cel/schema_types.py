@@ -116,7 +116,11 @@ class CelTypeBuilder:
         self.pool.AddSerializedFile(self._file.SerializeToString())
 
     def cel_type_name(self, node: SchemaNode, is_resource: bool = False) -> str:
-        """Return a node's type in CEL's text form, creating any messages that it needs."""
+        """Return the CEL type of a schema node as text, such as `list(string)`.
+
+        For an object type, also create the protobuf message that represents it. `is_resource` says that the node is a
+        whole Kubernetes object.
+        """
         is_resource = is_resource or node.is_embedded_resource
         if node.int_or_string:
             return "dyn"

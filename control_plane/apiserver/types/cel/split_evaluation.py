@@ -38,7 +38,11 @@ def evaluate_in_parts(text: str, data: Variables, charge: Callable[[], None]) ->
 
 
 def _evaluate_or_split(text: str, data: Variables, charge: Callable[[], None]) -> Any:
-    """Evaluate an expression whole, and split it only if it exceeds the iteration limit."""
+    """Return the value of the CEL expression `text`, evaluating it in parts if it exceeds the CEL library's iteration
+    limit.
+
+    `charge` is called before each evaluation.
+    """
     charge()
     try:
         return _compile(text, tuple(sorted(data))).evaluate(data)
@@ -59,7 +63,11 @@ def _environment(variables: tuple[str, ...]) -> Environment:
 
 
 def _split_and_evaluate(text: str, data: Variables, charge: Callable[[], None]) -> bool | None:
-    """Split an expression and evaluate its parts. Return None if it cannot be split."""
+    """Evaluate a boolean CEL expression in parts, so that each part stays within the CEL library's iteration limit.
+
+    The expression is split at `||` or `&&`, or else its list is processed in chunks. Return None if it cannot be
+    split.
+    """
     for operator, ends in (("||", True), ("&&", False)):
         parts = _split(text, operator)
         if len(parts) > 1:
@@ -140,7 +148,7 @@ def _short_circuit(values: Iterable[Callable[[], Any]], stop_at: bool) -> bool:
 
 
 def _tokens(text: str) -> Iterator[tuple[int, str, int]]:
-    """Yield (offset, token, number of brackets open before it) for each token."""
+    """Yield (offset, token, number of brackets open before the token) for each token of the CEL expression `text`."""
     depth = 0
     for match in _TOKEN.finditer(text):
         word = match[0]
@@ -149,7 +157,11 @@ def _tokens(text: str) -> Iterator[tuple[int, str, int]]:
 
 
 def _split(text: str, operator: str) -> list[str]:
-    """Split at a top-level operator, unless there is a top-level `a ? b : c`, which has lower precedence."""
+    """Split the CEL expression `text` at each `operator` that is outside all brackets, and return the operands.
+
+    If there is a conditional (`a ? b : c`) outside brackets, return the whole text as one item, because the
+    conditional binds more loosely.
+    """
     parts, start = [], 0
     for offset, word, depth in _tokens(text):
         if depth == 0 and word == "?":
@@ -161,7 +173,10 @@ def _split(text: str, operator: str) -> list[str]:
 
 
 def _last_bracket(text: str) -> int:
-    """Return the offset of the "(" that matches the final ")" of a single term, or -1 for any other text."""
+    """Return the offset of the "(" that matches the final ")" of a CEL expression such as `self.items.all(…)`.
+
+    Return -1 if the expression does not end in ")" or has an operator outside brackets.
+    """
     opening = -1
     for offset, word, depth in _tokens(text):
         if depth:

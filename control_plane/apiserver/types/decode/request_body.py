@@ -46,14 +46,21 @@ class DecodedBody:
     is_yaml: bool = False
 
     def strict_decoding_errors(self, unknown: list[str], is_strict: bool) -> list[str]:
-        """Return the messages about duplicate and unknown fields, in upstream's order and wording."""
+        """Return the field validation messages for this request body: its duplicate fields and the unknown fields in
+        `unknown`.
+
+        The order and wording are upstream's. If `is_strict` is set, the duplicate keys of a YAML body are combined
+        into one message.
+        """
         if not self.is_yaml or not self.duplicates:
             return [*unknown, *self.duplicates]
         return [*([duplicate_keys_error(self.duplicates)] if is_strict else self.duplicates), *unknown]
 
 
 def duplicate_keys_error(duplicates: list[str]) -> str:
-    """Return go-yaml's error message for repeated keys in strict mode."""
+    """Combine the messages about duplicate keys in a YAML body into one error text, worded as by upstream's YAML
+    parser.
+    """
     return "yaml: unmarshal errors:\n  " + "\n  ".join(duplicates)
 
 

@@ -299,7 +299,9 @@ class ServerSideApply:
         return merged
 
     def _last_applied(self) -> str:
-        """Return the configuration as client-side apply would write it to the last-applied annotation."""
+        """Return the applied configuration as the JSON text that kubectl keeps in its last-applied-configuration
+        annotation.
+        """
         configuration = meta.copy_object(self._applied)
         annotations = configuration.get("metadata", {}).get("annotations")
         if isinstance(annotations, dict):

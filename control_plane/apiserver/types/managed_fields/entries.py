@@ -24,7 +24,11 @@ BEFORE_FIRST_APPLY_MANAGER = "before-first-apply"
 
 
 class FieldManager(NamedTuple):
-    """The identity of a field owner. For Apply, `api_version` is empty, so all versions share one manager."""
+    """The identity of one owner in metadata.managedFields: its operation, name, API version and subresource.
+
+    If the operation is Apply, `api_version` is empty, so that applies in different API versions count as the same
+    owner.
+    """
 
     operation: str
     name: str
@@ -128,7 +132,10 @@ def build_entry(manager: FieldManager, fields: FieldSetNode, api_version: str, t
 
 
 def without_field(entry: JsonObject, path: tuple[str, ...]) -> JsonObject | None:
-    """Return the entry without the field at `path`, or None if no fields remain."""
+    """Return a managedFields entry that no longer owns the field at `path`, or None if that was its only field.
+
+    `path` holds FieldsV1 elements, such as `("f:spec", "f:replicas")`. `entry` is not modified.
+    """
     fields = entry.get("fieldsV1") or {}
     member: FieldSetNode = {}
     for element in reversed(path):
@@ -143,7 +150,10 @@ def is_reset_request(entries: Any) -> bool:
 
 
 def cap_update_managers(managed: ManagedFields) -> None:
-    """Merge the oldest Update managers of each version into "ancient-changes", to keep at most ten."""
+    """Limit an object's managedFields to ten entries with the operation Update, in place.
+
+    The oldest entries of each API version are merged into one, under the manager name "ancient-changes".
+    """
     if len(managed.owners) <= MAX_UPDATE_MANAGERS:
         return
     updates = [manager for manager in managed.owners if manager.operation == UPDATE_OPERATION]

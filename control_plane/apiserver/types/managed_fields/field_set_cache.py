@@ -37,10 +37,11 @@ def cached_field_set(scope: object, inputs: object, compute: Callable[[], FieldS
 
 
 def with_strings_blanked(obj: JsonObject) -> JsonObject:
-    """Return a copy with strings replaced by a placeholder, as a cache key for the object's shape.
+    """Return a copy of `obj` with its string values replaced by "x", so that objects with the same fields share a
+    cache key.
 
-    Lists are kept, because their items are identified by value. So are strings of at most one character, which
-    include Go's zero values.
+    Lists are left unchanged, because managedFields identifies list items by their values. Strings of at most one
+    character are left too, so that an empty string still differs from a set one.
     """
     blank = {**obj}
     for key, value in obj.items():

@@ -152,7 +152,11 @@ def _creator_fields(new: JsonObject, compiled: CompiledSchema) -> FieldSetNode:
 def _remove_from_other_managers(
     managed: ManagedFields, change: FieldChanges, api_version: str, changes_in_version: ChangesByVersion
 ) -> None:
-    """Remove the written and deleted fields from every manager, as named in that manager's API version."""
+    """Take the fields that a write added, modified or removed away from all field managers in `managed`, in place.
+
+    `change` names those fields in `api_version`. For a manager that used another API version, `changes_in_version`
+    supplies the names in that version. A manager that is left with no fields is removed.
+    """
     for owner, owned in list(managed.owners.items()):
         seen = change if owned.api_version == api_version else changes_in_version(owned.api_version) or change
         fields = difference(difference(difference(owned.fields, seen.added), seen.modified), seen.removed)

@@ -110,7 +110,9 @@ def group_by_path_element(items: list[Any], list_type: SchemaType) -> dict[str, 
 
 
 def to_field_set(obj: dict[str, Any], root: SchemaType) -> FieldSetNode:
-    """Return the fields that an apply configuration claims."""
+    """Return the fields that the server-side apply configuration `obj` sets, as a FieldsV1 set. `root` is its schema
+    type.
+    """
     return _fields_of_map(obj, root)
 
 
@@ -284,7 +286,11 @@ def _compare_lists(
 
 
 def _all_paths(value: Any, value_type: SchemaType, leaf: bool) -> FieldSetNode:
-    """Return every path in a value that was added or removed as a whole, including the value itself."""
+    """Return the FieldsV1 node that contains a value's own path and the paths of all fields inside it.
+
+    It describes a value that an update added or removed entirely. `leaf` is true if managedFields does not track the
+    value's parts.
+    """
     if (
         leaf
         or (not value and (value is None or not value_type.null_when_unset))

@@ -101,7 +101,10 @@ class OpenApiDocuments:
         return v2.build_document(self._catalog, found, self._definitions(found, CORE_DEFINITIONS), self._release)
 
     def _operations(self, path: str) -> list[PathOperation]:
-        """Return the operations in the document at `path`. Raises KeyError if the path is unknown."""
+        """Return the operations of the OpenAPI v3 document at `path`, such as `apis/apps/v1`.
+
+        Raises KeyError if there is no such document.
+        """
         if path not in self._groups:
             return [self._others[path]]
         discovery = [self._others[path]] if path in self._others else []

@@ -210,7 +210,10 @@ def _annotate_definition(name: str, definition: JsonObject, keyword: str, table:
 
 
 def _with_keyword(schema: JsonObject, keyword: str, value: object) -> JsonObject:
-    """Add a keyword to a schema, or to the schema of its items if it is a list or a map."""
+    """Return a copy of an OpenAPI schema with `keyword`, such as `enum`, set to `value`.
+
+    For a list or map, the keyword is set on the schema of its items instead.
+    """
     for inner in ("items", "additionalProperties"):
         if inner in schema:
             return {**schema, inner: {**schema[inner], keyword: value}}

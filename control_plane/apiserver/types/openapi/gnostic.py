@@ -48,7 +48,10 @@ def _any(value: Any) -> bytes:
 
 
 def _extensions(field: int, node: Mapping[str, Any]) -> bytes:
-    """Encode every `x-…` key of a node as a NamedAny message."""
+    """Encode the extensions (`x-…` keys) of an OpenAPI object as the repeated protobuf field number `field`.
+
+    Each becomes a NamedAny message, which is gnostic's pair of a name and a value.
+    """
     return b"".join(
         length_delimited(field, _text(1, key) + length_delimited(2, _any(value)))
         for key, value in node.items()

@@ -66,7 +66,10 @@ def served_group_versions(kind: Kind) -> list[tuple[str, str]]:
 
 
 def operation_tag(group: str, version: str = "") -> str:
-    """Return the tag of a group version, such as `core_v1` or `rbacAuthorization_v1`, or of the group alone."""
+    """Return the OpenAPI tag that groups an API version's operations, such as `core_v1` or `rbacAuthorization_v1`.
+
+    If `version` is empty, return only the group's part, such as `core`.
+    """
     head, *rest = (group.removesuffix(".k8s.io") or "core").replace("-", ".").split(".")
     return head + "".join(map(_capital, rest)) + (f"_{version}" if version else "")
 

@@ -56,7 +56,9 @@ def parse(patch: Any) -> Operations:
 
 
 def unknown_field_messages(operations: Operations) -> list[str]:
-    """Return the messages that strict field validation reports for unknown members of operations."""
+    """Return a message for each unknown key in the operations of a JSON patch, for strict field validation to
+    report.
+    """
     return [
         f'json patch unknown field "[{index}].{member}"'
         for index, operation in enumerate(operations)

@@ -117,7 +117,11 @@ def _without_nulls(value: Any) -> Any:
 
 
 def _without_directives(value: Any) -> tuple[bool, Any]:
-    """Return (whether to keep the value, the value without directives)."""
+    """Strip strategic merge directives from a patch value, and return (whether to keep the value, the stripped
+    value).
+
+    An object that has a `$patch` directive is not kept at all.
+    """
     if isinstance(value, dict):
         if PATCH_DIRECTIVE in value:
             return False, None
@@ -175,7 +179,10 @@ def _retain_keys(original: JsonObject, patch: JsonObject) -> None:
 
 
 def _merge_ordered_lists(original: JsonObject, patch: JsonObject, schema: SchemaType) -> None:
-    """Merge the lists that have a $setElementOrder directive, and order them as it specifies."""
+    """Merge into `original` each list for which `patch` has a `$setElementOrder` directive, and sort it as directed.
+
+    Both arguments are modified: the directives and their lists are removed from `patch`.
+    """
     for directive in [key for key in patch if key.startswith(SET_ORDER_PREFIX)]:
         order = patch.pop(directive)
         if not isinstance(order, list):

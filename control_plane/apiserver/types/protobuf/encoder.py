@@ -78,7 +78,11 @@ def encode(obj: JsonObject) -> bytes:
 
 
 def encode_raw(obj: JsonObject, api_version: str, kind: str) -> bytes:
-    """Encode an object's message without an envelope. Raises ProtobufError if that is not possible."""
+    """Return the protobuf message of a Kubernetes object, without the `runtime.Unknown` envelope that responses wrap
+    it in.
+
+    Raises ProtobufError if the kind has no protobuf form or the object does not match its schema.
+    """
     message_type = messages.message_for_kind(api_version, kind)
     if message_type is None:
         raise ProtobufError(f'no kind "{kind}" is registered for version "{api_version}" in protobuf')
@@ -127,7 +131,9 @@ def _type_meta(api_version: str, kind: str) -> bytes:
 
 @cache
 def _writer(name: str) -> ValueEncoder:
-    """Return the encoder for the message named `package.Type`."""
+    """Return a function that encodes a JSON object as the protobuf message `name`, which has the form
+    `package.Type`.
+    """
     message_type = messages.get_message(name)
     if message_type.is_union:
         return _choice_writer(message_type)
@@ -214,7 +220,10 @@ _WIRES: Final = {
 
 
 def _value_writer(field: ProtoField) -> ValueEncoder | None:
-    """Return the encoder for a field's value without its tag and length, or None for a string."""
+    """Return a function that encodes one JSON value of a protobuf field, without the field's tag and length.
+
+    Return None for a string field, which the caller encodes as UTF-8 itself.
+    """
     match field.encoding:
         case FieldEncoding.STRING:
             return None
@@ -230,7 +239,9 @@ def _value_writer(field: ProtoField) -> ValueEncoder | None:
 
 
 def _many_writer(number: int, field: ProtoField) -> ValueEncoder:
-    """Return the encoder for a list or map field, including its tags."""
+    """Return a function that encodes a JSON list or map as the repeated protobuf field `number`, with a tag for each
+    item.
+    """
     if not field.is_map:
         item = _item_writer(number, field)
         return lambda value: b"".join([item(each) for each in value])

@@ -79,7 +79,11 @@ def read_varint(data: bytes, at: int) -> tuple[int, int]:
 
 
 def _skip_group(data: bytes, at: int, number: int) -> int:
-    """Skip a group and return the offset after its end."""
+    """Skip a field in protobuf's deprecated group encoding, and return the offset after it.
+
+    `number` is the field's number, and `at` is the offset after its start tag. Raises ProtobufError if the data is
+    malformed.
+    """
     open_groups = [number]
     while open_groups:
         if len(open_groups) > MAX_DEPTH:

@@ -211,7 +211,10 @@ class TypeBuilder:
     def _is_null(
         self, built: SchemaType, name: str, field_type: SchemaType, go: GoFields, required: set[str]
     ) -> bool:
-        """Return whether Go writes null for this field when it is unset."""
+        """Return whether upstream serializes the field `name` of the struct `built` as JSON null when it is unset.
+
+        That is so for most required lists and timestamps, and for some other listed fields.
+        """
         field = built.go_name, name
         if field_type.shape is TypeKind.LIST:
             return field in _NULL_LISTS or (name in required and field not in _OMITTED_WHEN_EMPTY)

@@ -98,7 +98,11 @@ def _load(wanted: frozenset[GroupVersionKind] | None) -> DefinitionCatalog:
 
 
 def _field_references(definition: JsonObject) -> list[str]:
-    """Return the definitions that the fields of a built-in definition refer to, faster than `_references` does."""
+    """Return the names of the OpenAPI definitions that the fields of a built-in type's definition refer to.
+
+    For speed, this looks only at each field and at its list items or map values, instead of searching the whole
+    schema.
+    """
     fields = definition.get("properties", {}).values()
     elements = (field.get("additionalProperties") or field for field in fields)
     values = (element.get("items") or element for element in elements)

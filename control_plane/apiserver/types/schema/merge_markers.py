@@ -33,7 +33,11 @@ def _patched(key: str, strategy: str = "merge") -> JsonObject:
 
 
 def _merged(*keys: str) -> JsonObject:
-    """Return the markers of a list that both apply and strategic merge patches merge. Patches use the first key."""
+    """Return the OpenAPI extensions of a list whose items are merged by both server-side apply and strategic merge
+    patches.
+
+    Apply identifies an item by all the fields in `keys`, and a patch by only the first.
+    """
     return _keyed(*keys) | _patched(keys[0])
 
 

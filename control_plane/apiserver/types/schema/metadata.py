@@ -77,9 +77,11 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 
 
 def dedup_owner_references(obj: JsonObject, *, patched: bool) -> str:
-    """Remove duplicate ownerReferences in place, and return the warning, or an empty string if there were none.
+    """Remove an object's duplicate ownerReferences in place, and return a warning for the client, or "" if there were
+    none.
 
-    Upstream: apiserver `endpoints/handlers/rest.go`.
+    If `patched` is set, the warning says that the duplicates were found after mutating admission. Upstream: apiserver
+    `endpoints/handlers/rest.go`.
     """
     owners = obj["metadata"].get("ownerReferences") or []
     if len(owners) < 2:

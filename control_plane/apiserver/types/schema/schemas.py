@@ -52,7 +52,11 @@ class CompiledSchema:
         self._check = check
 
     def check(self, obj: JsonObject) -> CheckResult:
-        """Prune, normalize and check an object in place. The object must be a private copy."""
+        """Check an object against this schema, and return its undecodable values and unknown fields.
+
+        Unknown fields are removed and values are normalized in place, so the object must not be shared with other
+        code.
+        """
         result = CheckResult()
         for finding in self._check(obj) or ():
             path = status.shorten(checks.format_path(finding.path))
@@ -94,7 +98,10 @@ def invalid_patch_error(message: str, patched: str) -> ApiError:
 
 
 def go_zero_value(root: SchemaType) -> JsonObject:
-    """Return a struct's zero value in Go: its by-value structs, always-written scalars and null lists."""
+    """Return the JSON object that upstream would serialize for a struct of type `root` with no field set.
+
+    It is not always empty. Go still writes nested non-pointer structs, some scalars as zero and some lists as null.
+    """
     zero: JsonObject = {}
     for name, item in root.fields.items():
         if item.is_held_by_value:

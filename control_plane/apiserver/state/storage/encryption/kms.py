@@ -229,7 +229,9 @@ class KmsProvider:
         return seed
 
     async def _call(self, method: str, request: bytes) -> bytes:
-        """Call a method of the plugin and return its response. Raises KmsError if the call fails."""
+        """Call a gRPC method of the KMS plugin and return its serialized response. Raises KmsError if the call
+        fails.
+        """
         try:
             return await self._channel.unary(KMS_METHOD_PREFIX + method, request, timeout_s=self.settings.timeout_s)
         except RpcError as error:

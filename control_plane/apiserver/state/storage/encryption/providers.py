@@ -81,9 +81,10 @@ class IdentityProvider:
 
 
 class _NamedKeyProvider:
-    """A provider with several named keys.
+    """The base class of encryption providers whose keys are listed by name in the EncryptionConfiguration.
 
-    The first encrypts, and a value's key name selects the one to decrypt it.
+    New values are encrypted with the first key. Each stored value includes its key's name, which selects the key for
+    decryption.
     """
 
     prefix: bytes

@@ -101,7 +101,11 @@ def _scan_first(target: CallTarget, arguments: Arguments) -> CallEstimate | None
 
 
 def _list_scan(target: CallTarget, _arguments: Arguments) -> CallEstimate | None:
-    """Estimate a function that compares each list item once. Strings and bytes also cost their length."""
+    """Estimate the cost of a CEL function that compares each item of a list once.
+
+    Each item costs 1, plus a cost proportional to its length if it is a string or bytes. Return None if the call has
+    no target.
+    """
     if target is None:
         return None
     if target.item is None:
@@ -257,7 +261,9 @@ def _reverse(target: CallTarget, _arguments: Arguments) -> CallEstimate | None:
 
 
 def _distinct(target: CallTarget, arguments: Arguments) -> CallEstimate | None:
-    """Estimate `distinct`, which compares every item with every other."""
+    """Estimate the cost of CEL's `distinct` on a list, which is quadratic because every item is compared with every
+    other.
+    """
     listed = arguments[0] if arguments else target
     if listed is None:
         return None
@@ -315,7 +321,10 @@ def _in(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
 
 
 def _add(_target: CallTarget, arguments: Arguments) -> CallEstimate | None:
-    """Estimate `+`. Concatenation copies strings and bytes, but has constant cost for lists."""
+    """Estimate the cost and result size of CEL's `+` on strings, bytes or lists, or return None for other types.
+
+    Joining strings or bytes costs in proportion to their total length. Joining lists has a constant cost.
+    """
     kind = _common_kind(arguments)
     if kind not in (*_SIZED, "list", "dyn"):
         return None
@@ -338,7 +347,7 @@ def _common_kind(arguments: Arguments) -> str:
 
 
 def _comparison(arguments: Arguments) -> CallEstimate:
-    """Estimate a comparison, which scans at most the shorter operand."""
+    """Estimate the cost of comparing two CEL values, which is at most proportional to the size of the shorter one."""
     most = min(arguments[0].size_range.high, arguments[1].size_range.high)
     return CallEstimate(CostRange(min(most, 1), most).scale(TRAVERSAL_COST_FACTOR))
 

@@ -298,7 +298,11 @@ class _Estimate:
         return Operand(type_.kind, self._size(expr), item, number)
 
     def _schema_type(self, path: tuple[str, ...]) -> SizedType | None:
-        """Return the schema type at a path, or None. Like upstream, ignore which variable the path starts from."""
+        """Return the type and size bounds that the schema gives the value at `path`, or None if it has no such value.
+
+        The path's first element is a CEL variable's name. As upstream, that name is ignored, and the lookup always
+        starts at the schema's root.
+        """
         here: SizedType | None = self._root
         for step in path[1:]:
             if here is None:
@@ -314,7 +318,9 @@ class _Estimate:
         return None if found is None else CostRange(0, found.max_elements)
 
     def _size(self, expr: pb.Expr) -> CostRange | None:
-        """Return the size of an expression's value, or None if it is unbounded."""
+        """Return the minimum and maximum size of a CEL expression's value, such as a list's length, or None if no
+        bound is known.
+        """
         found = self._sizes.get(expr.id)
         if found is None:
             found = _literal_size(expr)
@@ -411,7 +417,10 @@ def _sum(costs: list[CostRange]) -> CostRange:
 
 
 def _is_bind(fold: pb.Expr.Comprehension) -> bool:
-    """Return whether a comprehension is an expanded cel.bind, which is a loop over an empty list."""
+    """Return whether a CEL comprehension is the expansion of the `cel.bind` macro, which declares a local variable.
+
+    That macro expands to a loop over an empty list whose condition is always false.
+    """
     condition = fold.loop_condition.const_expr
     return (
         fold.iter_range.HasField("list_expr")

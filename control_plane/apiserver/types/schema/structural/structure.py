@@ -64,7 +64,10 @@ class SchemaNode:
 
 
 def parse_schema(schema: Any, depth: int = 0) -> SchemaNode:
-    """Return a schema's tree. A part that is malformed or too deep becomes a node that preserves everything."""
+    """Parse a CRD's OpenAPI schema into a tree of `SchemaNode`, and return its root.
+
+    A part that is malformed or nested too deeply is treated as if it had only x-kubernetes-preserve-unknown-fields.
+    """
     if not isinstance(schema, dict) or depth > MAX_DEPTH:
         return SchemaNode({}, preserves_unknown_fields=True)
     node = SchemaNode(schema)
@@ -133,7 +136,10 @@ def list_map_key(item: Any, node: SchemaNode) -> tuple[Any, ...] | None:
 
 
 def index_by_map_key(old: Any, node: SchemaNode) -> dict[tuple[Any, ...], Any]:
-    """Index an old list's items by key. The result is empty unless the list is of type map."""
+    """Return the items of `old`, a list's value before an update, by the values of their x-kubernetes-list-map-keys.
+
+    The result is empty unless the schema `node` has x-kubernetes-list-type `map`.
+    """
     if not isinstance(old, list) or node.list_type != "map":
         return {}
     found: dict[tuple[Any, ...], Any] = {}

@@ -35,7 +35,11 @@ def build_root_type(node: SchemaNode, metadata: SchemaType) -> SchemaType:
 
 
 def _type(node: SchemaNode, metadata: SchemaType, preserve_unknown: bool) -> SchemaType:
-    """Return a node's type. `preserve_unknown` is set if an ancestor preserves unknown fields."""
+    """Convert a node of a CRD's schema to the `SchemaType` that patches and managedFields use.
+
+    `metadata` is the type of ObjectMeta, for embedded resources. `preserve_unknown` is set if an ancestor has
+    x-kubernetes-preserve-unknown-fields.
+    """
     preserve_unknown = preserve_unknown or node.preserves_unknown_fields
     if node.type in _SCALARS:
         return _SCALARS[node.type]

@@ -73,7 +73,9 @@ def validate_subtree(value: Any, node: SchemaNode, path: str, old: Any = MISSING
 
 
 def should_skip_cel_rules(found: list[FieldError]) -> bool:
-    """Return whether these errors are severe enough that the CEL rules must be skipped."""
+    """Return whether a custom resource's schema errors, `found`, are so severe that its CEL validation rules must not
+    run.
+    """
     return any(error.cause in _BLOCKING for error in found)
 
 
@@ -160,7 +162,11 @@ def _wrong_type(node: SchemaNode, path: str, given: str) -> FieldError:
 
 
 def _compile(node: SchemaNode) -> tuple[ValueCheck, ...]:
-    """Compile a node's checks. The type check comes first, and if it fails only the enum check still runs."""
+    """Return the functions that validate a value against one schema node: its type, enum, bounds, and `allOf` and the
+    like.
+
+    The type check comes first. If that fails, the validator runs only the enum check and skips the rest.
+    """
     checks: list[ValueCheck] = [_type_check(node)]
     schema = node.schema
     values = schema.get("enum")
