@@ -24,7 +24,11 @@ MAX_RECORD_EVENTS: Final = 10
 
 
 def new_record(record_id: str, selector_key: str) -> JsonObject:
-    """Return the initial `containerRecords` status entry for a pod or container that an experiment has selected."""
+    """Build the initial `containerRecords` status entry for a pod or container that a Chaos Mesh experiment selected.
+
+    `record_id` is `NAMESPACE/POD` or `NAMESPACE/POD/CONTAINER`. `selector_key` says which of the experiment's
+    selectors chose it.
+    """
     counts = {"injectedCount": 0, "recoveredCount": 0}
     return {"id": record_id, "selectorKey": selector_key, "phase": NOT_INJECTED, **counts}
 
@@ -69,7 +73,11 @@ def after_injecting(
 
 
 def _outcome(fault: JsonObject, entry: JsonObject | None) -> str | None:
-    """Return an empty string if a fault is applied to a pod, None if it is pending, or else why it failed."""
+    """Return the result of applying the PodFault `fault` to one pod: "" if applied, None if pending, or an error
+    message.
+
+    `entry` is that pod's item in the PodFault's `status.pods`, or None if the pod is not listed there.
+    """
     status = meta.status(fault)
     if entry is None:
         return None if status.get("phase") == pod_faults.PENDING else "the pod no longer exists or is not on a node"
@@ -98,7 +106,10 @@ def after_recovering(records: Sequence[JsonObject], *, is_healed: bool, now_s: f
 
 
 def last_failure(record: JsonObject) -> str:
-    """Return the message of a record's last event if that is a failure, or else an empty string."""
+    """Return the failure message of the latest event in a `containerRecords` entry of a Chaos Mesh experiment.
+
+    Return an empty string if the entry has no events, or if its latest event is not a failure.
+    """
     return next((str(event.get("message") or "") for event in (record.get("events") or [])[-1:]), "")
 
 

@@ -17,7 +17,7 @@ def object_of(properties: JsonObject, *required: str) -> JsonObject:
 
 
 def strings(*names: str) -> JsonObject:
-    """Return string properties with these names."""
+    """Build OpenAPI schema `properties` that declare each of `names` as a string field."""
     return dict.fromkeys(names, STRING)
 
 

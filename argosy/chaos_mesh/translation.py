@@ -44,7 +44,11 @@ def build_pod_faults(
 
 
 def split_record_id(record_id: str) -> tuple[str, str]:
-    """Return a record's `NAMESPACE/POD`, and its container or an empty string."""
+    """Split the ID of a Chaos Mesh status record, `NAMESPACE/POD[/CONTAINER]`, into (`NAMESPACE/POD`, container
+    name).
+
+    The container name is empty if the ID refers to a whole pod.
+    """
     parts = record_id.split("/", 2)
     return "/".join(parts[:2]), "".join(parts[2:])
 

@@ -142,7 +142,9 @@ def _reject(holder: JsonObject, field: str, path: str, advice: str) -> Errors:
 
 
 def _check(parse: Callable[[str], object], text: str | None, path: str) -> Errors:
-    """Yield an error if a value is given and cannot be parsed."""
+    """Yield a validation error for the field at `path` if `parse(text)` raises ValueError. Yield nothing if `text` is
+    None.
+    """
     try:
         if text is not None:
             parse(text)

@@ -76,7 +76,12 @@ class BuiltInComponent:
     """The source addresses that only this component connects from."""
 
     def is_selected_by(self, peer: PodPeer, namespace_labels: Mapping[str, str] | None) -> bool:
-        """Return whether `peer` selects this component. `namespace_labels` is None if its namespace is missing."""
+        """Return whether a NetworkPolicy peer's pod and namespace selectors match this built-in DNS or ingress
+        component.
+
+        `namespace_labels` holds the labels of the component's namespace. It is None if that namespace does not exist,
+        and then the labels of a typical installation are used.
+        """
         if peer.namespaces is None:
             inside = self.identity.namespace == peer.namespace
         else:
@@ -107,9 +112,10 @@ def parse_built_in_component(slice_: JsonObject) -> BuiltInComponent | None:
 def allowed_egress_ports(
     rule: Rule, component: BuiltInComponent, namespace_labels: Mapping[str, str] | None
 ) -> list[ComponentPort]:
-    """Return the component's ports that an egress rule allows.
+    """Return the ports of the built-in DNS server or ingress controller that a NetworkPolicy egress rule allows.
 
-    A rule without peers and ports returns nothing, because it already allows all traffic.
+    A rule with neither peers nor ports gives an empty list. Such a rule already allows all traffic, so no port has to
+    be listed.
     """
     if rule.peers is None and rule.ports is None:
         return []

@@ -57,7 +57,11 @@ class AffinityTerm:
 
 
 def merge_label_keys(selector: Selector, pod: JsonObject, same: list[str], other: list[str]) -> Selector:
-    """Extend the selector with the pod's values for matchLabelKeys (`same`) and mismatchLabelKeys (`other`)."""
+    """Return `selector` with requirements added that compare other pods' labels with the labels of `pod`.
+
+    A matching pod must have the same value as `pod` for each key in `same` (matchLabelKeys), and must not for each
+    key in `other` (mismatchLabelKeys). Keys that `pod` lacks are ignored.
+    """
     labels = meta.labels(pod)
     extra = [Requirement(key, Operator.IN, frozenset({labels[key]})) for key in same if key in labels]
     extra += [Requirement(key, Operator.NOT_IN, frozenset({labels[key]})) for key in other if key in labels]

@@ -109,7 +109,10 @@ def _is_request(name: str) -> bool:
 
 
 def pod_peak_usage(pod: JsonObject, side: str) -> Usage:
-    """Return a pod's peak `requests` or `limits`."""
+    """Return the most of each resource that a pod needs at any one time, for charging to a ResourceQuota.
+
+    `side` is "requests" or "limits", and selects which of the two to add up.
+    """
     return effective_resources(pod, side, _amounts)
 
 
@@ -130,7 +133,11 @@ def _pod_usage(pod: JsonObject) -> Usage:
 
 
 def _with_max_resources(pod: JsonObject) -> JsonObject:
-    """Return the pod with the maximum of its desired, allocated and actual resources, for resizes (KEP-1287)."""
+    """Return the pod with each container's resources set to the maximum of its desired, allocated and actual
+    resources.
+
+    These differ during an in-place resize (KEP-1287), when quota must cover the largest of them.
+    """
     spec, status, infeasible = meta.spec(pod), meta.status(pod), is_resize_infeasible(pod)
     changed: JsonObject = {}
     for group, field in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
@@ -232,7 +239,12 @@ def _allocated(claim: JsonObject) -> Quantity:
 
 
 def update_affects_quota(kind: str, old: JsonObject, new: JsonObject) -> bool:
-    """Return whether an update changes the quota scopes of a pod or PVC, or a PVC's allocated size."""
+    """Return whether updating a pod or PVC from `old` to `new` changes a field that matters to ResourceQuotas
+    indirectly.
+
+    For a pod, this is whether it has an active deadline, which decides the quota scopes that it matches. For a PVC,
+    it is its VolumeAttributesClasses or its allocated size. Other kinds give False.
+    """
     if kind == "Pod":
         return _has_deadline(old) != _has_deadline(new)
     if kind == "PersistentVolumeClaim":
@@ -320,13 +332,17 @@ def used_amounts(quota: JsonObject) -> Usage:
 
 
 def is_usage_lower(quota: JsonObject, used: Mapping[str, str]) -> bool:
-    """Return whether any amount in `used` is lower than in the quota's status."""
+    """Return whether the recounted usage `used` is lower than the ResourceQuota's `status.used` for any resource."""
     before = used_amounts(quota)
     return any(name in before and _parse(text) < before[name] for name, text in used.items())
 
 
 def add_usage(quota: JsonObject, delta: Usage) -> tuple[Usage, dict[str, tuple[Quantity, Quantity, Quantity]]]:
-    """Add `delta` to a quota's usage. Return the new usage, and (requested, used, limit) for each exceeded name."""
+    """Compute a ResourceQuota's usage after adding `delta`, and find the limits that this would exceed.
+
+    Return (the new usage, the exceeded limits). The second maps each resource name to (amount requested, amount used
+    before, limit). Only positive amounts of resources that the quota limits are added.
+    """
     hard, used = hard_limits(quota), used_amounts(quota)
     exceeded: dict[str, tuple[Quantity, Quantity, Quantity]] = {}
     new = dict(used)

@@ -47,13 +47,19 @@ AllocatedRequests = dict[str, tuple[Mapping[str, object], ...]]
 
 
 def is_resize_infeasible(pod: JsonObject) -> bool:
-    """Return whether the kubelet marked the pod's resize as infeasible, so the pod keeps its current resources."""
+    """Return whether the kubelet marked the pod's in-place resize as infeasible. Such a pod keeps its current
+    resources.
+    """
     listed = (pod.get("status") or {}).get("conditions") or ()
     return any(item.get("type") == RESIZE_PENDING and item.get("reason") == RESIZE_INFEASIBLE for item in listed)
 
 
 def allocated_resources(pod: JsonObject) -> AllocatedRequests:
-    """Return the actual and allocated requests of the containers where they differ from the spec, usually none."""
+    """Return (actual requests, allocated requests) by container name, for containers whose status differs from the
+    spec.
+
+    They differ during an in-place resize, so the result is usually empty.
+    """
     spec, status = pod.get("spec") or {}, pod.get("status") or {}
     found: AllocatedRequests = {}
     for group, field in (("containers", "containerStatuses"), ("initContainers", "initContainerStatuses")):
@@ -91,7 +97,11 @@ def _pod_requests(pod: JsonObject, defaults: Mapping[str, int], held: AllocatedR
 
 
 def pod_requests(pod: JsonObject) -> ResourceAmounts:
-    """Return the pod's peak requests: those of all containers together, or of an init container with its sidecars."""
+    """Return the most of each resource that the pod requests at any one time.
+
+    This is the larger of two totals: all long-running containers together, or one init container with the sidecars
+    that run beside it. During an in-place resize, the requests in the pod's status count too.
+    """
     return _pod_requests(pod, {}, allocated_resources(pod))
 
 

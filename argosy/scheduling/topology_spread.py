@@ -64,10 +64,11 @@ def parse_constraints(pod: JsonObject) -> tuple[SpreadConstraint, ...]:
 def default_constraints(
     pod: JsonObject, selector: Selector, configured: list[JsonObject] | None = None
 ) -> tuple[SpreadConstraint, ...]:
-    """Return the constraints for a pod that has none: those in `configured`, or else a soft spread over nodes and
-    zones.
+    """Return the default topology spread constraints, for a pod that specifies none of its own.
 
-    `selector` is the combined selector of the Services and the controller that the pod belongs to.
+    These are the `configured` ones or, if that is None, a preference for spreading over nodes and zones. `selector`
+    matches the pods to spread, and is derived from the pod's Services and controller. If it matches all pods or none,
+    there are no constraints.
     """
     if selector.matches_nothing or selector.matches_everything:
         return ()

@@ -33,7 +33,11 @@ UNKNOWN_OUTCOME_HOLD_S: Final = 10.0
 
 
 def _key(info: PodInfo, claim: JsonObject) -> str:
-    """Return a claim's key. A claim for extended resources is keyed by its pod's UID until it has a name."""
+    """Return the key under which a ResourceClaim of the pod `info` is tracked, normally its `namespace/name`.
+
+    A claim that the scheduler generates for extended resources has no name until it is created, so the pod's UID is
+    used.
+    """
     return meta.key(claim) if meta.name(claim) else info.uid
 
 
@@ -104,7 +108,12 @@ class DeviceWriter:
         asyncio.get_running_loop().call_later(UNKNOWN_OUTCOME_HOLD_S, self._inventory.forget_allocation, key)
 
     async def _reserve(self, info: PodInfo, decided: JsonObject, allocated: JsonObject | None) -> JsonObject:
-        """Reserve a claim for the pod, writing `allocated` if given. `decided` is the claim as scheduling saw it."""
+        """Add the pod to a ResourceClaim's `status.reservedFor` in the API, and return the updated claim.
+
+        `decided` is the version of the claim on which the scheduling decision was based. `allocated`, if given, is
+        written as the claim's `status.allocation`. Raises ApiError if the claim was deleted or its allocation changed
+        since the decision.
+        """
         key = meta.key(decided)
 
         async def write(claim: JsonObject) -> JsonObject:

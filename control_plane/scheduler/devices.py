@@ -39,7 +39,12 @@ class DeviceScheduler:
         queue: SchedulingQueue,
         requeue: Callable[[JsonObject], None],
     ) -> None:
-        """Create the device inventory and writer. `requeue` handles an unscheduled pod as if it were new."""
+        """Set up the cache of DRA devices and ResourceClaims, and the writer that stores claim allocations in the
+        API.
+
+        `requeue` is a callback that makes the scheduler consider an unscheduled pod again, as if it had just been
+        created.
+        """
         self._pods, self._snapshot, self._queue, self._requeue = pods, snapshot, queue, requeue
         self.inventory = DeviceInventory(
             factory,
@@ -92,9 +97,10 @@ class DeviceScheduler:
         return lambda: self.writer.write_allocation(info, plan, plugin.binding_timeout_s, on_waiting)
 
     def release_unusable_claim(self, queued: QueuedPod, plugin: DynamicResources, fit_error: FitFailure) -> str:
-        """Release a claim that ties the pod to nodes where it does not fit, and requeue the pod afterwards.
+        """Release one ResourceClaim whose existing allocation keeps an unschedulable pod from fitting on a node.
 
-        Return a status message, or "" if there was nothing to release.
+        The claim is released in the background, and the pod is requeued afterwards. Return a message for the pod's
+        scheduling status, or "" if there was nothing to release.
         """
         info = queued.info
         found = collect_pod_devices(info, self.inventory)

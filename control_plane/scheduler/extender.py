@@ -90,7 +90,12 @@ class Extender:
         return await self._post(self.settings.prioritize_verb, self._extender_args(info, nodes), read)
 
     async def preempt(self, info: PodInfo, found: Sequence[PreemptionCandidate]) -> dict[str, tuple[list[str], int]]:
-        """Return, by node, the UIDs of the victims that the extender chose and their number of PDB violations."""
+        """Ask the scheduler extender to revise `found`, the nodes on which evicting pods would make room for the pod
+        `info`.
+
+        Return, by node name, (the UIDs of the pods that the extender would evict, the number of PodDisruptionBudget
+        violations).
+        """
         by_uid = self.settings.node_cache_capable
         victims = {
             item.node_name: {
@@ -152,7 +157,11 @@ class Extender:
 
 
 def _as_type(kind: type[T], value: object) -> T:
-    """Return `value` as a `kind`, with null as the zero value, as in Go. Raises TypeError for another type."""
+    """Check that a JSON value from an extender's response has the type `kind`, and return it. Raises TypeError if
+    not.
+
+    None becomes the type's empty value, such as "", 0 or [], which is how kube-scheduler decodes a JSON null.
+    """
     if value is None:
         return kind()
     if not isinstance(value, kind):
@@ -172,5 +181,8 @@ def _result(answer: object) -> JsonObject:
 
 
 def _bounded(score: int) -> int:
-    """Clamp a score so that sums fit into 64 bits. As upstream, scores above MAX_PRIORITY still count."""
+    """Clamp a node score from a scheduler extender to ±2**31, so that sums of scores fit into 64-bit integers.
+
+    The score is deliberately not clamped to MAX_PRIORITY, because kube-scheduler also accepts higher ones.
+    """
     return max(-(1 << 31), min(score, 1 << 31))

@@ -99,10 +99,10 @@ class ExtenderChain:
         return self._binder is not None and self._binder.is_interested(info)
 
     async def bind(self, info: PodInfo, node_name: str) -> None:
-        """Bind a pod through the binding extender.
+        """Ask the scheduler extender that is configured for binding to bind the pod to the node.
 
-        Raises ApiError on failure even if the extender is ignorable, because its own state for the pod would be
-        missing.
+        Raises ApiError on failure, even if that extender is marked `ignorable`. Binding without the extender would
+        leave it with no record of the pod.
         """
         assert self._binder is not None
         try:

@@ -56,7 +56,11 @@ class Nominations:
         return lost
 
     def node_changed(self, node_name: str) -> None:
-        """Trigger a retry if pods are nominated to a changed node, since they may no longer fit there."""
+        """Have the scheduler retry waiting pods if any pod is nominated to the node `node_name`, which has just
+        changed.
+
+        The nominated pod may no longer fit there.
+        """
         if any(name == node_name for _, name in self._nominated.values()):
             self._freed()
 

@@ -71,7 +71,11 @@ class ProfileRunner:
         return decision if isinstance(decision, cycle.Placement) else self._try_preemption(info, decision)
 
     def _find_node(self, info: PodInfo, rules: Profile) -> cycle.Placement | cycle.FitFailure:
-        """Find a node that fits both with and without the nominated pods, since those may never arrive."""
+        """Choose a node for the pod with the profile `rules`, or return why no node fits.
+
+        Other pods of equal or higher priority may be nominated to nodes after a preemption. The pod must fit both
+        with and without them, because they may never be bound there.
+        """
         snapshot, nominated = self._snapshot, self._nominations.nominated_node(info)
         if not self._nominations.equal_or_higher_priority(info):
             return cycle.select_node(info, snapshot, rules, self._rng, nominated=nominated)

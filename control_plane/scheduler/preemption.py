@@ -63,7 +63,11 @@ class PreemptionCandidate:
     """The number of victims whose eviction violates a PDB."""
 
     def rank(self) -> tuple[object, ...]:
-        """Return a sort key, lowest best: PDB violations, then the victims' priority and number, then their age."""
+        """Return a sort key that puts the best node for preemption first.
+
+        Fewer PodDisruptionBudget violations rank first. Ties go to the lower maximum priority of the pods to evict,
+        then their lower total priority, then their smaller number, and then their later start time.
+        """
         highest = self.victims[0].priority
         earliest = min(_start_time(victim) for victim in self.victims if victim.priority == highest)
         return (

@@ -25,9 +25,10 @@ from argosy.objects import meta
 
 
 class ClusterEvent(Enum):
-    """A cluster event. Its value lists the plugins whose verdict it may change, or is None for all of them.
+    """A kind of change in the cluster, such as a new node, that may let an unschedulable pod fit.
 
-    None is used rather than an empty tuple, which Python 3.11.2 (Debian 12) turns into `object()`.
+    A member's value names the filter plugins whose result the change can affect, and None means all plugins. An empty
+    tuple cannot be used for that, because the `enum` module of Python 3.11.2 (Debian 12) replaces it with `object()`.
     """
 
     NODE_ADDED = None
@@ -169,7 +170,11 @@ class SchedulingQueue:
         self._activate(info.key, QueuedPod(info, self._clock.now()))
 
     def update(self, info: PodInfo) -> None:
-        """Update a pod whose status or annotations changed. Only a pod that an extender rejected may be retried."""
+        """Store the new version of a queued pod whose status or annotations changed.
+
+        Unlike `put`, this normally does not give an unschedulable pod another attempt. It does so only if a scheduler
+        extender rejected the pod and its annotations changed.
+        """
         held = self._unschedulable.get(info.key) or self._in_flight.get(info.key)
         if held is None or held.info.uid != info.uid:
             self.put(info)
@@ -258,7 +263,10 @@ class SchedulingQueue:
                 await self._wake.wait()
 
     def _next_s(self) -> float | None:
-        """Return the seconds until the next backoff expiry or flush, or None if there is neither."""
+        """Return the seconds until a pod's backoff expires or an unschedulable pod is due for its periodic retry.
+
+        The earlier of the two counts. Return None if no pod is backing off or unschedulable.
+        """
         times = [self._backoff[0][0]] if self._backoff else []
         if self._unschedulable:
             times.append(next(iter(self._unschedulable.values())).unschedulable_since_s + self._flush_s)
@@ -318,7 +326,10 @@ class SchedulingQueue:
 
 
 def _concerns(change: ClusterEvent, rejected_by: tuple[str, ...]) -> bool:
-    """Return whether an event may make a pod fit. For a pod rejected by an extender, any event may."""
+    """Return whether a change in the cluster may make a pod schedulable that the plugins in `rejected_by` rejected.
+
+    If a scheduler extender rejected the pod, or no plugin is named, every change counts.
+    """
     if change.value is None or not rejected_by or EXTENDER_PLUGIN_NAME in rejected_by:
         return True
     return any(plugin in change.value for plugin in rejected_by)

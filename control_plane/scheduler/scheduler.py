@@ -230,7 +230,11 @@ class Scheduler:
                 self.queue.put(info)
 
     def _follow_nomination(self, before: PodInfo, info: PodInfo, is_same: bool) -> None:
-        """Track a nomination that another component set, and keep the nominated pod's record up to date."""
+        """Update the scheduler's record of a pod's nominated node after the pod changed from `before` to `info`.
+
+        This picks up a `status.nominatedNodeName` that another component set or cleared. If `is_same` is false, the
+        pod changed in a way that affects scheduling, so its stored copy is replaced and waiting pods are retried.
+        """
         now, former = nominations.nominated_node_name(info), nominations.nominated_node_name(before)
         if now != former and (info.uid not in self._nominated or self._nominated.nominated_node(info) == former):
             if now:
@@ -254,7 +258,11 @@ class Scheduler:
             self.queue.record_event(ClusterEvent.POD_GONE)
 
     def _confirm(self, info: PodInfo) -> None:
-        """Record a pod on the node that the API reports, replacing any assumption or nomination."""
+        """Record that the API server reports the pod as bound to its `spec.nodeName`.
+
+        The pod leaves the scheduling queue, and any node that the scheduler had tentatively chosen or nominated for
+        it is forgotten.
+        """
         if self._assumed.pop(info.uid, info.node_name) != info.node_name:
             self.queue.record_event(ClusterEvent.POD_GONE)
         self._nominated.drop(info.uid, new_node=info.node_name)
@@ -410,9 +418,11 @@ class Scheduler:
             ended("error")
 
     def _assume(self, queued: QueuedPod, placement: cycle.Placement, ended: Callable[[str], None]) -> PendingBinding:
-        """Assume a pod on its node, so that the next decision sees it, and return its binding.
+        """Add a pod to its chosen node in the scheduler's snapshot before it is bound, so that later decisions count
+        it.
 
-        Raises AllocationError if its devices cannot be allocated.
+        Return the binding, which the caller must still start. `ended` is called with "scheduled" or "error" when the
+        binding finishes. Raises AllocationError if the pod's DRA devices cannot be allocated.
         """
         info, node_name = queued.info, placement.node_name
         rule = self._placers[info.scheduler_name].dra_plugin
@@ -441,7 +451,10 @@ class Scheduler:
         )
 
     def _explain(self, info: PodInfo, placement: cycle.Placement) -> None:
-        """Log one debug line per rejecting filter and per top-scoring node, rather than one for every node."""
+        """Log at debug level why a pod was placed on its node.
+
+        There is one line for each filter plugin that rejected nodes, and one for each of the highest-scoring nodes.
+        """
         names = self.snapshot.names
         filters = [*(rule.name for rule in self._placers[info.scheduler_name].profile.filters), EXTENDER_PLUGIN_NAME]
         for place, rows in placement.rejected_rows:
@@ -491,7 +504,10 @@ class Scheduler:
         )
 
     def _drop_nomination(self, info: PodInfo) -> str | None:
-        """Drop a pod's nomination. Return the value to write to its status: "", or None if it had none."""
+        """Forget the node that the pod was nominated to, and return the new value for its `status.nominatedNodeName`.
+
+        The result is "" to clear the field, or None to leave it alone because the pod had no nomination.
+        """
         if not self._nominated.nominated_node(info):
             return None
         self._nominated.drop(info.uid)
@@ -521,7 +537,11 @@ class Scheduler:
         self._writer.preempt(Preemption(info, chosen.node_name, chosen.victims, done), message)
 
     def _bind_failed(self, queued: QueuedPod, error: ApiError) -> None:
-        """Undo a pod's assumption, and requeue its latest version unless it has been deleted or bound."""
+        """Handle a failed binding by taking the pod off its chosen node in memory and releasing its devices and
+        volumes.
+
+        The pod's latest version is requeued with a backoff, unless the pod has since been deleted or bound.
+        """
         info = queued.info
         self._devices.writer.forget_allocation(info.uid)
         if self._volumes.release_volumes(info.uid):

@@ -47,7 +47,7 @@ def build_binding(info: PodInfo, node_name: str) -> JsonObject:
 
 @dataclass(frozen=True)
 class PendingBinding:
-    """A pending binding of a pod to its chosen node."""
+    """A pod's assignment to a node that is still to be written to the API, with callbacks for success and failure."""
 
     info: PodInfo
     node_name: str
@@ -180,7 +180,12 @@ class SchedulerWriter:
     def report_unschedulable(
         self, info: PodInfo, message: str, reason: str = REASON_UNSCHEDULABLE, nominated: str | None = None
     ) -> None:
-        """Report by Event and condition that a pod has no node. A `nominated` of "" clears its nomination."""
+        """Record a FailedScheduling Event for the pod, and queue a write that sets its PodScheduled condition to
+        False.
+
+        `nominated` is the new value for the pod's `status.nominatedNodeName`. An empty string clears the field, and
+        None leaves it alone.
+        """
         self._event(info, info, "Warning", "FailedScheduling", message)
         wanted = conditions.new_condition(
             POD_SCHEDULED_CONDITION, "False", rfc3339(self._host.clock.now()), reason, message
@@ -229,7 +234,7 @@ class SchedulerWriter:
                     await self._write_pending(next(iter(self._conditions)))
 
     async def _write_pending(self, key: str) -> None:
-        """Write a pod's pending status, if it has one."""
+        """Write the PodScheduled condition and nominated node that are queued for the pod `key`, if there are any."""
         if key not in self._conditions:
             return
         self._writing[key] = asyncio.Event()
@@ -267,7 +272,11 @@ class SchedulerWriter:
             log.debug("cannot write the PodScheduled condition", pod=info.key, code=error.code, error=error.message)
 
     async def _evict(self, victim: PodInfo, preemptor: PodInfo, node_name: str) -> bool:
-        """Evict a victim, and return whether that succeeded. If not, the preemptor's next attempt selects again."""
+        """Set the DisruptionTarget condition on the pod `victim` and delete it, to make room for the pod `preemptor`.
+
+        Return whether the victim was deleted or was already gone. After a failure, victims are chosen again at the
+        preemptor's next scheduling attempt.
+        """
         name, space = meta.name(victim.pod), victim.namespace
         message = f"{preemptor.scheduler_name}: preempting to accommodate a higher priority pod"
         now = rfc3339(self._host.clock.now())

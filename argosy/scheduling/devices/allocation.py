@@ -30,7 +30,11 @@ def build_allocation(
 
 
 def subrequest_score(picks: Iterable[ChosenDevice]) -> int:
-    """Return a score that is higher the earlier the chosen subrequests appear in their `firstAvailable` lists."""
+    """Score a device allocation by how well it follows a ResourceClaim's preferences. A higher score is better.
+
+    A request can list alternatives in `firstAvailable`, best first. The earlier each chosen alternative is in its
+    list, the more it adds to the score.
+    """
     ranks = {pick.option.name: pick.option.rank for pick in picks}
     return sum(MAX_SUBREQUESTS - rank for rank in ranks.values() if rank is not None)
 

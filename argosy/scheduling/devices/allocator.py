@@ -232,9 +232,11 @@ class _Search:
         return self._equivalence_keys[device.id]
 
     def _is_held(self, demand: _Demand, device: Device) -> bool:
-        """Return whether a non-shareable device is unavailable because this search has already picked it.
+        """Return whether a non-shareable device is unavailable to the request `demand` because this search already
+        picked it.
 
-        For a request with admin access, only picks for the same claim count.
+        A request with admin access may reuse a device that was picked for another ResourceClaim, but not one picked
+        for its own claim.
         """
         holders = self._holders.get(device.id, ())
         return (

@@ -13,7 +13,12 @@ CapacityShare = dict[str, Quantity]
 
 
 def consumed_capacity(device: Device, requested: Mapping[str, object]) -> CapacityShare | None:
-    """Return how much of each capacity a request consumes, or None if even an unused device cannot satisfy it."""
+    """Return how much of each of a DRA device's capacities, such as memory, a request for the `requested` amounts
+    consumes.
+
+    Amounts are rounded up by the device's `requestPolicy`. A capacity that is not requested is consumed at its
+    default amount, or else entirely. Return None if the device could not satisfy the request even when unused.
+    """
     capacities = device.spec.get("capacity") or {}
     if not requested.keys() <= capacities.keys():
         return None

@@ -47,7 +47,11 @@ def extended_resource_claim_name(pod: JsonObject) -> str:
 
 
 def extended_resource_mappings(pod: JsonObject) -> list[JsonObject]:
-    """Return the mappings from container and extended resource to a request in the pod's extended resource claim."""
+    """Return the pod's `status.extendedResourceClaimStatus.requestMappings`, or an empty list.
+
+    Each entry says which request of the pod's generated ResourceClaim provides one container's extended resource,
+    such as `example.com/gpu`.
+    """
     return (meta.status(pod).get("extendedResourceClaimStatus") or {}).get("requestMappings") or []
 
 
@@ -73,7 +77,11 @@ def not_created_message(pod: JsonObject) -> str:
 
 
 def ownership_error(pod: JsonObject, entry: PodResourceClaim, claim: JsonObject) -> str:
-    """Return an error message if the entry uses a template but the pod does not own the claim, else `""`."""
+    """Return an error message if a ResourceClaim should have been generated for the pod, but the pod does not own it.
+
+    `entry` is the item of the pod's `spec.resourceClaims` that refers to `claim`. Only an entry that names a template
+    requires ownership. Return "" if there is no error.
+    """
     if not entry.template_name or meta.is_controlled_by(claim, pod):
         return ""
     return f"ResourceClaim {meta.key(claim)} was not created for Pod {meta.key(pod)} (Pod is not owner)"
@@ -122,7 +130,11 @@ def without_finalizer(claim: JsonObject) -> JsonObject:
 
 
 def tolerates(toleration: JsonObject, taint: JsonObject) -> bool:
-    """Return whether a toleration matches a device taint. Unlike for nodes, one without a key can match by value."""
+    """Return whether a toleration matches a taint on a DRA device.
+
+    Unlike a node toleration, a device toleration may omit the key and still compare values. It then matches taints
+    with that value, whatever their key.
+    """
     if any(toleration.get(field) not in (None, "", taint.get(field)) for field in ("effect", "key")):
         return False
     return toleration.get("operator") == "Exists" or (toleration.get("value") or "") == (taint.get("value") or "")

@@ -35,7 +35,11 @@ def is_extended_claim_of_pod(claim: JsonObject, pod: JsonObject) -> bool:
 
 
 def build_extended_claim(pod: JsonObject, classes: Mapping[str, str]) -> tuple[JsonObject, list[JsonObject]]:
-    """Build the ResourceClaim for the pod's extended resources in `classes`, and its request mappings."""
+    """Build a ResourceClaim that requests devices for a pod's extended resources, such as `example.com/gpu`.
+
+    `classes` maps each extended resource to cover to its DeviceClass name. Return (the claim, its request mappings).
+    Each mapping says which request of the claim provides one container's resource.
+    """
     requests: list[JsonObject] = []
     mappings: list[JsonObject] = []
     for resource in sorted(classes):
@@ -54,10 +58,11 @@ def build_extended_claim(pod: JsonObject, classes: Mapping[str, str]) -> tuple[J
 
 
 def _requests(pod: JsonObject, resource: str) -> tuple[dict[str, int], list[tuple[str, str]]]:
-    """Return the device count of each request for one resource, and the (container, request) pairs that use them.
+    """Plan the ResourceClaim requests that provide one extended resource to a pod's containers.
 
-    An init container reuses the devices of containers that start after it. Init containers share one extra request
-    for whatever they need beyond that.
+    Return (the device count by request name, the pairs of container name and request name). An init container reuses
+    the devices of containers that start after it. If init containers need more devices than that, they share one
+    extra request.
     """
     inits = meta.spec(pod).get("initContainers") or []
     long_running: list[tuple[int, str, str, int]] = []

@@ -67,7 +67,12 @@ class Device:
         return bool(self.spec.get("allowMultipleAllocations"))
 
     def attribute(self, name: str) -> tuple[str, object] | None:
-        """Return the type and value of a fully qualified attribute, or None. Slices may omit the driver's domain."""
+        """Return the device attribute `name`, given as `DOMAIN/NAME`, as (type, value). Return None if the device
+        lacks it.
+
+        If the domain is the device's driver name, an attribute that the ResourceSlice lists without a domain also
+        matches.
+        """
         attributes = self.spec.get("attributes") or {}
         domain, _, short = name.partition("/")
         found = attributes.get(name) or (attributes.get(short) if domain == self.id[0] else None) or {}
@@ -129,7 +134,11 @@ class Pool:
 
 
 def _find_inconsistency(slices: Sequence[ParsedSlice], counters: Counters) -> str:
-    """Return an inconsistency across slices, which the API server cannot detect, or an empty string."""
+    """Return an error message if the ResourceSlices of one device pool contradict each other, or else "".
+
+    Examples are a duplicate device name and a reference to a missing counter set. The API server cannot detect these,
+    because it validates each slice separately.
+    """
     devices = [device for item in slices for device in item.devices]
     sets = [name for item in slices for name in item.counter_sets]
     for sort, names in (("device", [device.id[2] for device in devices]), ("counter set", sets)):

@@ -61,7 +61,11 @@ class RequestOption(NamedTuple):
         return bool(self.spec.get("adminAccess"))
 
     def is_covered_by(self, names: Sequence[str] | None) -> bool:
-        """Return whether a constraint's or configuration's `requests` cover this request. An empty list does."""
+        """Return whether this device request is among `names`, the `requests` list of a claim's constraint or
+        configuration.
+
+        An empty list covers every request. A subrequest is also covered by the name of its parent request.
+        """
         return not names or self.name in names or self.name.partition("/")[0] in names
 
 
@@ -147,7 +151,9 @@ def _unusable_reason(
 
 
 def first_untolerated_taint(device: Device, option: RequestOption) -> JsonObject | None:
-    """Return the device's first NoSchedule or NoExecute taint that the option does not tolerate, or None."""
+    """Return the device's first NoSchedule or NoExecute taint that the device request `option` does not tolerate, or
+    None.
+    """
     for taint in device.spec.get("taints") or ():
         if taint.get("effect") in ("NoSchedule", "NoExecute") and not any(
             claims.tolerates(toleration, taint) for toleration in option.spec.get("tolerations") or ()

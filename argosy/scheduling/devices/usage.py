@@ -22,9 +22,11 @@ class DeviceUsage:
     def set_claim_results(
         self, holder: str, results: Sequence[JsonObject]
     ) -> tuple[list[JsonObject], list[JsonObject]]:
-        """Replace a claim's allocation results, and return the (old, new) results, or empty lists if nothing changed.
+        """Record which devices are allocated to the ResourceClaim with the key `holder`, replacing its earlier
+        record.
 
-        Results with admin access are ignored, because they consume nothing.
+        `results` holds the claim's allocation results. Those with admin access are ignored, because they consume
+        nothing. Return (the old results, the new results), or two empty lists if nothing changed.
         """
         old, new = self._held.pop(holder, []), [result for result in results if not result.get("adminAccess")]
         if new:

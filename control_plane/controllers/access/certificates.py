@@ -181,7 +181,11 @@ class CertificateController(Controller):
         await self.writer(CERTIFICATE_SIGNING_REQUESTS).update_status({**obj, "status": status})
 
     async def _allowed_addresses(self, obj: JsonObject, request: CertificateRequest, signer: str) -> list[str] | None:
-        """Return the IPs allowed in an auto-approved serving certificate, or None to allow all requested SANs."""
+        """Return the IP addresses that may appear in the kubelet serving certificate for the auto-approved CSR `obj`.
+
+        Return None for any other CSR, which means that its certificate gets all the subject alternative names that it
+        requests.
+        """
         from argosy.control_plane.controllers.access import signing
 
         approval = conditions.get(obj, "Approved") or {}

@@ -131,7 +131,12 @@ class TokenController(Controller):
             raise
 
     async def _build_patch(self, secret: JsonObject, account: JsonObject) -> JsonObject:
-        """Return the merge patch that completes the Secret, which is empty if it lacks nothing."""
+        """Return a merge patch that fills in a token Secret's token, CA certificate, namespace and ServiceAccount
+        UID.
+
+        A token is requested if the Secret has none or is annotated for renewal. The patch is empty if the Secret is
+        up to date.
+        """
         data = secret.get("data") or {}
         annotations: JsonObject = {}
         new: JsonObject = {}

@@ -180,7 +180,12 @@ class ExperimentController(Controller):
     def _record_events(
         self, experiment: JsonObject, reason: str, before: Sequence[JsonObject], after: Sequence[JsonObject]
     ) -> None:
-        """Record the Events that Chaos Mesh does for a change of status. `experiment` still has the old status."""
+        """Record Kubernetes Events for a chaos experiment that starts or stops, and for each target whose state
+        changed.
+
+        `experiment` still has its old status. `before` and `after` are its old and new per-target status records.
+        `reason` is `Started`, or says why the experiment stops.
+        """
         old_phase = (meta.status(experiment).get("experiment") or {}).get("desiredPhase")
         if old_phase != (RUN if reason == "Started" else STOP):
             self.events.event(experiment, "Normal", reason, _PHASE_MESSAGES[reason])

@@ -102,10 +102,11 @@ class ScheduleController(Controller):
         return True
 
     async def _spawn(self, key: str, schedule: JsonObject) -> list[JsonObject]:
-        """Create the Schedule's next experiment and return it in a list, which is empty if the experiment already
+        """Create the next experiment of a Chaos Mesh Schedule. Return [the new experiment], or [] if it already
         exists.
 
-        Its name is derived from the time of the last run, so that a retry cannot create a duplicate.
+        The experiment's name is derived from the time of the Schedule's last run, so that a retry cannot create a
+        duplicate.
         """
         kind, run = meta.spec(schedule)["type"], f"{meta.uid(schedule)} {meta.status(schedule).get('time')}"
         metadata = {
@@ -130,7 +131,11 @@ class ScheduleController(Controller):
 
 
 def _next_run_s(schedule: JsonObject, now_s: float) -> float | None:
-    """Return when the next run is due, which is in the past if one was missed, or None if there will be none."""
+    """Return the Unix time at which a Chaos Mesh Schedule should next start an experiment.
+
+    The time is in the past if a run was missed and its starting deadline has not passed. Return None if the Schedule
+    is paused or will never run again.
+    """
     spec = meta.spec(schedule)
     if api.is_paused(schedule):
         return None
@@ -143,7 +148,11 @@ def _next_run_s(schedule: JsonObject, now_s: float) -> float | None:
 
 
 def _beyond_history(schedule: JsonObject, experiments: Sequence[JsonObject], now_s: float) -> list[JsonObject]:
-    """Return the oldest experiments beyond `historyLimit` that are finished, or that would never finish."""
+    """Return the old experiments that a Chaos Mesh Schedule should delete because they exceed its `historyLimit`.
+
+    Finished experiments qualify. So does an experiment that has no duration and would run forever, unless it is the
+    newest one.
+    """
     kept = [each for each in experiments if not meta.is_deleting(each)]
     excess = kept[: max(0, len(kept) - meta.spec(schedule).get("historyLimit", 0))]
     return [

@@ -22,7 +22,10 @@ class TargetError(Exception):
 
 
 def select_records(experiment: JsonObject, pods: Informer, nodes: Informer, rng: Rng) -> list[JsonObject]:
-    """Select an experiment's pods or containers. Raises TargetError if a selector finds none or too many."""
+    """Choose the pods or containers that a Chaos Mesh experiment affects, and return a new status record for each.
+
+    Raises TargetError if one of the experiment's selectors finds no targets, or more than a PodFault can list.
+    """
     found = []
     for key, each in api.pod_selections(meta.spec(experiment)).items():
         matching = _matching_pods(each, meta.namespace(experiment), pods, nodes)

@@ -36,7 +36,10 @@ def sort_keys_recursively(value: Any) -> Any:
 
 
 def build_revision_data(owner: JsonObject) -> JsonObject:
-    """Return the `data` of a revision: a strategic merge patch that replaces the owner's template."""
+    """Build the `data` field of a ControllerRevision for the StatefulSet or DaemonSet `owner`.
+
+    The data is a strategic merge patch that restores the pod template which `owner` has now.
+    """
     template = meta.spec(owner).get("template") or {}
     data: JsonObject = sort_keys_recursively({"spec": {"template": {**template, "$patch": "replace"}}})
     return data
@@ -49,7 +52,9 @@ def revision_template(revision: JsonObject) -> JsonObject:
 
 
 def apply_revision(owner: JsonObject, revision: JsonObject) -> JsonObject:
-    """Return a copy of `owner` with the template of `revision`."""
+    """Return a copy of the StatefulSet or DaemonSet `owner`, with the pod template stored in the
+    ControllerRevision.
+    """
     return {**owner, "spec": {**meta.spec(owner), "template": revision_template(revision)}}
 
 
@@ -82,14 +87,15 @@ def owner_template_hash(owner: JsonObject, collisions: int) -> str:
 
 
 def holds_current_template(owner: JsonObject, revision: JsonObject) -> bool:
-    """Return whether the revision holds the owner's current template."""
+    """Return whether a ControllerRevision stores the current pod template of the StatefulSet or DaemonSet `owner`."""
     return semantically_equal(revision_template(revision), meta.spec(owner).get("template") or {})
 
 
 def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:
-    """Return whether the revision holds the owner's template once today's defaults are applied to it.
+    """Return whether a ControllerRevision's pod template equals that of `owner` once API defaults are filled in.
 
-    Stored revisions are never defaulted, and a default added in a later release must not replace every pod.
+    The API server applies defaults to a StatefulSet or DaemonSet, but not to its stored revisions. Without this
+    check, a default added in a later release would look like a template change and replace every pod.
     """
     holder = {"template": meta.copy_object(revision_template(revision))}
     default_template(holder)
@@ -97,7 +103,11 @@ def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:
 
 
 def new_revision(owner: JsonObject, hash_label: str, revision_number: int, collisions: int) -> JsonObject:
-    """Build a ControllerRevision for the owner's current template."""
+    """Build a ControllerRevision that stores the current pod template of the StatefulSet or DaemonSet `owner`.
+
+    The template's hash goes into the revision's name and into the label with the key `hash_label`. `collisions` is
+    the owner's status.collisionCount, which is mixed into the hash.
+    """
     template = meta.spec(owner).get("template") or {}
     hash_ = owner_template_hash(owner, collisions)
     metadata: JsonObject = {
@@ -166,7 +176,12 @@ class RevisionWriter:
         return await self._writer.patch(meta.name(revision), change, namespace=meta.namespace(revision))
 
     async def _create(self, owner: JsonObject, revision_number: int, collisions: int) -> tuple[JsonObject, int]:
-        """Create the revision and return it with the collision count, which goes up for each name that is taken."""
+        """Create a ControllerRevision for the current pod template of `owner`, and return (the revision, the
+        collision count).
+
+        If a different revision already has the name, increment the collision count, which changes the name, and try
+        again.
+        """
         for _ in range(MAX_COLLISIONS):
             new = new_revision(owner, self._hash_label, revision_number, collisions)
             try:

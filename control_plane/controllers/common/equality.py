@@ -21,5 +21,8 @@ def semantically_equal(a: object, b: object) -> bool:
 
 
 def without_zeros(status: JsonObject) -> JsonObject:
-    """Return the status without zero-valued fields, like Go's omitempty, so that two statuses can be compared."""
+    """Return a copy of an object's status without the top-level fields that are 0, False, None, [] or {}.
+
+    Two statuses then compare equal even if one has `replicas: 0` and the other omits the field.
+    """
     return {name: value for name, value in status.items() if value not in (0, None, [], {})}

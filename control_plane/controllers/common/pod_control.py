@@ -45,7 +45,11 @@ class PodControl:
     async def delete(
         self, owner: JsonObject, pod: JsonObject, release: Callable[[JsonObject], Awaitable[None]] | None = None
     ) -> Exception | None:
-        """Delete the pod and return the error, if any. `release` runs first, for example to remove a finalizer."""
+        """Delete a pod of the workload `owner`, and record an Event on `owner`.
+
+        If `release` is given, it is first called with the pod, for example to remove a finalizer. Return the API
+        error, or None if the pod was deleted or was already gone.
+        """
         try:
             if release is not None:
                 await release(pod)

@@ -43,7 +43,12 @@ def deletion_cost(pod: JsonObject) -> int:
 
 
 def _age_class(since: float | None, now: float) -> int:
-    """Return the age on a log2 scale, so that scaling down does not always pick the youngest pod (KEP-2185)."""
+    """Return the base-2 logarithm of the time from `since` to `now`, rounded down, or -1 if `since` is None or not
+    past.
+
+    Pods of similar age get the same value, so that scaling down does not always delete the very youngest pod
+    (KEP-2185).
+    """
     if since is None or now <= since:
         return -1
     return int(math.log2((now - since) * 1e9))

@@ -65,7 +65,10 @@ def seconds_until_next_available(workload: JsonObject, pods: Iterable[JsonObject
 
 
 def prepare_condition(pod: JsonObject, new: JsonObject) -> JsonObject:
-    """Return the condition `new` ready for writing. Its lastTransitionTime changes only if its status does."""
+    """Return the pod condition `new` as it should be written to the pod's status, with observedGeneration filled in.
+
+    If the pod already has this condition with the same status, the existing lastTransitionTime is kept.
+    """
     listed = conditions.with_condition(
         meta.status(pod).get("conditions") or (), conditions.with_observed_generation(new, pod)
     )

@@ -61,7 +61,11 @@ class FailedPodBackoff:
         return max(0.0, since_s + backoff_s - self._clock.monotonic())
 
     def record_deletion(self, owner: str, node: str) -> None:
-        """Record the deletion of a failed pod and double the backoff, or reset it after a long quiet period."""
+        """Record that a failed pod of the DaemonSet `owner` was deleted from `node`, and double the delay before the
+        next one.
+
+        The delay starts over if the previous deletion was more than twice the maximum delay ago.
+        """
         now_s = self._clock.monotonic()
         backoff_s, since_s = self._backoffs.setdefault(owner, {}).get(node, (0.0, now_s))
         quiet = now_s - since_s > 2 * MAX_BACKOFF_S

@@ -188,10 +188,10 @@ def _plan_surge(
 def _old_pods_on_ineligible_nodes(
     daemon_set: JsonObject, wanted: Sequence[str], left: Sequence[str], pods: PodsByNode, hash_: str, now: float
 ) -> list[JsonObject]:
-    """Return the outdated DaemonSet pods to delete from the nodes in `left`, which are not eligible for a new pod.
+    """Return the outdated DaemonSet pods to delete from nodes that should no longer get a new pod.
 
-    `wanted` names the eligible nodes. Available pods are deleted only as long as at least that many available pods
-    remain.
+    `left` names those nodes, and `wanted` names the nodes that should run a pod. Unavailable pods are always
+    returned. Available pods are returned only as far as `len(wanted)` available pods remain in the cluster.
     """
     serving = 0
     to_delete: list[JsonObject] = []
@@ -221,7 +221,11 @@ def compute_status(
     daemon_set: JsonObject, nodes: Sequence[JsonObject], pods: PodsByNode, hash_: str, collisions: int,
     now: float, *, observed: bool,
 ) -> JsonObject:  # fmt: skip
-    """Compute the status from the oldest pod on each node. `observed` is true if this generation was acted on."""
+    """Compute a DaemonSet's status, counting only the oldest of its pods on each node.
+
+    `hash_` identifies the current pod template, and `collisions` is the status.collisionCount. `observedGeneration`
+    advances to the DaemonSet's generation only if `observed` is true.
+    """
     desired = current = misscheduled = ready = updated = available = 0
     for node in nodes:
         found = pods.get(meta.name(node), ())

@@ -94,7 +94,10 @@ def target_node(pod: JsonObject) -> str:
 
 
 def new_pod(daemon_set: JsonObject, node: str, hash_: str) -> JsonObject:
-    """Build the pod for `node`. Its node affinity makes the scheduler bind it there."""
+    """Build a DaemonSet's pod for the node named `node`, labelled with the template hash `hash_`.
+
+    The pod gets a node affinity that matches only this node, so that the scheduler binds it there.
+    """
     template = meta.spec(daemon_set).get("template") or {}
     labels = {**meta.labels(template), REVISION_LABEL: hash_}
     generation = meta.annotations(daemon_set).get(TEMPLATE_GENERATION_ANNOTATION)

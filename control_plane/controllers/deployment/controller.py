@@ -92,7 +92,10 @@ class DeploymentController(Controller):
             self._pod_gone(new)
 
     def _pod_gone(self, pod: JsonObject) -> None:
-        """Enqueue the pod's Deployment if it uses Recreate. No ReplicaSet event signals the last old pod's end."""
+        """Enqueue the Deployment of a deleted pod, if that Deployment uses the Recreate strategy.
+
+        Recreate waits for all old pods to stop, and no ReplicaSet event reports that the last one is gone.
+        """
         reference = meta.controller_of(pod)
         if reference is None or reference.get("kind") != "ReplicaSet":
             return
@@ -190,7 +193,11 @@ class DeploymentController(Controller):
         return await self._write_status(deployment, sets, new)
 
     async def _recreate(self, deployment: JsonObject, sets: list[JsonObject]) -> float | None:
-        """Run one step of the Recreate strategy: wait until all old pods have stopped, then scale up the new set."""
+        """Advance a Deployment's Recreate rollout: scale the old ReplicaSets to zero, then scale up the new one.
+
+        The new ReplicaSet is scaled up only once all old pods have stopped. Return the seconds until the Deployment
+        must be reconciled again, or None.
+        """
         new, old = replica_sets.split_new_and_old(deployment, sets)
         leaving = replica_sets.filter_active(old)
         for each in leaving:
@@ -216,7 +223,11 @@ class DeploymentController(Controller):
     async def _ensure_new_set(
         self, deployment: JsonObject, sets: list[JsonObject]
     ) -> tuple[JsonObject, JsonObject, list[JsonObject]] | None:
-        """Find or create the new ReplicaSet. Return (Deployment, new set, all sets), or None if not possible yet."""
+        """Find or create the ReplicaSet that has the Deployment's current pod template.
+
+        Return (the updated Deployment, that ReplicaSet, all of the Deployment's ReplicaSets). Return None if the
+        ReplicaSet could not be created yet, for example because its name collided.
+        """
         new, old = replica_sets.split_new_and_old(deployment, sets)
         if new is None:
             created = await self._create(deployment, sets, old)

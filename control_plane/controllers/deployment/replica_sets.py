@@ -110,7 +110,12 @@ def replica_annotations(deployment: JsonObject) -> dict[str, str]:
 
 
 def new_set_annotations(deployment: JsonObject, new: JsonObject | None, revision_: int) -> dict[str, str]:
-    """Return the new ReplicaSet's annotations: the Deployment's own, the replica counts, revision and history."""
+    """Return the annotations for the ReplicaSet that has the Deployment's current pod template.
+
+    `new` is that ReplicaSet, or None if it is about to be created, in which case the Deployment's replica counts are
+    included. The Deployment's own annotations are copied. The revision annotation is raised to `revision_`, and an
+    earlier value moves to the revision history annotation.
+    """
     result = dict(meta.annotations(new)) if new is not None else {}
     result |= {key: text for key, text in meta.annotations(deployment).items() if key not in UNCOPIED_ANNOTATIONS}
     before = result.get(REVISION_ANNOTATION, "")

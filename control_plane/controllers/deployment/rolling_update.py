@@ -70,7 +70,10 @@ def scale_down_old_sets(deployment: JsonObject, sets: Sequence[JsonObject], new:
 
 
 def _clean_up_unhealthy(old: Sequence[JsonObject], max_cleaned_up: int) -> list[int]:
-    """Return the sizes of `old` after removing up to `max_cleaned_up` unavailable pods (phase 1)."""
+    """Return the replica count of each ReplicaSet in `old` after scaling away its unavailable pods.
+
+    At most `max_cleaned_up` pods are removed in total, starting with the first ReplicaSet.
+    """
     sizes = []
     for each in old:
         unhealthy = desired_replicas(each) - available_replicas(each)

@@ -37,7 +37,10 @@ def _find(found: Sequence[JsonObject], type_: str) -> JsonObject | None:
 
 
 def with_condition(found: Sequence[JsonObject], new: JsonObject) -> list[JsonObject]:
-    """Return the conditions with `new` set and moved to the end, unless its status and reason are unchanged."""
+    """Return the Deployment conditions `found`, with `new` appended in place of the condition of the same type.
+
+    If the existing condition already has the same status and reason, the conditions are returned unchanged.
+    """
     current = _find(found, new["type"])
     if current is not None:
         if current.get("status") == new["status"] and current.get("reason") == new.get("reason"):

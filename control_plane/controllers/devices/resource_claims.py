@@ -156,9 +156,11 @@ class ResourceClaimController(Controller):
             self.wrote(key, PODS, written)
 
     async def _create_claim(self, key: str, pod: JsonObject, entry: claims.PodResourceClaim) -> str:
-        """Create the claim for `entry` and return its name. Raises ApiError if that fails.
+        """Create a ResourceClaim from the template that an `entry` of the pod's `spec.resourceClaims` names. Return
+        its name.
 
-        Reuse a claim that already exists but is not yet recorded in the pod's status.
+        A claim that was already created, but is not yet recorded in the pod's status, is reused. Raises ApiError on
+        failure.
         """
         for claim in self._claims.by_owner(meta.uid(pod)):
             if meta.annotations(claim).get(claims.POD_CLAIM_NAME_ANNOTATION) == entry.name and meta.is_controlled_by(
@@ -181,9 +183,11 @@ class ResourceClaimController(Controller):
         return meta.name(claim)
 
     async def _reconcile_claim(self, claim: JsonObject) -> None:
-        """Remove stale reservations and deallocate the claim once it is unused.
+        """Remove a ResourceClaim's reservations for pods that are gone or done, and deallocate the claim if none
+        remain.
 
-        Only a claim with the finalizer was allocated by a scheduler, so only such a claim is deallocated here.
+        Only a claim that has the scheduler's finalizer is deallocated, because any other claim was not allocated by a
+        scheduler.
         """
         writer, before = self.writer(RESOURCE_CLAIMS), claims.consumers(claim)
         left = [item for item in before if await self._still_uses(meta.namespace(claim), item)]
@@ -197,7 +201,11 @@ class ResourceClaimController(Controller):
             await self._delete_if_orphaned(claim)
 
     async def _still_uses(self, namespace: str, consumer: JsonObject) -> bool:
-        """Return whether the consumer still needs the claim. Non-pod consumers are left to their own controllers."""
+        """Return whether `consumer`, an entry of a ResourceClaim's `status.reservedFor`, still needs the claim.
+
+        A pod needs it until the pod is deleted or will never run again. Any other kind of consumer gives True,
+        because its own controller must remove the entry.
+        """
         if consumer.get("apiGroup") or consumer.get("resource") != "pods":
             return True
         pod = self._pods.get(f"{namespace}/{consumer['name']}")

@@ -41,7 +41,10 @@ def _pools_of_claim(claim: JsonObject) -> list[str]:
 
 
 def eviction_time(taint: JsonObject, tolerations: Iterable[JsonObject]) -> float | None:
-    """Return when the taint evicts the pod, in Unix seconds, or None for never. Only NoExecute tolerations count."""
+    """Return the Unix time at which a device's NoExecute taint evicts a pod that has these tolerations.
+
+    Return None if the taint is tolerated forever. Only tolerations whose effect is explicitly NoExecute count.
+    """
     seconds = [
         toleration.get("tolerationSeconds")
         for toleration in tolerations

@@ -79,7 +79,11 @@ class DisruptionController(Controller):
     # Stale DisruptionTarget conditions.
 
     async def _clear_stale(self, key: str) -> float | None:
-        """Set DisruptionTarget to False on a pod that was not deleted within two minutes."""
+        """Set the DisruptionTarget condition of the pod `key` to False if the pod still exists two minutes after it
+        was set.
+
+        If it is too early, return the seconds left to wait. Otherwise return None.
+        """
         pod = self._pods.get(key)
         left_s = None if pod is None else seconds_until_stale(pod, self.host.clock.now())
         if pod is None or left_s is None or left_s > 0:
@@ -246,7 +250,11 @@ def seconds_until_stale(pod: JsonObject, now: float) -> float | None:
 
 
 def needs_owner_scale(spec: JsonObject) -> bool:
-    """Return whether the PDB depends on the controllers' scale. An integer minAvailable does not."""
+    """Return whether evaluating this PodDisruptionBudget spec requires the desired replica counts of the pods'
+    workloads.
+
+    It does for `maxUnavailable` and for a percentage in `minAvailable`, but not for an integer `minAvailable`.
+    """
     return spec.get("maxUnavailable") is not None or isinstance(spec.get("minAvailable"), str)
 
 

@@ -97,7 +97,11 @@ class GarbageCollector(Controller):
         self._changed.set()
 
     async def _discovery_loop(self) -> None:
-        """Repeat discovery. Retry sooner, with backoff, while a group fails: a new one may not be serving yet."""
+        """Run API discovery periodically, so that the garbage collector watches every resource that is served.
+
+        While discovery is incomplete, retry sooner with exponential backoff, because a new API group may not be
+        serving yet.
+        """
         delay_s = DISCOVERY_INTERVAL_S
         while True:
             try:
@@ -131,7 +135,11 @@ class GarbageCollector(Controller):
         return True
 
     async def _stop_watching(self, resource: ApiResource) -> None:
-        """Drop a resource that is no longer served from the graph, without treating its objects as deleted."""
+        """Stop the informer of an API resource that is no longer served, and remove its objects from the ownership
+        graph.
+
+        The objects stay in the graph if another version of the same resource is still watched.
+        """
         informer = self._sources.pop(resource)
         if all(other.plural != resource.plural or other.group != resource.group for other in self._sources):
             for obj in informer.list():
@@ -158,7 +166,10 @@ class GarbageCollector(Controller):
         informer.add_handler(added=put, updated=updated, deleted=removed)
 
     def _report_cross_namespace_owners(self, identity: ObjectIdentity, obj: JsonObject) -> None:
-        """Record a warning event for each owner in another namespace. Such an owner counts as absent."""
+        """Record a warning Event for each owner reference of `obj` that points to an object in another namespace.
+
+        Cross-namespace ownership is invalid, so the garbage collector treats such an owner as if it did not exist.
+        """
         for reference in meta.owner_references(obj):
             owner = self.graph.get(str(reference.get("uid", "")))
             if (

@@ -56,7 +56,10 @@ class GraphNode:
 
 
 def blocks_owner_deletion(node: GraphNode, owner_uid: str) -> bool:
-    """Return whether this dependent blocks the foreground deletion of the owner."""
+    """Return whether the object `node` has an owner reference to `owner_uid` with `blockOwnerDeletion` set.
+
+    Foreground deletion of that owner then waits until this object is gone.
+    """
     return any(ref.get("uid") == owner_uid and ref.get("blockOwnerDeletion") for ref in node.owners)
 
 
@@ -81,7 +84,10 @@ class OwnershipGraph:
         return [found for each in node.dependents if (found := self._nodes.get(each)) is not None]
 
     def put(self, identity: ObjectIdentity, obj: JsonObject) -> list[str]:
-        """Add or update an object that an informer reported. Return the keys to enqueue."""
+        """Add an object that an informer reported to the ownership graph, or update it there.
+
+        Return the garbage collector's work queue keys for the objects that must be examined because of this change.
+        """
         work: list[str] = []
         node = self._nodes.get(identity.uid)
         if node is None:
@@ -187,8 +193,10 @@ class OwnershipGraph:
 
 
 def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
-    """Return whether each of the dependent's references to the owner's UID also has its group, kind, name and
-    namespace.
+    """Return whether the owner references in `dependent` that have the UID of `owner` really describe that object.
+
+    Each such reference must also match the owner's API group, kind and name, and the owner must be cluster-scoped or
+    in the dependent's namespace.
     """
     return all(
         _refers_to(ref, owner.identity, dependent.identity.namespace)
@@ -198,7 +206,11 @@ def _owns(owner: GraphNode, dependent: GraphNode) -> bool:
 
 
 def _refers_to(reference: JsonObject, identity: ObjectIdentity, namespace: str) -> bool:
-    """Return whether a reference from `namespace` matches the object's group, kind, name and namespace."""
+    """Return whether an owner reference names the API group, kind and name of the object `identity`.
+
+    `namespace` is that of the object which holds the reference. The owner must be in the same namespace or be
+    cluster-scoped.
+    """
     return (
         reference.get("kind") == identity.kind
         and reference.get("name") == identity.name

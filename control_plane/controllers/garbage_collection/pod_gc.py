@@ -28,14 +28,12 @@ QUEUE_KEY: Final = "round"
 
 
 def index_terminated(pod: JsonObject) -> list[str]:
-    """Return the informer index keys for a pod: one empty key if it has succeeded or failed, and otherwise none."""
+    """Index every succeeded or failed pod under the key "", so that one informer lookup lists them all."""
     return [""] if pod_status.is_terminal(pod) else []
 
 
 def index_unscheduled_terminating(pod: JsonObject) -> list[str]:
-    """Return the informer index keys for a pod: one empty key if it is terminating and has no node, and otherwise
-    none.
-    """
+    """Index every terminating pod that has no node under the key "", so that one informer lookup lists them all."""
     return [""] if meta.is_deleting(pod) and not meta.spec(pod).get("nodeName") else []
 
 

@@ -285,7 +285,11 @@ class JobController(Controller):
         return [pod for pod in found if meta.controller_of(pod) is None]
 
     def _start_or_resume(self, view: JobSyncState, now: float) -> None:
-        """Set startTime. Reset it on resume, so that the deadline counts only the time since the last suspension."""
+        """Mark a Job as not suspended, and set its `status.startTime` if the Job is starting or has just been
+        resumed.
+
+        Resetting the time on resume makes `activeDeadlineSeconds` count only from the end of the last suspension.
+        """
         if view.set_condition("Suspended", False, "JobResumed", "Job resumed", now):
             self.events.event(view.job, "Normal", "Resumed", "Job resumed")
         if conditions.is_true(view.job, "Suspended") or not view.status.get("startTime"):

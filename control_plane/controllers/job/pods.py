@@ -37,7 +37,10 @@ def is_finished(job: JsonObject) -> bool:
 
 
 def replaces_only_failed_pods(job: JsonObject) -> bool:
-    """Return whether a terminating pod is replaced only after it has reached a terminal phase."""
+    """Return whether the Job waits for a terminating pod to reach a terminal phase before it creates a replacement.
+
+    It does if `podReplacementPolicy` is Failed, or if it has a `podFailurePolicy`.
+    """
     spec = meta.spec(job)
     return spec.get("podReplacementPolicy") == "Failed" or spec.get("podFailurePolicy") is not None
 
@@ -64,10 +67,10 @@ def has_valid_index(job: JsonObject, pod: JsonObject) -> bool:
 
 
 def is_failed(job: JsonObject, pod: JsonObject) -> bool:
-    """Return whether the pod counts as failed.
+    """Return whether the Job counts this pod as failed.
 
-    A terminating pod counts too, unless the Job waits for a terminal phase: a pod on a lost node never reports
-    Failed.
+    A pod that is being deleted and has not succeeded also counts, because a pod on a lost node never reports the
+    Failed phase. The exception is a Job that replaces pods only once they reach a terminal phase.
     """
     phase = pod_status.phase(pod)
     if phase == "Failed":
@@ -110,7 +113,11 @@ def _count(pod: JsonObject, annotation: str) -> int:
 
 
 def index_failure_count(pod: JsonObject) -> int:
-    """Return the number of earlier failures of the pod's index, excluding those that the failure policy ignored."""
+    """Return how often earlier pods with the same completion index failed, as annotated on this pod of an Indexed
+    Job.
+
+    Failures that the Job's podFailurePolicy ignored are not included.
+    """
     return _count(pod, FAILURE_COUNT_ANNOTATION)
 
 

@@ -16,7 +16,9 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class FailurePolicyResult:
-    """The result of applying the pod failure policy to a failed pod."""
+    """What a Job's `podFailurePolicy` decided about a failed pod: whether the failure counts, and whether the Job
+    fails.
+    """
 
     counts_as_failure: bool = True
     """Whether the failure counts towards the backoff limit."""
@@ -26,7 +28,10 @@ class FailurePolicyResult:
 
 
 def match_failure_policy(job: JsonObject, pod: JsonObject) -> FailurePolicyResult:
-    """Return the verdict of the first podFailurePolicy rule that matches the pod. By default the failure counts."""
+    """Apply the Job's `podFailurePolicy` to a failed pod, and return the decision of the first rule that matches.
+
+    If no rule matches, the failure counts towards the Job's backoff limit.
+    """
     policy = meta.spec(job).get("podFailurePolicy") or {}
     per_index = meta.spec(job).get("backoffLimitPerIndex") is not None
     for number, rule in enumerate(policy.get("rules") or ()):
@@ -67,7 +72,11 @@ def _matches_code(codes: JsonObject, container: object, code: int) -> bool:
 
 
 def is_index_failed(job: JsonObject, pod: JsonObject) -> bool:
-    """Return whether the pod's failure makes its whole index fail."""
+    """Return whether this pod's failure means that an Indexed Job must stop retrying the pod's completion index.
+
+    That is so if a `FailIndex` rule of the podFailurePolicy matches, or if the index has used up
+    `backoffLimitPerIndex`.
+    """
     if not job_pods.is_failed(job, pod):
         return False
     verdict = match_failure_policy(job, pod)
@@ -120,7 +129,11 @@ class FailureBackoff:
 
 
 def index_backoff(last_failed: JsonObject | None) -> FailureBackoff:
-    """Return the backoff state of one index, derived from its last failed pod."""
+    """Return the failure count and last failure time that delay the next pod for one completion index of an Indexed
+    Job.
+
+    `last_failed` is the most recent failed pod with that index, or None if there is none.
+    """
     if last_failed is None:
         return FailureBackoff()
     return FailureBackoff(job_pods.total_index_failures(last_failed) + 1, job_pods.finish_time(last_failed))

@@ -203,7 +203,10 @@ class JobSyncState:
         return JobOutcome("SuccessCriteriaMet", "SuccessPolicy", message) if message else None
 
     def is_complete(self, active: int) -> bool:
-        """Return whether no pod is active and spec.completions is reached. A work queue Job needs one success."""
+        """Return whether the Job has enough succeeded pods, and `active`, its number of active pods, is zero.
+
+        Enough means `spec.completions`, or a single pod if that field is unset.
+        """
         if active:
             return False
         return self.succeeded > 0 if self.completions is None else self.succeeded >= self.completions
@@ -229,9 +232,11 @@ class JobSyncState:
     # Counting finished pods.
 
     def record_finished_pods(self, end: JobOutcome | None) -> tuple[list[JsonObject], bool]:
-        """Record finished pods in the status, up to MAX_UNCOUNTED_PODS.
+        """Record the Job's newly finished pods in the status that this sync will write, up to MAX_UNCOUNTED_PODS of
+        them.
 
-        Return the pods whose finalizer can be removed once the status is written, and whether the limit was reached.
+        `end` is the Job's success or failure, or None if the Job continues. Return (the pods whose job-tracking
+        finalizer can be removed once the status is written, whether the limit was reached).
         """
         pods = (
             sorted(self.pods, key=lambda pod: job_pods.completion_index(pod) or 0) if self.is_indexed else self.pods
@@ -286,7 +291,10 @@ class JobSyncState:
         return index is None or self.last_failed_pods.get(index) is not pod
 
     def flush_uncounted_pods(self, tracked: Container[str]) -> None:
-        """Move UIDs from uncountedTerminatedPods to the counters, except those still `tracked` by a finalizer."""
+        """Move pods from the Job's `status.uncountedTerminatedPods` into its `succeeded` and `failed` counters.
+
+        `tracked` holds the UIDs of the pods that still have the job-tracking finalizer. Those pods are not moved yet.
+        """
         for name in ("succeeded", "failed"):
             left = [uid for uid in self.uncounted_pods[name] if uid in tracked]
             gone = len(self.uncounted_pods[name]) - len(left)
@@ -297,7 +305,10 @@ class JobSyncState:
     # Conditions
 
     def set_condition(self, type_: str, value: bool, reason: str, message: str, now: float) -> bool:
-        """Set a condition and return whether it changed. A missing condition is not added as False."""
+        """Set a condition in the Job's status, and return whether that changed anything.
+
+        If `value` is False and the Job has no condition of this type, none is added.
+        """
         old = conditions.get({"status": self.status}, type_)
         new = conditions.new_condition(type_, value, rfc3339(now), reason, message)
         if conditions.is_same_condition(old, new) or (old is None and not value):
@@ -307,7 +318,11 @@ class JobSyncState:
         return True
 
     def set_interim_condition(self, end: JobOutcome, now: float) -> None:
-        """Set the interim condition (FailureTarget or SuccessCriteriaMet) before any finalizer is removed."""
+        """Set the Job's FailureTarget or SuccessCriteriaMet condition, which announces the outcome `end` before it is
+        final.
+
+        Call this before removing the job-tracking finalizer from any of the Job's pods.
+        """
         if end.type != "Failed":
             self.set_condition(end.type, True, end.reason, end.message, now)
 
@@ -331,7 +346,11 @@ def _newer(pod: JsonObject, last: JsonObject) -> bool:
 
 
 def omit_empty_status_fields(status: JsonObject) -> JsonObject:
-    """Return the status as Go serializes it: without zero counts (except `ready`, `terminating`) or empty lists."""
+    """Return a Job's status without zero counts, empty strings and empty lists, as upstream's Job controller writes
+    it.
+
+    `ready`, `terminating` and `uncountedTerminatedPods` are always present, and an empty `failedIndexes` is kept.
+    """
     result = {name: value for name, value in status.items() if value not in (0, "", [])}
     for name in ("ready", "terminating"):
         result[name] = int(status.get(name) or 0)

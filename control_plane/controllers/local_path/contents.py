@@ -46,7 +46,10 @@ class LocalSnapshotContentController(Controller):
             self.queue.add(NODE_KEY_PREFIX + snapshots.local_path_node(content))
 
     def _node_added_or_deleted(self, node: JsonObject) -> None:
-        """Enqueue the contents of a node that was added or deleted, and check its annotation."""
+        """Enqueue the VolumeSnapshotContents that are stored on a node which was just added or deleted.
+
+        Also check the node's annotation that says whether it holds snapshots.
+        """
         self._node_changed(node, node)
         for content in self._contents.by_index(LOCAL_NODE_INDEX, meta.name(node)):
             self.enqueue(content)

@@ -126,7 +126,9 @@ class ResourceQuotaController(Controller):
         ]
 
     def _has_unserved_crd(self) -> bool:
-        """Return whether a quota counts a resource whose CRD exists but that is not served yet."""
+        """Return whether a ResourceQuota limits the count of a custom resource whose CRD exists but is not yet in
+        discovery.
+        """
         definitions = self._informer_factory.metadata_informer(*NEWCOMERS[0])
         served = {quota.object_count_name(*key) for key in self._resources}
         return any(
@@ -164,7 +166,12 @@ class ResourceQuotaController(Controller):
         self._waits_since.pop(meta.key(obj), None)
 
     def _changed(self, old: JsonObject, new: JsonObject) -> None:
-        """Enqueue the namespace's quotas if the update may lower usage or move the object to other quotas."""
+        """Enqueue the ResourceQuotas in an updated object's namespace, if the update from `old` to `new` calls for a
+        recount.
+
+        It does if the object may now use less quota, such as a pod that finished, or may now match different quota
+        scopes.
+        """
         if not self.informer(RESOURCE_QUOTAS).count(meta.namespace(new)):
             return
         now_s = self.host.clock.now()

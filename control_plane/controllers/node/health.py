@@ -49,7 +49,11 @@ class HeartbeatTracker:
         self._heartbeats: dict[str, _Heartbeat] = {}
 
     def is_unreachable(self, node: JsonObject, lease: JsonObject | None) -> bool:
-        """Return whether the node's grace period has expired. Call this regularly: it also records heartbeats."""
+        """Return whether the node has sent no heartbeat for longer than its grace period.
+
+        Call this regularly, because it is also what notices new heartbeats in the node's Ready condition and in its
+        `lease`.
+        """
         now = self._clock.monotonic()
         ready = conditions.get(node, "Ready")
         heartbeat = None if ready is None else (ready.get("lastHeartbeatTime"), ready.get("lastTransitionTime"))

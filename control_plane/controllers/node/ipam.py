@@ -132,7 +132,11 @@ class NodeIpamController(Controller):
 
     @property
     def workers(self) -> int:
-        """The number of workers, as upstream. They cannot race: a CIDR is chosen and reserved with no await."""
+        """The number of nodes that are reconciled concurrently, which is the same as upstream's.
+
+        Two workers cannot pick the same pod CIDR, because a CIDR is chosen and reserved without yielding to the event
+        loop.
+        """
         return 30
 
     def _seen(self, node: JsonObject) -> None:

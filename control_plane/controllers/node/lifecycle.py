@@ -231,5 +231,8 @@ def _relevant_state(node: JsonObject) -> tuple[object, ...]:
 
 
 def _reference(node: JsonObject) -> JsonObject:
-    """Return a node reference for events. Without a UID it uses the name, which `kubectl describe node` matches."""
+    """Build the object reference with which an Event refers to a node.
+
+    If the node has no UID, its name is used as the UID, so that `kubectl describe node` still finds the Event.
+    """
     return {"kind": "Node", "apiVersion": "v1", "name": meta.name(node), "uid": meta.uid(node) or meta.name(node)}

@@ -26,7 +26,11 @@ def with_reports(fault: JsonObject, entries: Sequence[JsonObject]) -> list[JsonO
 
 
 def phase_of(fault: JsonObject, entries: Sequence[JsonObject], peer_addresses: Sequence[str]) -> tuple[str, str]:
-    """Return the phase and message of a fault that has not expired."""
+    """Return (`status.phase`, a message that explains it) for a PodFault whose duration has not run out.
+
+    `entries` are the items of its `status.pods`. `peer_addresses` are the addresses at the other end of the traffic
+    that a network fault affects.
+    """
     spec = meta.spec(fault)
     if not entries:
         return NO_PODS, f"the target matches no running pod: {pod_faults.describe_selector(spec['target'])}"

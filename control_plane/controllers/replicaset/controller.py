@@ -123,7 +123,12 @@ class ReplicaSetController(Controller):
     async def _manage_replicas(
         self, key: str, replica_set: JsonObject, active: Sequence[Collection[JsonObject]]
     ) -> Exception | None:
-        """Create or delete pods. Return the error instead of raising it, so the status can report it first."""
+        """Create or delete pods to bring the ReplicaSet to its desired count. `active` holds its active pods, in
+        groups.
+
+        Return the first error, or None. The error is not raised, so that the caller can report it in the ReplicaSet's
+        status.
+        """
         wanted, there = desired_replicas(replica_set), sum(map(len, active))
         missing = min(BURST_REPLICAS, wanted - there)
         if missing > 0:

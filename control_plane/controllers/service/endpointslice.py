@@ -29,7 +29,10 @@ STALE_CACHE_RETRY_S = 1.0
 
 
 def index_by_owner(manager: str, slice_: JsonObject) -> list[str]:
-    """Index a slice by the `namespace/name` of its Service or Endpoints, if `manager` manages it."""
+    """Return the informer index keys of an EndpointSlice: the `namespace/name` of its Service or Endpoints object.
+
+    The list is empty unless the slice's managed-by label equals `manager`, the name of a controller.
+    """
     labels = meta.labels(slice_)
     if labels.get(MANAGED_BY_LABEL) != manager or SERVICE_NAME_LABEL not in labels:
         return []
@@ -140,7 +143,11 @@ class EndpointSliceController(Controller):
     def _desired_slices(
         self, service: JsonObject, pods: list[JsonObject], family: str
     ) -> slice_plan.DesiredEndpoints:
-        """Return the desired endpoints. Skip pods on missing nodes, unless publishNotReadyAddresses is set."""
+        """Return the endpoints of one IP family that the Service's EndpointSlices should list, by ports and then by
+        pod UID.
+
+        A pod whose node no longer exists is skipped, unless the Service sets `publishNotReadyAddresses`.
+        """
         publish_unready = bool(meta.spec(service).get("publishNotReadyAddresses"))
         wanted: dict[slice_plan.EndpointPorts, dict[str, JsonObject]] = {}
         for pod in pods:
@@ -202,7 +209,11 @@ def slice_labels(service: JsonObject) -> dict[str, str]:
 
 
 def build_endpoint(service: JsonObject, pod: JsonObject, address: str, zone: str) -> JsonObject:
-    """Build a pod's endpoint. `serving` is the pod's readiness; `ready` also requires that it is not terminating."""
+    """Build the entry that lists a pod in a Service's EndpointSlice.
+
+    The entry's `serving` condition is the pod's readiness. Its `ready` condition also requires that the pod is not
+    terminating, but is always true if the Service sets `publishNotReadyAddresses`.
+    """
     serving, terminating = pod_status.is_ready(pod), meta.is_deleting(pod)
     publish_unready = bool(meta.spec(service).get("publishNotReadyAddresses"))
     result: JsonObject = {

@@ -94,7 +94,12 @@ class EndpointSliceMirroringController(Controller):
         existing: list[JsonObject],
         groups: Mapping[SliceKey, list[JsonObject]],
     ) -> None:
-        """Sync the slices with `groups`. Reuse an obsolete slice of the same family to save a create and a delete."""
+        """Create, update and delete the EndpointSlices that mirror an Endpoints object, so that there is one for each
+        group.
+
+        `groups` holds the wanted endpoints by IP family and ports. An `existing` slice that is no longer needed is
+        reused for a new group of the same IP family, which saves a create and a delete.
+        """
         unused = list(existing)
         held: dict[SliceKey, JsonObject] = {}
         for each in existing:
@@ -119,7 +124,11 @@ class EndpointSliceMirroringController(Controller):
 
 
 def should_mirror(endpoints: JsonObject, service: JsonObject) -> bool:
-    """Return whether to mirror the Endpoints. A Service with a selector gets its slices from another controller."""
+    """Return whether an Endpoints object should be copied into EndpointSlices.
+
+    It should not if its Service has a selector, because the EndpointSlice controller handles those. Objects with the
+    skip-mirror label or the leader election annotation are also skipped.
+    """
     return (
         not service_pods.selector_pairs(service)
         and meta.labels(endpoints).get(SKIP_MIRROR_LABEL) != "true"

@@ -325,9 +325,11 @@ class ServiceLbController(Controller):
         return max(0.0, latest[1] + duration_s - self.host.clock.monotonic())
 
     async def _patch(self, service: JsonObject, change: JsonObject) -> None:
-        """Patch the Service through its status subresource, the only write that the controller's role allows.
+        """Apply the patch `change` to a Service through its status subresource, the only write that this controller
+        may make.
 
-        As upstream, this also carries the finalizer. It removes the annotation of earlier releases.
+        Finalizer changes go through the same subresource, as they do upstream. The patch also removes the
+        assigned-node annotation that earlier Argosy releases wrote.
         """
         metadata = {**change.get("metadata", {}), "resourceVersion": meta.resource_version(service)}
         if ASSIGNED_NODE_ANNOTATION in meta.annotations(service):
@@ -347,8 +349,10 @@ class ServiceLbController(Controller):
 
 
 def _balancers(service: JsonObject) -> tuple[str, ...]:
-    """Index LoadBalancer Services under `ALL_BALANCERS_KEY`, and also under `AWAITING_NODE_KEY` if they are waiting
-    for a node.
+    """Return the informer index keys of a Service, which has none unless its type is LoadBalancer.
+
+    Every LoadBalancer Service gets `ALL_BALANCERS_KEY`. It also gets `AWAITING_NODE_KEY` if no node is assigned to
+    announce its addresses, or the assigned node is giving them up.
     """
     if meta.spec(service).get("type") != "LoadBalancer":
         return ()

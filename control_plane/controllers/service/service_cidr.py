@@ -41,7 +41,10 @@ class ServiceCidrController(Controller):
         self.informer(IP_ADDRESSES).add_handler(deleted=self._enqueue_terminating)
 
     def _enqueue_terminating(self, _obj: JsonObject) -> None:
-        """Enqueue all terminating ServiceCIDRs, because the added or deleted object may unblock one."""
+        """Enqueue every ServiceCIDR that is being deleted, to check whether its addresses are still needed.
+
+        This is an informer event handler. It ignores which object was added or deleted.
+        """
         for obj in self.informer(SERVICE_CIDRS).list():
             if meta.is_deleting(obj):
                 self.enqueue(obj)

@@ -75,7 +75,10 @@ class ZoneCapacity:
         """The number of nodes without a zone or allocatable CPU. Any such node makes the ratios unknown."""
 
     def set_node(self, name: str, node: JsonObject | None) -> bool:
-        """Update a node, or remove it if `node` is None. Return whether anything changed."""
+        """Update the per-zone CPU totals for the node `name`. `node` is its Node object, or None if it was deleted.
+
+        Return whether the zone or allocatable CPU that is counted for the node changed.
+        """
         new, old = _capacity(node), self._nodes.get(name)
         if new == old:
             return False
@@ -135,7 +138,12 @@ def _minimum_endpoints(desired: float) -> int:
 
 
 def is_overloaded(hinted: Mapping[str, int], ratios: Mapping[str, float]) -> bool:
-    """Return whether some zone has too few hinted endpoints for the current ratios."""
+    """Return whether topology-aware routing hints give some zone too few endpoints for its share of the cluster's
+    CPU.
+
+    `hinted` is the number of endpoints hinted for each zone, and `ratios` is each zone's fraction of the CPU. An
+    empty `ratios` gives True.
+    """
     total = sum(hinted.values())
     return not ratios or any(
         hinted.get(zone, 0) < _minimum_endpoints(total * ratio) for zone, ratio in ratios.items()
@@ -240,7 +248,10 @@ def add_hints(
 
 
 def copy_existing_hints(wanted: DesiredEndpoints, existing: Iterable[JsonObject]) -> None:
-    """Copy existing hints to the ready endpoints in `wanted`, so that hints alone do not count as a change."""
+    """Copy the topology hints from the `existing` EndpointSlices to the same pods' ready endpoints in `wanted`.
+
+    Otherwise an endpoint would look changed merely because its hints have not been computed yet.
+    """
     old = {target_uid(item): item["hints"] for each in existing for item in _endpoints(each) if item.get("hints")}
     for endpoints in wanted.values():
         for uid, item in endpoints.items():
@@ -251,7 +262,11 @@ def copy_existing_hints(wanted: DesiredEndpoints, existing: Iterable[JsonObject]
 def _reusable_hint_counts(
     slice_: JsonObject, counts: Mapping[str, int], wanted: Mapping[str, ZoneAllocation]
 ) -> Counter[str] | None:
-    """Return the slice's hint count per zone, or None if its hints must be recomputed."""
+    """Return how many of an EndpointSlice's ready endpoints are hinted for each zone, if those hints can be kept.
+
+    Return None if an endpoint has no hint or is hinted for a zone that is not in `wanted`. Also return None if adding
+    the slice's hints to `counts`, the totals so far, would exceed a zone's maximum.
+    """
     found: Counter[str] = Counter()
     for item in _endpoints(slice_):
         if _is_ready(item):

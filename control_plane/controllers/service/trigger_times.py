@@ -49,6 +49,9 @@ class TriggerTimeTracker:
 
 
 def with_trigger_time(annotations: dict[str, str], time: str) -> dict[str, str]:
-    """Return `annotations` with the trigger time set, or removed if `time` is empty."""
+    """Return a copy of `annotations` with the endpoints' `last-change-trigger-time` annotation set to `time`.
+
+    An empty `time` removes that annotation.
+    """
     rest = {name: text for name, text in annotations.items() if name != TRIGGER_TIME_ANNOTATION}
     return {**rest, TRIGGER_TIME_ANNOTATION: time} if time else rest

@@ -164,8 +164,9 @@ class SnapshotController(Controller):
         await self._report(snapshot, await self._bind(content, snapshot))
 
     async def _with_class(self, snapshot: JsonObject) -> JsonObject:
-        """Set the default VolumeSnapshotClass of the PVC's driver if none is set. Raises SnapshotError if that
-        fails.
+        """Give a VolumeSnapshot that names no VolumeSnapshotClass the default class of its source PVC's driver.
+
+        Return the snapshot, updated if necessary. Raises SnapshotError if the default class cannot be determined.
         """
         spec = meta.spec(snapshot)
         if spec.get("volumeSnapshotClassName") or not _claim_keys(snapshot):
@@ -225,7 +226,11 @@ class SnapshotController(Controller):
         return content
 
     async def _bind(self, content: JsonObject, snapshot: JsonObject) -> JsonObject:
-        """Bind a pre-provisioned content by setting the snapshot's UID in its volumeSnapshotRef."""
+        """Bind a pre-provisioned VolumeSnapshotContent to a VolumeSnapshot, and return the updated
+        VolumeSnapshotContent.
+
+        Binding writes the snapshot's UID into `spec.volumeSnapshotRef`.
+        """
         if snapshots.is_bound_to(content, snapshot):
             return content
         reference = {**snapshots.snapshot_ref(content), "uid": meta.uid(snapshot)}
@@ -250,10 +255,11 @@ class SnapshotController(Controller):
             self.events.event(snapshot, "Normal", "SnapshotReady", f"Snapshot {key} is ready to use.")
 
     async def _fail(self, snapshot: JsonObject, problem: SnapshotError) -> None:
-        """Report the problem in an event and in the status.
+        """Report a VolumeSnapshot's error in an Event and in its `status.error`, unless that error is already
+        reported.
 
-        Skip the status while upstream's controller is running, or the two would overwrite each other's message
-        forever.
+        The status is left alone while the upstream external-snapshotter controller is also running. Otherwise the two
+        controllers would overwrite each other's message forever.
         """
         if snapshots.error_message(snapshot) == problem.message:
             return

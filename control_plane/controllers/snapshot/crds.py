@@ -47,7 +47,11 @@ def _required_once_set(*names: str) -> dict[str, str]:
 
 
 def _source(**fields: str) -> JsonObject:
-    """Build the schema of a source with exactly one of two immutable fields. `fields` maps names to descriptions."""
+    """Build the CRD schema of the `spec.source` field of a VolumeSnapshot or VolumeSnapshotContent.
+
+    `fields` maps the names of its two immutable fields to their descriptions. The schema requires exactly one of the
+    two to be set.
+    """
     one, other = fields
     record = _record(**{name: _immutable(name, description) for name, description in fields.items()})
     either = {f"exactly one of {one} and {other} must be set": f"has(self.{one}) != has(self.{other})"}

@@ -127,7 +127,10 @@ def validate_content(content: JsonObject, snapshot: JsonObject) -> None:
 
 
 def compute_snapshot_status(snapshot: JsonObject, content: JsonObject) -> JsonObject:
-    """Return the snapshot's status, updated from its content."""
+    """Return a VolumeSnapshot's new status, based on its VolumeSnapshotContent `content`.
+
+    The readiness, creation time, restore size and error are taken from the status of `content`.
+    """
     content_status = meta.status(content)
     status = {key: value for key, value in meta.status(snapshot).items() if key != "error"}
     status |= {"boundVolumeSnapshotContentName": meta.name(content), "readyToUse": snapshots.is_ready(content)}

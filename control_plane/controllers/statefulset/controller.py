@@ -171,7 +171,12 @@ class StatefulSetController(Controller):
     # Executing the plan's steps.
 
     async def _run(self, key: str, set_: JsonObject, steps: Sequence[PodStep]) -> Exception | None:
-        """Run the steps one by one, or in slow-start batches for Parallel. Stop at the first error and return it."""
+        """Carry out the planned pod operations `steps` for a StatefulSet. Stop at the first error and return it, or
+        else None.
+
+        The operations run one at a time. With the Parallel pod management policy, they run in batches that double in
+        size.
+        """
         if stateful_pods.is_parallel(set_):
             waiting = iter(steps)
             _, error = await slow_start_batch(len(steps), lambda: self._run_step(key, set_, next(waiting)))
@@ -255,9 +260,10 @@ class StatefulSetController(Controller):
             )
 
     async def _update(self, set_: JsonObject, pod: JsonObject) -> None:
-        """Restore the pod's identity labels, volumes and PVCs.
+        """Repair a StatefulSet pod whose name and ordinal labels, volumes or PVCs do not match its StatefulSet.
 
-        A pod's volumes are immutable, so the API server rejects that change and an event reports it.
+        A patch to the volumes is sent although pod volumes are immutable. The API server rejects it, and an Event
+        shows the problem to the user.
         """
         change: JsonObject = {}
         if not stateful_pods.identity_matches(set_, pod):

@@ -88,7 +88,11 @@ def plan_sync(
 def split_replicas_and_condemned(
     set_: JsonObject, revisions: Revisions, pods: Sequence[JsonObject]
 ) -> tuple[list[JsonObject], list[JsonObject]]:
-    """Return a pod for each desired ordinal (newly built if missing), and the surplus pods, highest ordinal first."""
+    """Split a StatefulSet's pods into (the replicas that it should have, the surplus pods that it should delete).
+
+    The first list has one pod for each desired ordinal, in ascending order. A missing pod is built in memory, but not
+    created. The second list starts with the highest ordinal.
+    """
     start = stateful_pods.start_ordinal(set_)
     by_ordinal: dict[int, JsonObject] = {}
     condemned = []
@@ -106,7 +110,11 @@ def split_replicas_and_condemned(
 
 
 def _new_pod(set_: JsonObject, revisions: Revisions, ordinal: int) -> JsonObject:
-    """Build a pod from the update revision, or from the current revision if its ordinal is below the partition."""
+    """Build the StatefulSet's pod for `ordinal` from the ControllerRevision that is being rolled out.
+
+    If the ordinal is below the rolling update's partition, the previous revision (`revisions.current`) is used
+    instead.
+    """
     strategy = meta.spec(set_).get("updateStrategy") or {}
     rolling, start = strategy.get("rollingUpdate"), stateful_pods.start_ordinal(set_)
     if rolling is not None:
@@ -237,7 +245,11 @@ def compute_status(
     set_: JsonObject, revisions: Revisions, collisions: int, pods: Sequence[JsonObject],
     updating: Sequence[JsonObject], now: float,
 ) -> JsonObject:  # fmt: skip
-    """Compute the status. `updating` holds the pods in `pods` that were just deleted for an update."""
+    """Compute a StatefulSet's status from its pods: the replica counts and the current and update revision names.
+
+    `updating` holds the pods that were just deleted for a rolling update, which count towards neither revision.
+    `collisions` is the status.collisionCount to report.
+    """
     min_ready_s = int(meta.spec(set_).get("minReadySeconds", 0))
     current, update = meta.name(revisions.current), meta.name(revisions.update)
     gone = {meta.uid(pod) for pod in updating}

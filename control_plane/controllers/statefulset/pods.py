@@ -160,7 +160,11 @@ def has_other_controller(set_: JsonObject, pod: JsonObject, claim: JsonObject) -
 
 
 def is_stale_pvc(set_: JsonObject, pod_name: str, claim: JsonObject) -> bool:
-    """Return whether the PVC is about to be deleted with an earlier pod of this name, so a new pod must wait."""
+    """Return whether a StatefulSet's PVC is still owned by an earlier pod named `pod_name`, which a scale-down
+    removed.
+
+    The garbage collector is about to delete such a PVC, so a new pod with that name must wait.
+    """
     if pvc_retention_policy(set_)[1] == "Retain":
         return False
     return any(each.get("kind") == "Pod" and each.get("name") == pod_name for each in meta.owner_references(claim))

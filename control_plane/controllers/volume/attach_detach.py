@@ -49,7 +49,11 @@ WORKERS: Final = 5
 
 @dataclass
 class _Progress:
-    """The in-memory state of one volume on one node. Its timers start over when the process restarts."""
+    """The attach-detach controller's record of how far one volume's attachment to, or detachment from, one node has
+    got.
+
+    It is kept only in memory, so its timers start over when the process restarts.
+    """
 
     needed_since_s: float | None = None
     """When pods started waiting for the attachment."""
@@ -70,7 +74,9 @@ class _Progress:
 
 @dataclass
 class _NodeSync:
-    """The state of one reconcile of a node."""
+    """The working state of the attach-detach controller while it reconciles one node, including errors and requeue
+    delays.
+    """
 
     name: str
     node: JsonObject
@@ -313,7 +319,11 @@ class AttachDetachController(Controller):
     # Detaching
 
     def _may_detach(self, sync: _NodeSync, unique: str, progress: _Progress) -> str | None:
-        """Return None if the volume must stay attached, "" for a normal detach, or the reason for a forced detach."""
+        """Decide whether a volume that no pod on the node needs any more may be detached now.
+
+        `unique` is the volume's unique name, made of its CSI driver and handle. Return None if it must stay attached,
+        "" for a normal detach, or the reason for a forced detach: "out-of-service" or "timeout".
+        """
         progress.needed_since_s = None
         if progress.unneeded_since_s is None:
             progress.unneeded_since_s = sync.now_s
@@ -356,7 +366,11 @@ class AttachDetachController(Controller):
         return True
 
     async def _forget(self, sync: _NodeSync, unique: str) -> None:
-        """Forget a volume that is neither wanted nor attached on this node, and requeue the nodes waiting for it."""
+        """Drop the in-memory state of a volume that is neither needed on nor attached to the node being reconciled.
+
+        `unique` is the volume's unique name, made of its CSI driver and handle. Other nodes that are waiting to
+        attach the volume are enqueued.
+        """
         progress = self._progress[sync.name][unique]
         # An attachment that was just requested may exist although the cache does not show it.
         if progress.needed_since_s is not None and await self._delete(sync, unique) is not False:
@@ -387,7 +401,10 @@ def _relevant_state(node: JsonObject) -> tuple[object, ...]:
 
 
 def _multi_attach_detail(users: list[JsonObject], pod: JsonObject) -> str:
-    """Return the Multi-Attach error detail. Pods in other namespaces are counted but not named."""
+    """Return the part of a Multi-Attach error that tells `pod` which other pods, `users`, already use its volume.
+
+    Pods in other namespaces than that of `pod` are counted but not named.
+    """
     names = [meta.name(user) for user in users if meta.namespace(user) == meta.namespace(pod)]
     parts = [f"pod(s) {', '.join(names)}"] if names else []
     if len(users) > len(names):

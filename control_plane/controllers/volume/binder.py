@@ -90,9 +90,10 @@ class VolumeBinder(Controller):
         self.queue.add(PV_KEY_PREFIX + meta.name(volume))
 
     def _volume_updated(self, old: JsonObject, new: JsonObject) -> None:
-        """Enqueue the PV, and its previous PVC if the claimRef changed.
+        """Enqueue an updated PV. If its claimRef changed, also enqueue the PVC that it was bound to before.
 
-        A volume populator rebinds the PV that it has filled to another PVC, and waits for its own PVC to become Lost.
+        That PVC must then be marked as Lost. Volume populators rely on this: they fill a PV through a temporary PVC,
+        rebind the PV to the user's PVC, and wait for the temporary one to become Lost.
         """
         self._volume_changed(new)
         if claim_reference(old) not in (None, claim_reference(new)):
@@ -329,7 +330,11 @@ class VolumeBinder(Controller):
             await self._unbind(volume)
 
     def _enqueue_candidate_pvcs(self, volume: JsonObject, reference: JsonObject | None) -> None:
-        """Enqueue the PVCs that may be waiting for this available PV."""
+        """Enqueue the unbound PVCs that could bind to the available PV `volume`.
+
+        `reference` is the PV's claimRef. If it is set, the PVC that it names is enqueued, and otherwise all unbound
+        PVCs of the PV's storage class. PVCs that request the PV by name are enqueued in both cases.
+        """
         for claim in self.informer(PERSISTENT_VOLUME_CLAIMS).by_index(assume_cache.VOLUME_INDEX, meta.name(volume)):
             if not storage.is_bound(claim):
                 self._claim_changed(claim)
@@ -339,7 +344,11 @@ class VolumeBinder(Controller):
             self.queue.add(PVC_KEY_PREFIX + storage.reference_key(reference))
 
     async def _claim_of(self, reference: JsonObject, volume: JsonObject) -> JsonObject | None:
-        """Return the PVC with the claimRef's UID, or None if it is gone. Only the API server can confirm that."""
+        """Return the PVC that `reference`, the claimRef of the PV `volume`, points to. Return None if no PVC has that
+        UID.
+
+        The cache may be stale, so a missing PVC is confirmed with the API server, unless the PV is already released.
+        """
         claim = self._claims.get(storage.reference_key(reference))
         if claim is None and meta.status(volume).get("phase") in RELEASED_PHASES:
             return None
@@ -420,7 +429,10 @@ class VolumeBinder(Controller):
 
 
 def _usable_capacity(volume: JsonObject) -> JsonObject:
-    """Return the capacity to report on the PVC: the pre-resize one if the PV's file system is not expanded yet."""
+    """Return the capacity to report in the status of the PVC that is bound to the PV `volume`.
+
+    This is the PV's capacity, or its capacity before a resize if its file system has not been expanded yet.
+    """
     former = meta.annotations(volume).get(storage.PRE_RESIZE_CAPACITY_ANNOTATION)
     if former is not None:
         with contextlib.suppress(quantity.QuantityError):

@@ -52,7 +52,10 @@ class EphemeralVolumeController(Controller):
             self.enqueue(pod)
 
     def _claim_gone(self, claim: JsonObject) -> None:
-        """Enqueue the pods that need a deleted PVC's name. It was either their own PVC or a conflicting one."""
+        """Enqueue the pods that have a generic ephemeral volume whose PVC has the name of the deleted PVC `claim`.
+
+        The deleted PVC either belonged to the pod or was blocking the name, so the pod's PVC can now be created.
+        """
         for pod in self.informer(PODS).by_index(CLAIM_INDEX, meta.key(claim)):
             self._pod_added(pod)
 

@@ -20,7 +20,11 @@ from argosy.scheduling.pod_affinity import PREFERRED_FIELD, REQUIRED_FIELD
 
 
 def read_plugin_config(findings: ValidationReport, path: FieldPath, raw: list[JsonObject]) -> dict[str, JsonObject]:
-    """Validate the `pluginConfig` list and return the arguments by plugin name."""
+    """Validate `raw`, the `pluginConfig` list of a scheduler profile, and return each plugin's arguments by plugin
+    name.
+
+    Errors are added to `findings`. `path` is the list's location in the configuration file.
+    """
     report_duplicates(findings, path, (item["name"] for item in raw))
     result = {}
     for at, item in enumerate(raw):

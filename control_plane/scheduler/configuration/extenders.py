@@ -18,7 +18,11 @@ _PATH: Final = ("extenders",)
 
 
 def read_extenders(findings: ValidationReport, raw: list[JsonObject]) -> tuple[ExtenderSettings, ...]:
-    """Return the extenders in calling order, ignorable ones last. PEM files are inlined into `raw`."""
+    """Parse `raw`, the `extenders` list of a scheduler configuration, and add any errors to `findings`.
+
+    Return the extenders in calling order, with those marked `ignorable` last. `raw` is modified: the names of TLS
+    certificate and key files are replaced by their contents.
+    """
     result = [_extender(findings, (*_PATH, at), item) for at, item in enumerate(raw)]
     managed: set[str] = set()
     for at, extender in enumerate(result):
@@ -91,9 +95,10 @@ def _tls(findings: ValidationReport, path: FieldPath, item: JsonObject) -> ssl.S
 
 
 def _pem(findings: ValidationReport, path: FieldPath, raw: JsonObject, part: str) -> str:
-    """Return the PEM text of `ca`, `cert` or `key`. As upstream, inline data takes precedence over a file.
+    """Return the PEM text of one `part` ("ca", "cert" or "key") of `raw`, a scheduler extender's TLS configuration.
 
-    In `raw`, a file's name is replaced by its content.
+    Inline data, such as `caData`, takes precedence over a file, such as `caFile`. A file that is read is stored in
+    `raw` as inline data. If the data cannot be read, add an error to `findings` and return "".
     """
     file, data = raw.pop(f"{part}File", ""), raw.get(f"{part}Data", "")
     try:

@@ -99,7 +99,11 @@ def _backoff(findings: ValidationReport, data: JsonObject) -> dict[str, object]:
 
 
 def _election(findings: ValidationReport, raw: JsonObject) -> dict[str, object]:
-    """Convert `leaderElection` to flag values. As upstream, zero and the empty string mean unset."""
+    """Convert `raw`, the `leaderElection` section of a scheduler configuration, to values for the `leader_elect*`
+    flags.
+
+    As upstream, a zero duration or an empty string counts as unset and is left out. Errors are added to `findings`.
+    """
     periods = {
         own: value for key, own in _PERIODS.items() if (value := durations.parse_go_duration(raw.get(key, "0s")))
     }

@@ -26,7 +26,11 @@ _NO_EFFECT_PLUGINS: Final = ("NodeDeclaredFeatures",)
 def read_plugin_sets(
     findings: ValidationReport, path: FieldPath, raw: JsonObject
 ) -> tuple[dict[str, tuple[str, ...]], dict[str, int]]:
-    """Return the plugins by extension point and the overridden weights, given a profile's `plugins` field."""
+    """Work out which plugins a scheduler profile enables, given its `plugins` field `raw`.
+
+    Return (the plugin names by extension point, the score weights that the profile sets by plugin name). Errors are
+    added to `findings`, at the location `path`.
+    """
     for point, listed in raw.items():
         _check(findings, (*path, point), point, listed)
     everywhere, off = _named(raw, "multiPoint", "enabled"), _named(raw, "multiPoint", "disabled")

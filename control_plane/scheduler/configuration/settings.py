@@ -13,7 +13,10 @@ from argosy.control_plane.scheduler.framework.plugins import ProfileSettings
 
 @dataclass(frozen=True)
 class ExtenderSettings:
-    """The settings of a scheduler extender. It is called only for the steps whose verb is set."""
+    """The settings of a scheduler extender, which is an HTTP webhook that can filter, prioritize, preempt or bind.
+
+    Each of these operations has a verb, which is appended to `url`. An operation whose verb is empty is never called.
+    """
 
     url: str
     filter_verb: str = ""

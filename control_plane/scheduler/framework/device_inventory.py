@@ -150,7 +150,11 @@ class DeviceInventory:
         self._freed()
 
     def _slice_gone(self, obj: JsonObject) -> None:
-        """Remove a slice and retry waiting pods, since its pool may be valid again without it."""
+        """Remove a deleted ResourceSlice from the inventory, and have the scheduler retry pods that are waiting for
+        devices.
+
+        The deleted slice may have been the one that made its device pool invalid.
+        """
         self._mark_changed(self.pools.remove(meta.name(obj)))
         self._freed()
 

@@ -257,7 +257,11 @@ class Snapshot:
         return row
 
     def _known_resources(self, amounts: Mapping[str, int]) -> list[str]:
-        """Return every resource that any node has ever offered, so that one which this node dropped is set to 0."""
+        """Remember the resource names in `amounts`, and return all resource names that any node has offered so far.
+
+        The caller updates a node for all of these names, so that a resource which the node no longer offers is set to
+        0.
+        """
         self._resources.update(dict.fromkeys(amounts))
         return list(self._resources)
 

@@ -28,7 +28,10 @@ class _Capacity:
 
 
 class StorageCapacity:
-    """Tracks CSI storage capacity. `changed` is called when a volume may fit where it did not before."""
+    """Tracks CSIStorageCapacity objects, so that the scheduler knows on which nodes a new volume has room.
+
+    The constructor's `changed` callback is called when a volume may fit where it did not before.
+    """
 
     def __init__(self, factory: InformerFactory, client: Client, changed: Callable[[], None]) -> None:
         self._changed = changed

@@ -50,7 +50,11 @@ def _claim_ref_key(volume: JsonObject) -> tuple[str, ...]:
 
 
 class PvcTracker:
-    """Tracks PVCs, PVs and StorageClasses. `changed` is called when an event may unblock a waiting pod."""
+    """Tracks PVCs, PVs and StorageClasses for the scheduler, and reserves free PVs for the pods that it places.
+
+    The constructor's `changed` callback is called when a storage object changes, since a waiting pod may then be
+    schedulable.
+    """
 
     def __init__(self, factory: InformerFactory, pods: Informer, client: Client, changed: Callable[[], None]) -> None:
         self._claims = factory.of(client.persistentvolumeclaims)
@@ -123,7 +127,12 @@ class PvcTracker:
         return self._volumes.get(storage.bound_pv_name(claim))
 
     def plan_bindings(self, claims: PodPvcs, node: NodeTopology, uid: str) -> VolumeBindingPlan | None:
-        """Plan how the unbound PVCs get volumes on a node. Return None if one of them cannot."""
+        """Choose, for each of a pod's unbound PVCs, either an existing PV that `node` can use or dynamic
+        provisioning.
+
+        `uid` is the pod's UID, and PVs that are reserved for other pods are skipped. Return None if a PVC can get no
+        volume on this node.
+        """
         plan = VolumeBindingPlan()
         excluded = {name for name, owner in self._reserved.items() if owner != uid}
         for claim in claims.unbound:

@@ -34,7 +34,10 @@ def _node(attachment: JsonObject) -> str:
 
 
 class VolumeLimits:
-    """Checks CSI attach limits. `changed` is called when a node may have gained room for a volume."""
+    """Checks whether a pod's volumes would exceed the number of volumes that a CSI driver can attach to a node.
+
+    The constructor's `changed` callback is called when a node may have gained room for a volume.
+    """
 
     def __init__(self, factory: InformerFactory, client: Client, changed: Callable[[], None]) -> None:
         self._changed = changed
@@ -91,7 +94,10 @@ class VolumeLimits:
         return found
 
     def _volume_upper_bound(self, name: str, snapshot: Snapshot) -> int:
-        """Return a cached upper bound on a node's volumes, which avoids scanning the pods of nodes with room."""
+        """Return a cached upper bound on the number of volumes that the node `name` uses or has attached.
+
+        If this bound is well below the node's CSI attach limit, the caller can skip the slower exact count.
+        """
         version, known = self._versions.get(name, 0), snapshot.volume_counts.get(name)
         if known is None or known[0] != version:
             claims = {key for other in snapshot.pods_on_node(name) for key in other.pvc_keys}
@@ -100,7 +106,9 @@ class VolumeLimits:
         return known[1]
 
     def _attached_to(self, name: str) -> Iterator[JsonObject]:
-        """Yield the PVs attached to a node, with an empty object for each unknown one."""
+        """Yield the PV of each VolumeAttachment on the node `name`, or an empty dict if that PV is not in the
+        cache.
+        """
         for attachment in self._attachments.by_index(NODE_INDEX, name):
             source = meta.spec(attachment).get("source") or {}
             yield self._volumes.get(source.get("persistentVolumeName") or "") or {}

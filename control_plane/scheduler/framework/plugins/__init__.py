@@ -38,7 +38,9 @@ from argosy.objects.types import JsonObject
 
 @dataclass(frozen=True)
 class PluginInputs:
-    """The arguments and dependencies from which a plugin is built."""
+    """What a scheduler plugin is built from: its `pluginConfig` arguments, and the scheduler's shared lookups and
+    caches.
+    """
 
     arguments: JsonObject
     default_selector: Callable[[JsonObject], Selector]

@@ -49,7 +49,12 @@ def _most_allocated(wanted: IntArray, allocatable: IntArray) -> IntArray:
 
 
 def _shaped(shape: Sequence[JsonObject]) -> Callable[[IntArray, IntArray], IntArray]:
-    """Build the RequestedToCapacityRatio function: linear between the points, and constant outside them."""
+    """Build the scoring function of the RequestedToCapacityRatio strategy from `shape`, its (utilization, score)
+    points.
+
+    The function takes each node's requested and allocatable amount of a resource, and returns each node's score.
+    Scores are interpolated linearly between the points, and are constant outside them.
+    """
     points = [(item.get("utilization", 0), item.get("score", 0) * MAX_SCORE // MAX_SHAPE_SCORE) for item in shape]
     by_percent = np.full(101, points[0][1], np.int64)
     for (start, low), (end, high) in pairwise(points):

@@ -59,7 +59,10 @@ class ScorePlugin(Protocol):
 
 
 def normalize_scores(scores: IntArray, *, reverse: bool = False) -> IntArray | None:
-    """Scale scores so that the highest becomes MAX_SCORE, or 0 if reversed. Return None if all are zero."""
+    """Scale node scores in proportion, so that the highest becomes MAX_SCORE. Return None if all scores are zero.
+
+    With `reverse`, each result is subtracted from MAX_SCORE, so that the node with the highest input scores 0.
+    """
     top = int(scores.max(initial=0))
     if top == 0:
         return None

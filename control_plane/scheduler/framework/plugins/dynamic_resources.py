@@ -52,7 +52,9 @@ REASONS_BY_OUTCOME: Final = {
 
 @dataclass
 class AllocationPlan:
-    """The claim writes that must happen before a pod is bound."""
+    """The device allocations and reservations to write to a pod's ResourceClaims before the pod is bound to its
+    node.
+    """
 
     already_allocated: list[JsonObject]
     """The claims that are already allocated and only need a reservation."""

@@ -50,7 +50,12 @@ def _has_all_keys(constraints: list[SpreadConstraint], snapshot: Snapshot) -> Ro
 def _counted_nodes(
     constraint: SpreadConstraint, base: RowMask, affinity: RowMask | None, taints: RowMask | None
 ) -> RowMask:
-    """Return the nodes whose pods a constraint counts, given its nodeAffinityPolicy and nodeTaintsPolicy."""
+    """Return a boolean mask of the nodes, among those in `base`, whose pods count towards a topology spread
+    constraint.
+
+    `affinity` and `taints` mask the nodes that match the pod's node affinity and whose taints it tolerates, or are
+    None for all nodes. Each applies only if the constraint's nodeAffinityPolicy or nodeTaintsPolicy is Honor.
+    """
     mask = base
     if constraint.honour_affinity and affinity is not None:
         mask = mask & affinity
@@ -160,8 +165,10 @@ class PodTopologySpread:
 
 
 def _normalise(scores: IntArray, counting: RowMask) -> IntArray | None:
-    """Normalise topology spread scores so that nodes with fewer matching pods score higher. Nodes that lack a
-    required label score 0.
+    """Invert and scale topology spread scores to 0..MAX_SCORE, so that nodes with fewer matching pods score higher.
+
+    `counting` masks the nodes that have the required topology labels, and all other nodes score 0. Return None if no
+    node has those labels.
     """
     counted = scores[counting]
     if not len(counted):
