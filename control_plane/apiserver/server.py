@@ -106,7 +106,7 @@ class ApiServer:
         return [server.address for server in self._servers]
 
     def grpc_methods(self) -> Methods:
-        """Return the gRPC methods, for a server that embeds this one."""
+        """Return this API server's table of gRPC handlers, so that a program that embeds it can serve them itself."""
         return self._grpc.methods()
 
     def stop(self) -> None:

@@ -54,9 +54,9 @@ class ChangeRecorder:
     """
 
     def __init__(self, pipeline: RequestPipeline, part: PartWriter, *, is_encrypted: bool) -> None:
-        """Create a recorder that writes to `part`, this server's share of the cluster recording.
+        """Create a recorder that writes through `part`, the writer for this API server's data in a cluster recording.
 
-        `is_encrypted` means that values in etcd may be encrypted.
+        `is_encrypted` means that values in etcd may be encrypted at rest.
         """
         self._is_encrypted = is_encrypted
         self._pipeline = pipeline
@@ -259,7 +259,10 @@ def _fields_of_author(user: str, manager: str, verb: str, subresource: str) -> b
 
 
 def _redacted_line(key: str, value: bytes) -> bytes:
-    """Return the value as one line with Secrets redacted, or b"" if it is not JSON, like a node port allocation."""
+    """Return an etcd value as one line of JSON for the cluster recording, redacted if `key` is a Secret's.
+
+    Return b"" if the value is not a JSON object, such as the value that marks a node port as allocated.
+    """
     if value[:1] != b"{":
         return b""
     if not key.startswith(SECRETS_KEY_PREFIX):

@@ -75,7 +75,10 @@ class TlsContextCache:
         self._made: OrderedDict[str, ssl.SSLContext] = OrderedDict()
 
     def get(self, bundle: str) -> ssl.SSLContext:
-        """Return the context for a bundle, where "" means the system's CAs. Raises ValueError if it is invalid."""
+        """Return the TLS context that trusts a base64-encoded PEM CA bundle, creating it if it is not cached.
+
+        An empty bundle means the system's CAs. Raises ValueError if the bundle is invalid.
+        """
         context = self._made.get(bundle)
         if context is None:
             context = self._made[bundle] = tls_context_for_bundle(bundle)
@@ -121,7 +124,10 @@ class WebhookClient:
         return decoded
 
     def _resolve_target(self, config: JsonObject, url: str) -> _WebhookTarget:
-        """Resolve the addresses to dial. Raises ApiError if the webhook's Service has no usable endpoint."""
+        """Return a webhook's URL with the (host, port) addresses at which to reach it, given its `clientConfig`.
+
+        For a Service, the addresses are its endpoints. Raises ApiError if the Service has no usable endpoint.
+        """
         service = config.get("service")
         if service is None:
             parts = urlsplit(url)

@@ -296,7 +296,10 @@ def _without_managed_fields(value: Any) -> Any:
 
 
 def _dump(value: object) -> bytes:
-    """Encode any client-supplied value as one line of JSON. Audit logging must never fail a request."""
+    """Encode a value for the audit log as one line of JSON, even if it has invalid Unicode or very large integers.
+
+    The value may come from a client, and a failure to log it must not fail that client's request.
+    """
     with contextlib.suppress(TypeError):
         return orjson.dumps(value)
     readable = _replace_invalid_unicode(value)

@@ -43,7 +43,11 @@ class Authenticator:
         self.oidc = oidc
 
     async def fetch_missing_keys(self, authorization: str) -> None:
-        """Fetch the OIDC keys that `authenticate` needs for this Authorization header, if there are any."""
+        """Refetch an OIDC issuer's signing keys if none of the known ones verifies the request's bearer token.
+
+        `authorization` is the request's Authorization header. Await this before `authenticate`, which uses only keys
+        that have already been fetched.
+        """
         if self.oidc is not None and (token := _bearer_token(authorization)):
             await self.oidc.fetch_missing_keys(token)
 

@@ -42,7 +42,10 @@ class OidcAuthenticator:
     """Authenticates users by verifying ID tokens from the OIDC issuers that the API server is configured to trust."""
 
     def __init__(self, config: Config, http: HttpClient, clock: Clock) -> None:
-        """Read the configuration. Raises ValueError or OSError if it is invalid or unreadable."""
+        """Set up the OIDC issuers that the API server's flags or authentication configuration file name.
+
+        Raises ValueError if the configuration is invalid, and OSError if a file is unreadable.
+        """
         algorithms = oidc_config.ALGORITHMS if config.authentication_config else config.oidc_signing_algs
         self._issuers = {
             entry["issuer"]["url"]: _Issuer(
@@ -58,7 +61,7 @@ class OidcAuthenticator:
         await asyncio.gather(*(_refresh_periodically(issuer.keys) for issuer in self._issuers.values()))
 
     async def fetch_missing_keys(self, token: str) -> None:
-        """Refresh the keys of the token's issuer if none of them verifies it."""
+        """Fetch the signing keys of an ID token's OIDC issuer again if none of the known keys verifies the token."""
         try:
             self.authenticate(token)
         except UnknownKeyError:

@@ -31,7 +31,10 @@ class UnknownKeyError(TokenError):
 
 
 class IssuerKeys:
-    """The public keys of one issuer. A failed fetch keeps the previous keys."""
+    """Fetches and holds the public keys with which one OIDC issuer signs ID tokens.
+
+    If a fetch fails, the previous keys stay in use.
+    """
 
     def __init__(self, issuer: JsonObject, algorithms: Sequence[str], http: HttpClient, clock: Clock) -> None:
         self._url: str = issuer["url"]
@@ -104,7 +107,10 @@ class IssuerKeys:
 
 
 def _parse_keys(listed: Any) -> list[jwt.PyJWK]:
-    """Return the public RSA and EC keys of a key set, skipping all others."""
+    """Return the public RSA and EC keys in `listed`, the keys of a JSON Web Key Set, skipping invalid and other keys.
+
+    Raises ValueError if `listed` is not a list or has more than MAX_KEYS items.
+    """
     if not isinstance(listed, list) or len(listed) > MAX_KEYS:
         raise ValueError(f"the key set must list at most {MAX_KEYS} keys")
     keys = []

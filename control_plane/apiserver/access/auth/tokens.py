@@ -140,7 +140,11 @@ class ServiceAccountTokens:
         return jwt.encode(claims, self._key, self._algorithm, headers={"kid": self.key_id})
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
-        """Return the token's user and the audiences that it matches. Raises TokenError if it is invalid."""
+        """Verify a ServiceAccount token, and return (its user, those of `audiences` for which it is valid).
+
+        `audiences` defaults to the API server's own. Raises TokenError if the token is invalid or matches no
+        audience.
+        """
         found = self._verified.get(token) or self._decode(token)
         now = self._host.clock.now()
         if now >= found.expires_s or now + CLOCK_SKEW_LEEWAY_S < found.not_before_s:

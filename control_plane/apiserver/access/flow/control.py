@@ -39,7 +39,9 @@ _LEVELS, _SCHEMAS = (
 
 
 class _ConfigWatcher(CacheWatcher):
-    """A watcher that marks the flow control configuration as stale whenever a cache changes."""
+    """Tells FlowControl whenever a watch cache of FlowSchemas or PriorityLevelConfigurations changes or is
+    reloaded.
+    """
 
     def __init__(self, control: FlowControl, cache: ResourceCache) -> None:
         super().__init__(None)
@@ -147,9 +149,10 @@ class FlowControl:
     # Seats
 
     async def acquire_seat(self, flow: Flow) -> None:
-        """Take a seat, queueing if necessary. The caller must call `release_seat` afterwards.
+        """Wait until the flow's priority level has capacity for one more request, and reserve that capacity (a seat).
 
-        Raises ApiError 429 if the request cannot be queued or waits too long.
+        Call `release_seat` when the request ends. Raises ApiError 429 if the request cannot be queued or waits too
+        long.
         """
         level = flow.level
         if level.is_exempt or (not level.queues and self._has_seat(level)):

@@ -95,7 +95,7 @@ class QueueSet:
         return waiter
 
     def remove(self, waiter: QueuedRequest) -> None:
-        """Remove the waiter if it is still queued."""
+        """Remove a waiting request from its queue. Do nothing if it is no longer queued."""
         queue = self._filled.get(waiter.queue_index)
         if queue is not None and waiter in queue:
             queue.remove(waiter)

@@ -76,9 +76,11 @@ class AvailabilityChecker:
         return None
 
     async def _check_discovery(self, remote: AggregatedApi) -> AvailabilityResult:
-        """Send up to five discovery requests, spread over the endpoints, and pass if any of them succeeds.
+        """Check that an aggregated API answers discovery requests. It is available if any of up to five requests
+        succeeds.
 
-        Upstream always sends all five concurrently. Here the other four are sent only if the first fails.
+        The requests are spread over its Service's endpoints. Upstream always sends all five concurrently, whereas
+        here the other four are sent only if the first fails.
         """
         failure = await self._attempt(remote)
         if not failure:
@@ -96,9 +98,10 @@ class AvailabilityChecker:
         return AvailabilityResult(False, "FailedDiscoveryCheck", failure)
 
     async def _attempt(self, remote: AggregatedApi) -> str:
-        """Send one discovery request and return the error message, or "" on success.
+        """Send one discovery request to an aggregated API server, and return an error message, or "" on success.
 
-        As in upstream, this check does not verify the server's certificate. Proxied requests do.
+        As in upstream, this availability check does not verify the server's certificate, although proxied client
+        requests do.
         """
         url = f"https://{remote.tls_server_name}:{remote.port}{remote.path}"
         missing = f"failing or missing response from {url}: "

@@ -94,9 +94,10 @@ class AggregatedApiClient:
         *,
         verify: bool = True,
     ) -> Response:
-        """Send a request and return the streaming response, which the caller must `close`.
+        """Send a request to an aggregated API server on behalf of `user`, and return the streaming response.
 
-        Raises ApiError 503 if the server is unreachable, and 500 if its CA bundle is invalid.
+        The caller must close the response. `verify=False` skips verifying the server's certificate. Raises ApiError
+        503 if the server is unreachable, and 500 if its CA bundle is invalid.
         """
         try:
             addresses = self._endpoints.resolve(remote.namespace, remote.service, remote.port)

@@ -91,8 +91,9 @@ class RemoteDocumentCache:
             self.version += 1
 
     async def refresh(self, remote: AggregatedApi) -> None:
-        """Fetch the server's documents again. If discovery fails, mark the cached ones stale and raise
-        DocumentFetchError.
+        """Fetch and cache an aggregated server's discovery and OpenAPI documents.
+
+        If the discovery request fails, mark the cached documents stale and raise DocumentFetchError.
         """
         try:
             resources = await self._resources(remote)
@@ -141,7 +142,10 @@ class RemoteDocumentCache:
             self.version += 1
 
     async def fetch(self, remote: AggregatedApi, path: str, accept: str = "application/json") -> tuple[int, bytes]:
-        """GET a path and return the status and body. Raises DocumentFetchError if the request fails or times out."""
+        """GET `path` from an aggregated API server, and return (HTTP status code, body).
+
+        Raises DocumentFetchError if the request fails or times out.
+        """
         try:
             async with asyncio.timeout(FETCH_TIMEOUT_S):
                 response = await self._connector.open(remote, AGGREGATOR_USER, "GET", path, [("Accept", accept)])

@@ -143,8 +143,10 @@ class BodyChunker:
         return self.next_chunk(window_bytes)
 
     def next_chunk(self, window_bytes: int) -> bytes:
-        """Return the next chunk, aiming for `window_bytes` clamped between `MIN_CHUNK_BYTES` and
-        `MAX_CHUNK_BYTES`.
+        """Return the next chunk of the response body, sized to `window_bytes`, the amount that the client can accept
+        now.
+
+        The size is kept between MIN_CHUNK_BYTES and MAX_CHUNK_BYTES, except that the last chunk can be smaller.
         """
         size = min(max(window_bytes, MIN_CHUNK_BYTES), MAX_CHUNK_BYTES)
         found: list[bytes | memoryview] = [self._remainder] if self._remainder else []

@@ -37,9 +37,10 @@ def encode_in_batches(objects: Iterator[JsonObject], batch_size: int) -> Iterato
 
 
 def list_json_parts(empty_list_json: bytes, items: Iterable[bytes]) -> Iterator[bytes]:
-    """Return the parts of a list's JSON, with `items` inserted into `empty_list_json`.
+    """Return the JSON of a Kubernetes list object as an iterator of byte strings to be concatenated.
 
-    `empty_list_json` is the JSON of the empty list, whose last field must be the array of items.
+    `empty_list_json` is the JSON of that list without any items, and its last field must be the items array. `items`
+    holds the JSON of each item.
     """
     following = iter(items)
     return chain(

@@ -60,7 +60,10 @@ def attributes_from_path(request: web.BaseRequest, path: ApiPath, user: User) ->
 
 
 def _check_route(request: web.BaseRequest, path: ApiPath, served: ServedResource, verb: str) -> None:
-    """Check that upstream has a route for this verb and path. Raises ApiError 404 or 405 if it does not."""
+    """Check that the Kubernetes REST API allows this verb on this form of path. Raises ApiError 404 or 405 if not.
+
+    For example, an update needs an object name, and only list and watch may span all namespaces.
+    """
     nowhere = served.kind.namespaced and not path.namespace
     if nowhere and path.name:
         raise path_not_found_error()

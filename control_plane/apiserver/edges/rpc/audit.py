@@ -57,13 +57,17 @@ _QUERY: Final = {
 
 
 class AuditedUnaryHandler(Protocol):
-    """A unary handler that also receives its call's audit record."""
+    """The signature of a unary gRPC handler that also receives the call's audit record, or None if it is not
+    audited.
+    """
 
     def __call__(self, request: bytes, call: Call, record: AuditRecord | None = None) -> Awaitable[bytes]: ...
 
 
 class AuditedStreamHandler(Protocol):
-    """A streaming handler that also receives its call's audit record."""
+    """The signature of a streaming gRPC handler that also receives the call's audit record, or None if it is not
+    audited.
+    """
 
     def __call__(
         self, requests: AsyncIterator[bytes], call: Call, record: AuditRecord | None = None
@@ -71,7 +75,10 @@ class AuditedStreamHandler(Protocol):
 
 
 class GrpcAuditor:
-    """Wraps gRPC handlers with auditing. `authenticated_user` authenticates a call, or raises ApiError 401."""
+    """Wraps gRPC handlers so that their calls are written to the audit log.
+
+    The constructor's `authenticate` function returns a call's user, or raises ApiError 401.
+    """
 
     def __init__(
         self, auditor: Auditor, authenticate: Callable[[Call], User], rng: Rng, resources: ResourceRegistry
@@ -196,7 +203,11 @@ def parse_call(name: str, body: bytes, resources: ResourceRegistry) -> Any:
 
 
 def describe_call(name: str, message: Any, user: User) -> tuple[AuthzAttributes, str, Callable[[], str]]:
-    """Return a call's authorization attributes, its API version, and a function that builds its REST URI."""
+    """Describe a gRPC call as its equivalent REST request, for the audit log.
+
+    `name` is the gRPC method, and `message` is the call's first message. Return (authorization attributes, API
+    version, a function that builds the REST URI).
+    """
     if name == "GetRaw":
         found = api_paths.parse_api_path(message.path.partition("?")[0], allow_extra_segments=True)
         if found is None:

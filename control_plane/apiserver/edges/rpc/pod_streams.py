@@ -91,7 +91,11 @@ class GrpcPodStreams:
     async def _begin(
         self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None
     ) -> nodes.ExecSession:
-        """Read the start frame, authorize and admit the call, and start the command. Raises ApiError on failure."""
+        """Start the command that a gRPC Exec call asks for, and return its session with the kubelet.
+
+        The first message in `requests` names the pod and the exec options. The call is authorized and passes
+        admission first. Raises ApiError on failure.
+        """
         first = pb.ExecFrame.FromString(await anext(requests, b""))
         if not first.HasField("start"):
             raise errors.bad_request("the first Exec frame must contain the target and the options")

@@ -79,9 +79,9 @@ async def upgrade_connection(
     headers: HeaderList,
     method: str,
 ) -> Response:
-    """Request an upgrade from the kubelet and return the response, which the caller must close.
+    """Ask a kubelet to upgrade an HTTP connection to a streaming protocol, such as SPDY, and return its response.
 
-    Raises ApiError unless the status is 101.
+    The caller must close the response. Raises ApiError unless the status is 101 Switching Protocols.
     """
     response = await dialer.send(node, method, path, headers)
     if response.status != 101:

@@ -82,7 +82,11 @@ async def _log(
     query: pods.QueryParameters,
     dialer: KubeletDialer,
 ) -> web.StreamResponse:
-    """Stream a container's log. The headers wait for the kubelet's response, so that its error can be returned."""
+    """Stream a container's log from its kubelet to the client.
+
+    The response headers are sent only after the kubelet has answered, so that a kubelet error can still become an
+    error response.
+    """
     path = pods.kubelet_log_path(pod, query)
     pods.check_node_exists(pod, node)
     if requested_upgrade(request) == "websocket":

@@ -143,7 +143,10 @@ class CelTypeChecker:
         return bool(self._patch)
 
     def declare_variable(self, name: str, text: str) -> None:
-        """Declare a variable. Raises CelError if it does not compile, but still declares it with type dyn."""
+        """Declare the policy variable `name` with the result type of its CEL expression, `text`.
+
+        If the expression does not compile, the variable is declared with type dyn and CelError is raised.
+        """
         self._variables[name] = "dyn"
         before = {key: value for key, value in self._variables.items() if key != name}
         try:
@@ -298,7 +301,7 @@ def _compile_metered(environment: Environment, text: str) -> Expression:
 
 
 def referenced_variables(text: str, variables: VariableExpressions) -> list[str]:
-    """Return the variables that an expression references directly."""
+    """Return the names of the policy variables that the CEL expression `text` uses directly, as `variables.NAME`."""
     found = dict.fromkeys(match["used"] for match in _TOKENS.finditer(text))
     return [name for name in variables if name in found]
 

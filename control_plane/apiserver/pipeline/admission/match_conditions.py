@@ -24,9 +24,10 @@ def build_cel_variables(request: JsonObject, attributes: AdmissionAttributes) ->
 
 
 def all_conditions_match(conditions: Iterable[JsonObject], evaluate: Callable[[str], Any]) -> bool:
-    """Return whether all conditions are true. A false condition takes precedence over evaluation errors.
+    """Return whether all CEL match conditions of a webhook or policy are true. `evaluate` runs one expression.
 
-    Raises CelError if `evaluate` raised it for some condition and none was false.
+    If any condition is false, return False even if others failed to evaluate. Otherwise, raise CelError if any
+    failed.
     """
     faults: list[str] = []
     for condition in conditions:

@@ -27,7 +27,9 @@ OVERFLOW_LABEL: Final = "other"
 
 @dataclass(frozen=True)
 class WebhookCallOutcome:
-    """The outcome of a webhook call."""
+    """The outcome of an admission webhook call, for metrics: its status code, and whether it rejected or failed
+    open.
+    """
 
     code: int = 200
     rejection: str = ""

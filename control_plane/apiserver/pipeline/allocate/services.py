@@ -188,7 +188,11 @@ class ServiceAllocator:
         return failures
 
     def _assign_health_check_port(self, spec: JsonObject, old: JsonObject) -> None:
-        """Allocate or check the healthCheckNodePort. As upstream, raise ApiError 500 if a new one is unavailable."""
+        """Allocate a healthCheckNodePort if the Service's `spec` has none, or else check a newly requested one.
+
+        `old` is the previous spec. As in upstream, raises ApiError 500 if the requested port is out of range or is
+        one of the Service's own node ports.
+        """
         number, used = spec.get("healthCheckNodePort"), _node_ports(spec)
         if not number:
             avoid = self._recent_addresses() | {str(each) for each in used}

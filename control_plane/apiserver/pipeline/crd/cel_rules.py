@@ -83,7 +83,10 @@ def _rule(given: JsonObject, environment: Environment) -> CelRule:
 
 
 def normalize_field_path(text: object) -> str | None:
-    """Return a fieldPath in the dotted form used in errors, or None if it is malformed."""
+    """Convert a CEL validation rule's `fieldPath` to the dotted form used in errors, such as `.spec.replicas`.
+
+    Return "" if it is empty, and None if it is malformed.
+    """
     if not isinstance(text, str) or not text.strip():
         return ""
     at, result = 0, ""
@@ -98,7 +101,9 @@ def normalize_field_path(text: object) -> str | None:
 
 
 def field_path_exists(node: SchemaNode, text: str) -> bool:
-    """Return whether a fieldPath refers to fields that exist in the schema."""
+    """Return whether `text`, a CEL validation rule's `fieldPath`, names a field that exists below the schema
+    `node`.
+    """
     at = 0
     here: SchemaNode | None = node
     while match := _PATH_STEP.match(text, at):

@@ -133,7 +133,11 @@ class CustomResourceCodec:
         return self._prune(result)
 
     async def preconvert_entries(self, entries: Iterable[CacheEntry], api_version: str) -> None:
-        """Batch-convert and cache the entries that lack `api_version`. Raises ApiError if the webhook fails."""
+        """Convert cached custom resources to `api_version` with the CRD's conversion webhook, and cache the results.
+
+        Entries that already have that version are skipped. This does nothing if the CRD has no webhook, and raises
+        ApiError if the webhook fails.
+        """
         if self._convert is None:
             return
         lacking = [
@@ -146,7 +150,9 @@ class CustomResourceCodec:
             entry.cache_version(self._prune(form))
 
     async def convert_entry(self, entry: CacheEntry, api_version: str) -> CacheEntry:
-        """Return the entry converted to `api_version`, as the starting point of an update."""
+        """Return a new cache entry with the custom resource converted to `api_version`, for use as an update's old
+        object.
+        """
         await self.preconvert_entries((entry,), api_version)
         obj, raw = entry.in_version(None, api_version)
         return CacheEntry(entry.key, entry.revision, obj, raw)

@@ -91,7 +91,7 @@ def _definition(version: CrdVersion, openapi_v2: bool) -> JsonObject:
 
 
 def _resource(schema: JsonObject) -> JsonObject:
-    """Return the schema with the standard apiVersion, kind and metadata properties."""
+    """Return a copy of an OpenAPI schema with the standard apiVersion, kind and metadata properties added."""
     own = {name: child for name, child in (schema.get("properties") or {}).items() if name not in META_FIELDS}
     properties: JsonObject = {
         "apiVersion": {"description": _API_VERSION, "type": "string"},

@@ -19,7 +19,10 @@ INSTALLING_MESSAGE: Final = "the initial names have been accepted"
 
 
 def _names_in_use(others: Iterable[JsonObject]) -> tuple[set[str], set[str]]:
-    """Return the resource names and the kinds that the group's other CRDs have been granted."""
+    """Return the names in the `status.acceptedNames` of the CRDs in `others`, as (resource names, kinds).
+
+    Resource names are plurals, singulars and short names. Kinds include list kinds.
+    """
     resources: set[str] = set()
     kinds: set[str] = set()
     for other in others:

@@ -37,7 +37,9 @@ def child_cardinality(node: SchemaNode, cardinality: int | None) -> int | None:
 
 
 class SchemaCostTracker:
-    """The running total of the estimated rule costs of one schema."""
+    """Adds up the estimated costs of all CEL validation rules in one CRD schema, to check them against a total
+    limit.
+    """
 
     def __init__(self, types: CelTypeBuilder, path: str) -> None:
         self._data_types = SizedTypeCache()
@@ -67,7 +69,11 @@ class SchemaCostTracker:
             self._expensive = sorted([*self._expensive, (cost, path)], key=lambda each: -each[0])[:_MOST_EXPENSIVE]
 
     def check_total(self) -> list[FieldError]:
-        """Return errors if the total exceeds the schema limit, naming the most expensive rules."""
+        """Return field errors if the total estimated cost of the schema's CEL rules exceeds the limit, and otherwise
+        [].
+
+        The errors also name the most expensive rules.
+        """
         if self._total <= SCHEMA_COST_LIMIT:
             return []
         detail = "contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema"

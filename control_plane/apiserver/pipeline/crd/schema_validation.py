@@ -64,7 +64,11 @@ _AT_ROOT: Final = frozenset(
 
 
 def validate_version_schema(version: JsonObject, path: str, old: JsonObject | None = None) -> list[FieldError]:
-    """Return the schema errors of one CRD version. Cost limits are skipped if the schema equals that of `old`."""
+    """Validate the OpenAPI schema of one CRD version, and return its field errors.
+
+    `old` is that version before an update. If the schema is unchanged, the cost limits of its CEL rules are not
+    checked.
+    """
     schema = (version.get("schema") or {}).get("openAPIV3Schema")
     if not isinstance(schema, dict):
         return []  # The kind's validation reports a missing schema.

@@ -108,7 +108,10 @@ class FaultyWatch:
             self._interruptions.append(Interruption(fault, until_s, fault.options.get("then") or "Resume"))
 
     async def next_events(self, timeout_s: float) -> list[CachedEvent]:
-        """Take the events that are due, waiting up to `timeout_s` for some or for the watch to end."""
+        """Remove and return the watch events that no injected fault is delaying any longer.
+
+        If there are none, wait up to `timeout_s`. Return [] if that time passes or the watch ends first.
+        """
         deadline_s = self._clock.monotonic() + timeout_s
         while True:
             self._enqueue(self._watcher.take_events())

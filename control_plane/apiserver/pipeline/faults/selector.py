@@ -52,7 +52,7 @@ class FaultSelector:
         return not user.startswith("system:") or user == "system:anonymous"
 
     def selects_request(self, request: ApiRequest) -> bool:
-        """Return whether the request's verb, resource and namespace match."""
+        """Return whether the ApiFault selects the request's verb, resource and namespace."""
         if request.verb not in self._verbs:
             return False
         if self._resources and not any(

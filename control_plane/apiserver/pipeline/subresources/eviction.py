@@ -116,7 +116,10 @@ def _find_blocking_pdb(context: HandlerContext, pod: JsonObject, request: ApiReq
 async def _decrement_pdb(
     context: HandlerContext, request: ApiRequest, pdb: CacheEntry, pod: JsonObject, *, dry_run: bool
 ) -> None:
-    """Decrement the PDB's allowed disruptions, so that concurrent evictions cannot use the same one."""
+    """Record a pod's eviction in its PodDisruptionBudget's status, and lower `disruptionsAllowed` by one.
+
+    This keeps concurrent evictions from exceeding the budget. Raises ApiError if the budget allows no disruption now.
+    """
     served = context.resources.require("policy", "poddisruptionbudgets")
     spending = replace(
         request,

@@ -59,7 +59,10 @@ class HandlerContext:
 
 
 async def preconvert_entries(served: ServedResource, entries: Iterable[CacheEntry]) -> None:
-    """Convert entries to the served version in advance. Only a conversion webhook makes this necessary."""
+    """Convert cached custom resources to the API version of `served`, so that they can later be read in that version.
+
+    This does nothing unless the resource is a CRD with a conversion webhook.
+    """
     if served.custom_codec is not None:
         await served.custom_codec.preconvert_entries(entries, served.api_version)
 

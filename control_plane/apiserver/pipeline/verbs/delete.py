@@ -221,9 +221,9 @@ def _check_preconditions(request: ApiRequest, options: DeleteOptions, entry: Cac
 async def _remove(
     context: HandlerContext, kind: Kind, key: str, entry: CacheEntry, options: DeleteOptions
 ) -> CacheEntry:
-    """Delete the object from etcd, unless this is a dry run, and return its last state.
+    """Delete an object from etcd, unless this is a dry run, and return its last cache entry.
 
-    If the kind's delete response contains the object, that state carries the deletion's resourceVersion.
+    For kinds whose delete response contains the object, the entry's resourceVersion is the revision of the deletion.
     """
     if options.dry_run:
         return entry

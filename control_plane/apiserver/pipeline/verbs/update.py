@@ -133,7 +133,11 @@ async def admit_and_validate_update(
     *,
     record_managed_fields: bool = True,
 ) -> JsonObject:
-    """Run the steps that all updates share on the new object: defaulting, managedFields, admission, validation."""
+    """Prepare `new` for storage as the replacement of `old`, and return it.
+
+    This applies defaults, updates managedFields, and runs mutating admission, validation and validating admission.
+    Raises ApiError if the update is rejected.
+    """
     kind = request.resource.kind
     body.ensure_namespace_matches(request, new)
     if request.subresource == "status":
@@ -297,8 +301,11 @@ async def _read(context: HandlerContext, served: ServedResource, key: str, cache
 
 
 async def _store(context: HandlerContext, request: ApiRequest, new: JsonObject, old: CacheEntry) -> CacheEntry:
-    """Write the object, or delete it if its last finalizer is gone. Raises RevisionConflict or AllocationConflict on
-    a conflict.
+    """Store the updated object `new` in etcd and return its cache entry. An update that changes nothing is not
+    written.
+
+    A terminating object is deleted instead if nothing blocks its removal any longer. Raises RevisionConflict if `old`
+    is stale, or AllocationConflict if a Service IP or port is already allocated.
     """
     served = request.resource
     key = served.cache.prefix + old.key

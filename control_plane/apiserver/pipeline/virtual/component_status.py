@@ -54,7 +54,11 @@ class ComponentStatusHandler:
         return [_entry(name, fault) for name, fault in faults.items()]
 
     def _leader_error(self, name: str) -> str:
-        """Return why the component with this Lease is unhealthy, or "" if it is healthy."""
+        """Return why a control plane component is unhealthy, or "" if it is healthy.
+
+        `name` is its leader election Lease in kube-system. The component is unhealthy if that Lease has no holder or
+        has expired.
+        """
         entry = self._resources.require("coordination.k8s.io", "leases").cache.get(f"kube-system/{name}")
         spec = meta.spec(entry.obj) if entry is not None else {}
         if not spec.get("holderIdentity") or not spec.get("renewTime"):

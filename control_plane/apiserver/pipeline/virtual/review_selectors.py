@@ -19,7 +19,7 @@ _WITHOUT_VALUES: Final = ("Exists", "DoesNotExist")
 
 
 def validate(attributes: JsonObject) -> list[FieldError]:
-    """Return the errors in the selectors of `resourceAttributes`."""
+    """Return the errors in the field and label selectors of `attributes`, an access review's `resourceAttributes`."""
     found: list[FieldError] = []
     for name in ("fieldSelector", "labelSelector"):
         selector, path = attributes.get(name), f"{RESOURCE_ATTRIBUTES_PATH}.{name}"

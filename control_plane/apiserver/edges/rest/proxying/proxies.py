@@ -175,7 +175,10 @@ async def _rewrite_html_body(
 
 
 def _decompress(data: bytes, encoding: str) -> bytes | None:
-    """Decompress a page. Return None if it is too large, corrupt or in an unsupported encoding."""
+    """Decompress a proxied HTML page whose Content-Encoding is `encoding`.
+
+    Return None if the page is too large, corrupt or in an unsupported encoding.
+    """
     if encoding in WBITS_BY_ENCODING:
         unpacker = zlib.decompressobj(WBITS_BY_ENCODING[encoding])
         try:

@@ -86,7 +86,7 @@ class CsrAdmission(AdmissionPlugin):
 
 
 def _signer_fields(obj: JsonObject) -> tuple[object, object]:
-    """Return the status fields that only a signer may change."""
+    """Return a CSR's (status.certificate, status.conditions), the status fields that only a signer may change."""
     status = meta.status(obj)
     return status.get("certificate") or "", status.get("conditions") or []
 

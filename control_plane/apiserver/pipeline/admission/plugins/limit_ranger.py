@@ -105,7 +105,10 @@ def _apply_defaults(container: JsonObject, item: JsonObject, field: str) -> list
 
 
 def _total(pod: JsonObject, part: str) -> dict[str, str]:
-    """Return the pod's peak total of each resource. `part` is `requests` or `limits`."""
+    """Return the most of each resource that a pod's containers need at any one time, as quantities by resource name.
+
+    `part` selects whether their `requests` or their `limits` are counted.
+    """
     return {key: str(value) for key, value in quota.pod_peak_usage(pod, part).items()}
 
 

@@ -53,7 +53,10 @@ class ResourceQuotaAdmission(AdmissionPlugin):
         """This server's recent quota writes, which the cache may not reflect yet."""
 
     async def validate(self, attributes: AdmissionAttributes) -> None:
-        """Check and charge the quotas. Raises ApiError 403 if one is exceeded, or 409 after too many conflicts."""
+        """Check a request against its namespace's ResourceQuotas, and add its usage to their status.
+
+        Raises ApiError 403 if a quota would be exceeded, or 409 if updating a quota conflicts too many times.
+        """
         if not attributes.kind.namespaced or attributes.kind.virtual or not _affects_quota(attributes):
             return
         entries = self._quotas.cache.select(attributes.namespace)
@@ -88,7 +91,11 @@ class ResourceQuotaAdmission(AdmissionPlugin):
         return found
 
     def _check(self, attributes: AdmissionAttributes, quota: JsonObject, delta: Usage) -> None:
-        """Check the request against a cached quota without writing. Raises ApiError 403 if it is rejected."""
+        """Check that a request's added usage, `delta`, fits in a ResourceQuota, without updating that quota.
+
+        Raises ApiError 403 if it does not fit, if the quota's current usage is unknown, or if a pod omits a resource
+        that the quota requires.
+        """
         group, plural, obj = attributes.kind.group, attributes.kind.plural, attributes.obj
         assert obj is not None
         names = _quota_keys(quota, group, plural)

@@ -59,7 +59,10 @@ def security_context(holder: JsonObject) -> JsonObject:
 
 
 def find_in_containers(pod: PodToCheck, find_forbidden: ForbiddenValueFinder) -> tuple[list[str], list[str]]:
-    """Return the names of the containers that have forbidden values, and those values sorted."""
+    """Call `find_forbidden` on each of the pod's containers to get the values that a Pod Security check forbids.
+
+    Return (names of the containers that have such values, the distinct values in sorted order).
+    """
     names: list[str] = []
     found: set[str] = set()
     for container in pod.containers:

@@ -47,8 +47,9 @@ def _is_exempt_windows_pod(pod: PodToCheck) -> bool:
 
 
 def check_privilege_escalation(pod: PodToCheck) -> Violation | None:
-    """Return a violation unless every container sets allowPrivilegeEscalation to false. Windows pods can be
-    exempt.
+    """Return a violation unless every container sets allowPrivilegeEscalation to false.
+
+    Windows pods are exempt in policy versions 1.25 and later.
     """
 
     def faults(container: JsonObject) -> list[str]:
@@ -64,7 +65,7 @@ def check_privilege_escalation(pod: PodToCheck) -> Violation | None:
 def check_capabilities(pod: PodToCheck) -> Violation | None:
     """Return a violation unless every container drops ALL capabilities and adds at most NET_BIND_SERVICE.
 
-    Windows pods can be exempt.
+    Windows pods are exempt in policy versions 1.25 and later.
     """
 
     def keeps(container: JsonObject) -> list[str]:
@@ -135,7 +136,7 @@ def check_run_as_user(pod: PodToCheck) -> Violation | None:
 def check_seccomp(pod: PodToCheck) -> Violation | None:
     """Return a violation unless every container gets a RuntimeDefault or Localhost seccomp profile.
 
-    Windows pods can be exempt.
+    Windows pods are exempt in policy versions 1.25 and later.
     """
     if _is_exempt_windows_pod(pod):
         return None

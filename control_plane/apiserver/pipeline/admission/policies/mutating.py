@@ -37,7 +37,10 @@ class MutatingPolicyAdmission(PolicyPlugin):
     plurals = (MUTATING_POLICIES_PLURAL, MUTATING_BINDINGS_PLURAL)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
-        """Apply the matching policies. Raises ApiError listing the failures that no failurePolicy ignores."""
+        """Apply the MutatingAdmissionPolicies that match the request to its object.
+
+        Raises ApiError listing the policies that failed, except for those whose failurePolicy is Ignore.
+        """
         if attributes.obj is None or attributes.operation not in (
             AdmissionOperation.CREATE,
             AdmissionOperation.UPDATE,

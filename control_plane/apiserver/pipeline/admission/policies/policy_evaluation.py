@@ -71,7 +71,10 @@ class PolicyEvaluation:
         return self._result(text, self._policy.variables, CostTracker(POLICY_COST_BUDGET), values)
 
     def _evaluate(self, text: str, account: CostTracker) -> Any:
-        """Evaluate an expression with the policy's variables. Raises CelError or BudgetExhausted if that fails."""
+        """Evaluate the CEL expression `text` with the policy's variables, charging its cost to `account`.
+
+        Raises CelError if evaluation fails, and BudgetExhausted if the cost budget runs out.
+        """
         return self._result(text, self._policy.variables, account)
 
     def _condition(self, text: str) -> Any:

@@ -119,7 +119,10 @@ class PolicyPlugin(AdmissionPlugin):
 
 
 def should_fail_open(invocation: PolicyInvocation, fault: object) -> bool:
-    """Return whether the policy's failurePolicy ignores errors, and log `fault` if so."""
+    """Return whether a request may proceed despite the policy error `fault`, because the failurePolicy is Ignore.
+
+    An ignored error is logged.
+    """
     if not invocation.policy.ignores_failures:
         return False
     log.warning("admission policy failed; failing open", policy=invocation.policy.name, error=fault)

@@ -76,7 +76,11 @@ class ValidatingPolicyAdmission(PolicyPlugin):
 
 
 class _RequestValidation:
-    """The validation state of one request: its CEL input, cached per API version, and the outcome so far."""
+    """Evaluates ValidatingAdmissionPolicies against one request, and collects the first denial and the audit
+    annotations.
+
+    The request's CEL input is cached for each API version, so that policies can share it.
+    """
 
     def __init__(self, plugin: ValidatingPolicyAdmission, attributes: AdmissionAttributes) -> None:
         self._plugin = plugin

@@ -88,9 +88,10 @@ class _WebhookPlugin(AdmissionPlugin):
         self._metrics = metrics
 
     async def _review_for(self, matched: WebhookMatch, attributes: AdmissionAttributes) -> JsonObject | None:
-        """Return the AdmissionReview to send, or None if the match conditions skip the webhook.
+        """Return the AdmissionReview to send to a webhook, or None if its match conditions say not to call it.
 
-        Raises ApiError if a conversion or a match condition fails, or if the webhook does not support this dry run.
+        Raises ApiError if converting the object fails, or if the request is a dry run that the webhook does not
+        support. A match condition that cannot be evaluated also raises ApiError, unless the failurePolicy is Ignore.
         """
         hook = matched.hook
         obj = await self._converter.to_version(attributes, matched.served, attributes.obj)
@@ -163,7 +164,10 @@ class _WebhookPlugin(AdmissionPlugin):
         return response
 
     async def _call(self, hook: Webhook, body: JsonObject) -> reviews.AdmissionResponse:
-        """Send the review and parse the response. Raises WebhookCallError if either step fails."""
+        """Post the AdmissionReview `body` to a webhook and return its parsed response.
+
+        Raises WebhookCallError if the call fails or the response is invalid.
+        """
         timeout_s = float(hook.spec.get("timeoutSeconds") or 10)
         try:
             answer = await self._client.post(hook.spec["clientConfig"], body, timeout_s=timeout_s)
@@ -283,6 +287,10 @@ class ValidatingWebhooks(_WebhookPlugin):
             await asyncio.gather(*tasks, return_exceptions=True)
 
     async def _call_one(self, hook: Webhook, body: JsonObject, attributes: AdmissionAttributes, call: str) -> None:
-        """Call one webhook. Raises ApiError if it denies the request or fails closed."""
+        """Send the AdmissionReview `body` to one validating webhook. `call` identifies this call in audit
+        annotations.
+
+        Raises ApiError if the webhook denies the request, or if the call fails and the failurePolicy is not Ignore.
+        """
         with self._track_call(hook, attributes, call):
             await self._call_for_decision(hook, body, attributes)

@@ -60,7 +60,11 @@ def build_admission_review(
     uid: str,
     version: str,
 ) -> JsonObject:
-    """Return the AdmissionReview for a webhook that matched the resource in the version `served`."""
+    """Build the AdmissionReview that asks a webhook about a request.
+
+    `served` is the resource in the API version that the webhook matched, and `obj` and `old` are the new and old
+    objects in that version. `version` is the AdmissionReview's own admission.k8s.io version.
+    """
     requested = attributes.request.resource
     request: JsonObject = {
         "uid": uid,

@@ -113,7 +113,10 @@ async def convert_to_version(obj: JsonObject, served: ServedResource) -> JsonObj
 
 
 async def _to_request_version(attributes: AdmissionAttributes, served: ServedResource, obj: JsonObject) -> JsonObject:
-    """Convert an object back to the version in which the pipeline processes the request."""
+    """Convert an object that a webhook or policy mutated back to the API version in which the request is processed.
+
+    That is the requested version for a custom resource, and the storage version for a built-in kind.
+    """
     if served.custom_codec is not None:
         wanted = attributes.request.resource.api_version
         return obj if obj.get("apiVersion") == wanted else await served.custom_codec.convert(obj, wanted)
@@ -121,7 +124,9 @@ async def _to_request_version(attributes: AdmissionAttributes, served: ServedRes
 
 
 def _restore_server_metadata(new: JsonObject, old: JsonObject) -> None:
-    """Restore the server-managed metadata of `old` in `new`."""
+    """Undo any changes in `new` to the namespace and to the metadata that the API server manages, using `old`'s
+    values.
+    """
     for key in SERVER_MANAGED_METADATA:
         if key in old["metadata"]:
             new["metadata"][key] = meta.copy(old["metadata"][key])

@@ -30,7 +30,11 @@ from argosy.objects.types import JsonObject
 def webhook_conditions_match(
     expressions: ExpressionCompiler, hook: JsonObject, request: JsonObject, attributes: AdmissionAttributes
 ) -> bool:
-    """Return whether a review's request meets the webhook's conditions. Raises CelError if evaluation fails."""
+    """Return whether all CEL `matchConditions` of the webhook `hook` are true for `request`, an AdmissionReview's
+    request.
+
+    Raises CelError if evaluation fails.
+    """
     conditions = hook.get("matchConditions")
     if not conditions:
         return True
@@ -60,7 +64,9 @@ class WebhookConfigValidation(FieldValidationPlugin):
         self._expressions = expressions
 
     async def field_errors(self, attributes: AdmissionAttributes) -> list[errors.FieldError]:
-        """Return the compilation errors of the match conditions."""
+        """Return a field error for each CEL match condition that does not compile in the webhook configuration being
+        written.
+        """
         obj, found = attributes.obj, list[errors.FieldError]()
         if obj is None or attributes.operation is AdmissionOperation.DELETE:
             return found
