@@ -71,7 +71,7 @@ def append_to_runner_file(variable: str, line: str) -> None:
 
 
 def run(*line: str | Path, problem: str) -> None:
-    """Run a command. Raises StepError with `problem` if it fails."""
+    """Run the command whose arguments are `line`. If it fails, raise StepError with the message `problem`."""
     sys.stdout.flush()
     if subprocess.run(line, check=False).returncode:
         raise StepError(problem)
@@ -139,7 +139,12 @@ def find_python() -> str:
 
 
 def install() -> Path:
-    """Install Argosy unless the job already has, and return the wrapper script. Raises StepError on error."""
+    """Install Argosy and its system packages for a GitHub Actions job, reusing an earlier installation in the same
+    job.
+
+    Return the path of a script that runs `argosy` as root, whose directory is added to the job's PATH. Raises
+    StepError on failure.
+    """
     environment, wrapper = install_dir() / "environment", install_dir() / "bin" / "argosy"
     if not (environment / "bin" / "argosy").exists():
         wanted = pip_requirement()

@@ -75,7 +75,10 @@ class LocalCluster:
             )
 
     def check_running(self) -> None:
-        """Raise FaultError unless the cluster has processes or links that a fault can act on."""
+        """Raise FaultError if the cluster is not running, so that there is nothing to inject a fault into.
+
+        A cluster whose supervisor was killed still counts as running if its other processes or its network remain.
+        """
         name = self.config.name
         # Processes and links outlive a supervisor that was killed.
         if not (
@@ -196,7 +199,10 @@ def _components(layout: Layout, config: ClusterConfig) -> list[Component]:
 
 
 def supervisor_pid(layout: Layout) -> int:
-    """Return the supervisor's PID, or 0. The command line is checked, as a stale file may name a reused PID."""
+    """Return the PID of the cluster's supervisor process, or 0 if it is not running.
+
+    The PID comes from a lock file that may be stale, so the process's command line is checked too.
+    """
     try:
         with open(layout.supervisor_lock, encoding="ascii") as file:
             pid = int(file.read())

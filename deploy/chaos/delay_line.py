@@ -26,7 +26,10 @@ class DelayLine:
         self.dropped_frames = 0
 
     def push(self, frame: bytes, now_s: float) -> None:
-        """Queue a frame for `delay_s` plus or minus `jitter_s`, without overtaking earlier frames."""
+        """Queue a network frame that arrived at `now_s`, to be released after this link's delay plus random jitter.
+
+        A frame never overtakes an earlier one. It is dropped if the queue is full.
+        """
         if self.queued_bytes + len(frame) > self._max_bytes:
             self.dropped_frames += 1
             return

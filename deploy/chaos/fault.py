@@ -50,8 +50,10 @@ class FaultKind(Protocol):
     name: str
 
     def validate(self, cluster: LocalCluster, fault: Fault) -> Fault:
-        """Validate the fault without changing the cluster, and return it completed with the details to store in the
-        fault journal.
+        """Check that the fault can be injected, without changing the cluster.
+
+        Return the fault with the details filled in that are needed to apply and heal it, such as the processes that
+        it affects.
         """
 
     def needs_healing(self, fault: Fault) -> bool:

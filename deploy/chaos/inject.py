@@ -152,7 +152,10 @@ def _heal(cluster: LocalCluster, fault: Fault) -> None:
 
 
 def _start_healer(layout: Layout, fault: Fault) -> None:
-    """Start the fault's healer, which outlives this process. Raises SpawnError."""
+    """Start a background process that heals the fault when it expires, even if this process has exited by then.
+
+    Raises SpawnError on failure.
+    """
     running = children.spawn(
         [
             *(sys.executable, "-m", "argosy.deploy.chaos.healer", "--name", layout.name, "--fault", fault.id),

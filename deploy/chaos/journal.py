@@ -17,8 +17,9 @@ from argosy.deploy.spec.layout import Layout
 
 @contextlib.contextmanager
 def lock(layout: Layout) -> Iterator[None]:
-    """Hold the file lock that serializes injecting and healing a cluster's faults. Raises FaultError if it is not
-    running.
+    """Hold the file lock that lets only one process at a time inject or heal a cluster's faults.
+
+    Raises FaultError if the cluster is not running.
     """
     if not os.path.isdir(layout.run_dir):
         raise FaultError(f"cluster {layout.name!r} is not running")

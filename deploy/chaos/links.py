@@ -69,7 +69,10 @@ def compute_link_faults(faults: Iterable[Fault]) -> LinkFaults:
 
 
 def compute_link_shaping(faults: Iterable[Fault]) -> dict[str, LinkShaping]:
-    """Compute each member's traffic shaping. Delays add up, and the lowest rate wins."""
+    """Return the delay and bandwidth limit that these faults impose on each host of the cluster's LAN, by host name.
+
+    If several faults affect one host, their delays add up and the lowest bandwidth limit wins.
+    """
     result: dict[str, LinkShaping] = {}
     for fault in faults:
         if fault.kind not in (DELAY, RATE):
@@ -93,7 +96,10 @@ def _add_fault(direction: DirectionShaping, fault: Fault) -> DirectionShaping:
 
 
 def reapply_link_faults(layout: Layout, config: ClusterConfig) -> None:
-    """Reapply link faults after the supervisor reattaches members. Raises CommandError, OSError or FaultError."""
+    """Apply the active network faults again after hosts, such as nodes, were reattached to the cluster's virtual LAN.
+
+    Raises CommandError, OSError or FaultError.
+    """
     if config.is_on_lan and any(fault.kind in LINK_FAULT_KINDS for fault in journal.list_active_faults(layout)):
         with journal.lock(layout):
             apply_link_faults(LocalCluster.from_config(layout, config), ())

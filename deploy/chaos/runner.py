@@ -35,9 +35,10 @@ def _text(value: object) -> str:
 def run_schedule(
     cluster: LocalCluster, steps: Sequence[Step], report: ProgressCallback, stop: threading.Event | None = None
 ) -> None:
-    """Run the steps until the last is healed or `stop` is set. A step that fails is reported and skipped.
+    """Inject each fault in `steps` at its scheduled time, and return once the last is healed or `stop` is set.
 
-    Raises FaultError if every step that was due failed, because the schedule then tested nothing.
+    `report` receives a line of text for each fault. One that cannot be injected is skipped. Raises FaultError if
+    every fault that was due failed, because the schedule then tested nothing.
     """
     clock, stop = real_host().clock, stop or threading.Event()
     begun_s = clock.monotonic()

@@ -216,7 +216,10 @@ _MAKERS: Final[dict[str, Callable[[Rng, Sequence[Component], _PlanState], FaultC
 
 
 def _names_of(item: Component) -> set[str]:
-    """Return the names by which a component can be excluded."""
+    """Return the names that exclude this component from a random fault schedule.
+
+    They are its own name, its kind, and the names of the node and the LAN host that it runs on.
+    """
     return {item.name, item.node, item.lan_member, item.kind} - {""}
 
 

@@ -78,7 +78,10 @@ def admission_plugin_problem(name: str) -> str:
 
 
 def runtime_config_problem(name: str, value: str) -> str:
-    """Return why a `--runtime-config` entry is unsupported, or an empty string. Served APIs cannot be disabled."""
+    """Return why the `--runtime-config` entry `name=value` is unsupported, or an empty string if it is accepted.
+
+    An entry is unsupported if it enables an API that Argosy does not serve, or disables one that Argosy serves.
+    """
     is_on = value.strip().lower() not in ("false", "0")
     if name.startswith("api/"):
         return ""

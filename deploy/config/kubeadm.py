@@ -58,7 +58,9 @@ _WITHOUT_EFFECT: Final = """kubernetesVersion clusterName imageRepository certif
 
 @dataclass
 class ClusterPatch:
-    """The cluster-wide settings collected from the patches."""
+    """The cluster-wide settings that the kubeadm patches in a kind configuration file set, such as component
+    flags.
+    """
 
     flags: dict[str, list[str]] = field(default_factory=dict)
     """Extra flags by process, as `argosy up --flag` takes them."""
@@ -300,7 +302,10 @@ class KubeadmPatchReader:
 
 
 def translate_flag(process: str, name: str, value: str) -> str:
-    """Translate an upstream flag and value into Argosy's, or return an empty string if there is no equivalent."""
+    """Translate a Kubernetes component's flag `--name=value` into the flag of the matching Argosy `process`.
+
+    Return an empty string if that process has no such flag, or if the value does not fit the flag's type.
+    """
     for suffix in ("", "_s"):
         kind = _flags(process).get(name.replace("-", "_") + suffix)
         if kind is None:

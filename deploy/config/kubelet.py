@@ -116,7 +116,9 @@ _TUNING_FLAGS: Final = """
 
 @dataclass
 class NodePatch:
-    """The settings collected for one node."""
+    """The labels, taints and kubelet flags of one node, as collected from kubeadm patches or a
+    KubeletConfiguration.
+    """
 
     labels: dict[str, str] = field(default_factory=dict)
     taints: list[str] | None = None

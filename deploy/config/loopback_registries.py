@@ -100,7 +100,11 @@ def build_hosts_files(hosts: Mapping[str, str], auth: Mapping[str, Mapping[str, 
 def _route_via_gateway(
     registry: str, tree: dict[str, Any], auth: Mapping[str, Mapping[str, str]], secret: str
 ) -> str:
-    """Rewrite one `hosts.toml` to use the gateway instead of loopback. Raises ValueError."""
+    """Return the text of a registry's `hosts.toml`, given parsed as `tree`, with its loopback URLs redirected.
+
+    They then lead to Argosy's registry gateway, which forwards a node's pulls to the host and requires `secret`.
+    Raises ValueError if the file is invalid.
+    """
 
     def through_gateway(url: str, settings: dict[str, Any]) -> tuple[str, dict[str, Any]]:
         parts = _parts(url)

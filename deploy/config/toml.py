@@ -13,7 +13,10 @@ def quote_string(value: str) -> str:
 
 
 def dumps(tree: Mapping[str, Any], above: tuple[str, ...] = ()) -> str:
-    """Serialize a tree as TOML, writing each table's values before its subtables."""
+    """Serialize nested mappings as TOML, writing each table's values before its subtables.
+
+    `above` holds the keys that lead to `tree` if it is itself a subtable.
+    """
     values = [
         f"{quote_string(key)} = {_value(item)}\n" for key, item in tree.items() if not isinstance(item, Mapping)
     ]

@@ -44,7 +44,11 @@ class FlagSet:
         self._given: dict[str, list[str]] = {}
 
     def parse(self, arguments: Sequence[str], environment: Mapping[str, str] | None = None, prefix: str = "") -> None:
-        """Parse the arguments, taking missing flags from variables that start with `prefix`. Raises UsageError."""
+        """Parse command-line arguments and store the flags' values. Raises UsageError if they are invalid.
+
+        A flag that is not given is read from the environment variable with its name after `prefix`. For example, with
+        the prefix `ETCD_`, `--data-dir` is read from ETCD_DATA_DIR.
+        """
         waiting = list(arguments)
         while waiting:
             argument = waiting.pop(0)

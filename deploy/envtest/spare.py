@@ -95,7 +95,11 @@ def wait_for_launcher(
 
 
 def adopt_launcher_context(connection: socket.socket, request: LaunchRequest, fds: Sequence[int]) -> None:
-    """Adopt the launcher's working directory, process group, environment and output."""
+    """Make this standby API server act in place of the `kube-apiserver` script that envtest started.
+
+    It takes over the script's working directory, process group, environment, stdout and stderr, and exits when the
+    script does.
+    """
     for fd, number in zip(fds, (1, 2), strict=True):
         os.dup2(fd, number)
         os.close(fd)

@@ -60,7 +60,11 @@ class Catalog:
         return {**self.images, **self.nodes.get(node, {})}
 
     def record_change(self, names: Iterable[str], archive: str, nodes: Sequence[str] = ()) -> Catalog:
-        """Return the catalog after loading `names` from `archive`, or after removing them if `archive` is empty."""
+        """Return a copy of the catalog which records that the images in `names` were loaded from `archive`.
+
+        An empty `archive` records their removal instead. The change applies only to `nodes` if any are given, and
+        otherwise to all nodes.
+        """
         number = self.last_number + 1
         new = dict.fromkeys(names, CatalogEntry(number, archive))
         if nodes:
@@ -75,7 +79,9 @@ class Catalog:
         )
 
     def without_node(self, node: str) -> Catalog:
-        """Return the catalog without the entries that apply to this node only."""
+        """Return a copy of the image catalog without the loads and removals that were made specifically for this
+        node.
+        """
         return replace(self, nodes={name: own for name, own in self.nodes.items() if name != node})
 
     def referenced_archives(self) -> set[str]:
@@ -134,7 +140,10 @@ def needs_migration(directory: str) -> bool:
 
 
 def write_catalog(directory: str, catalog: Catalog) -> None:
-    """Replace the catalog, then delete every file that it does not refer to. Raises OSError."""
+    """Atomically save the image catalog in `directory`, then delete the archives there that it no longer refers to.
+
+    Raises OSError on failure.
+    """
     os.makedirs(directory, mode=0o700, exist_ok=True)
     atomic_file.write(f"{directory}/{CATALOG_FILE}", json.dumps(asdict(catalog), indent=1).encode(), 0o600)
     delete_unused_archives(directory, catalog)

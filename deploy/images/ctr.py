@@ -61,7 +61,7 @@ class Ctr:
             raise CtrError(str(error)) from None
 
     def remove_images(self, names: Collection[str]) -> None:
-        """Remove these names, and the images that have no other tag."""
+        """Remove these image names from containerd. An image's data is deleted too unless it has another tag."""
         rows = [line.split() for line in self._run(["list"]).splitlines()[1:]]
         digests = {row[0]: row[2] for row in rows}
         # The CRI plugin also refers to each image by its ID and repository digest, which would keep it on disk.

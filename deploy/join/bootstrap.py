@@ -147,7 +147,9 @@ async def _info(api: _Api, ca_pem: bytes) -> ClusterInfo:
 
 
 async def _check_name(api: _Api, node: str, node_ip: str) -> None:
-    """Raise JoinError if a Ready node on another machine has this name."""
+    """Raise JoinError if the cluster already has a Ready Node named `node` that does not have the address
+    `node_ip`.
+    """
     found = await api.call("GET", f"/api/v1/nodes/{node}")
     if found is None or not conditions.is_true(found, "Ready"):
         return

@@ -89,7 +89,11 @@ def remove_cluster(layout: Layout) -> None:
 def remove_leftovers(
     layout: Layout, progress_step: Callable[[str], contextlib.AbstractContextManager[object]]
 ) -> None:
-    """Remove what an interrupted removal or first start has left of a cluster that has no configuration."""
+    """Remove any files, processes and namespaces that remain of a cluster that has no configuration file.
+
+    They are left when `argosy down` or the cluster's first start is interrupted. `progress_step` shows a progress
+    message during the removal.
+    """
     if has_any_remains(layout):
         with progress_step("leftovers are removed"):
             remove_cluster(layout)

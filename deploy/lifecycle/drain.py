@@ -68,7 +68,11 @@ def _cordon(unschedulable: bool | None, exclude: str | None) -> JsonObject:
 
 
 async def _evict_and_check(api: Client, name: str) -> str:
-    """Evict what can be evicted, and return what still blocks the drain, or an empty string. Raises ApiError."""
+    """Try once to evict the pods of the node `name`, and return a description of what still blocks its drain.
+
+    That may be a rejected eviction, a terminating pod, or traffic that still goes to the node. Return an empty string
+    if nothing does. Raises ApiError.
+    """
     if await _ready_node(api, name) is None:
         return ""
     pods = (await api.pods.list(fields=f"spec.nodeName={name}")).items

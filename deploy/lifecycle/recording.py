@@ -25,7 +25,10 @@ def is_recording(layout: Layout) -> bool:
 
 
 def start(layout: Layout, limit_bytes: int = DEFAULT_LIMIT_BYTES) -> bool:
-    """Start a recording, replacing a stopped one. Return False if one is running. Raises UserError or OSError."""
+    """Start recording the cluster's activity, replacing any stopped recording, and return True.
+
+    Return False if a recording is already in progress. Raises UserError or OSError.
+    """
     config = cluster.require_config(layout)
     if limit_bytes < MIN_LIMIT_BYTES:
         raise RecordingError(
@@ -73,8 +76,9 @@ def stop(layout: Layout) -> bool:
 def read_recording(
     layout: Layout, *, since_s: float = 0.0, title: str = "", extra_lines: Iterable[RecordingLine] = ()
 ) -> Iterator[RecordingLine]:
-    """Return the recording from `since_s` until now, with `extra_lines` lines merged in. Raises UserError or
-    OSError.
+    """Return the lines of the cluster's recording from the time `since_s` onwards, with `extra_lines` merged in.
+
+    Raises UserError if the cluster has no recording, or OSError.
     """
     config = cluster.require_config(layout)
     settings = recording_dir.read_settings(layout.recording_dir)

@@ -187,8 +187,9 @@ def remove_cgroup(group: str) -> bool:
 
 
 def _update_cpu_weights(group: str) -> None:
-    """Recompute the CPU weights of a node cgroup's ancestors after it was created or removed, as they depend on the
-    node count.
+    """Recompute the CPU weights of the cgroups above the node cgroup `group`, after `group` was created or removed.
+
+    Each of those cgroups has a weight in proportion to the number of nodes below it.
     """
     top, _, below = group.partition("/")
     for item in node_hierarchies(list_hierarchies()) if below else ():

@@ -68,7 +68,7 @@ def become_subreaper() -> None:
 
 
 def reap_orphans(pids: Iterable[int]) -> None:
-    """Reap these killed processes, which may have been reparented to us, waiting briefly until they are gone."""
+    """Wait briefly until these killed processes are gone, and reap any that have been reparented to this process."""
     left = set(pids)
 
     def gone() -> bool:
@@ -130,7 +130,11 @@ class RunningProcess:
             syscalls.pidfd_send_signal(self.pidfd, number)
 
     def reap(self) -> str:
-        """Close the readable pidfd and describe the exit, which is `unknown` if the process was not our child."""
+        """Reap the process after it has exited, close its pidfd, and return how it ended.
+
+        The result is text such as `code 1` or `signal SIGKILL`. It is `unknown` if the process was not a child of
+        this one.
+        """
         os.close(self.pidfd)
         status: int | None = None
         if self.popen is not None:

@@ -170,7 +170,9 @@ def check_file_system(config: ClusterConfig) -> None:
 
 
 def has_default_route() -> bool:
-    """Return whether this machine has a default route, without which an uplink is useless."""
+    """Return whether this machine has an IPv4 default route. Without one, it cannot give a cluster outbound
+    access.
+    """
     try:
         with open("/proc/net/route", encoding="ascii") as file:
             return any(line.split()[1] == "00000000" for line in file.readlines()[1:])

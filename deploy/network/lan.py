@@ -245,7 +245,10 @@ class Lan:
         return [f"{address}/{LAN_PREFIX_BITS}", *six]
 
     def _connect_machine(self) -> None:
-        """Link the host to the LAN. If the CIDR is now in use on the host, log a warning and continue."""
+        """Connect the host to the cluster's private LAN with a veth, unless it is already connected.
+
+        If that fails, for example because the host now uses the LAN's CIDR for something else, only log a warning.
+        """
         if machine_link.has_host_link(self._layout):
             return
         try:

@@ -111,7 +111,9 @@ def _ports_for_machines(config: ClusterConfig, link: NetworkAttachment) -> Itera
 
 
 def _server_addresses(config: ClusterConfig) -> list[str]:
-    """Return the addresses by which a node reaches its control plane; names are left out."""
+    """Return the IP addresses of the API servers that a joined node connects to, skipping those given by host
+    name.
+    """
     found = []
     for server in config.api_servers:
         with contextlib.suppress(ValueError):

@@ -120,7 +120,10 @@ def create_host_link(layout: Layout, lan: str, bridge: str, *, ipv6: bool = Fals
 
 
 def _add_ipv6(layout: Layout, lan: str, bridge: str) -> None:
-    """Add the link's IPv6 addresses, routes and filter rules. Raises CommandError."""
+    """Add IPv6 addresses, routes and nftables rules to the veth between the host and the cluster's private LAN.
+
+    Raises CommandError on failure.
+    """
     own, path, machine = (
         host_device_name(layout),
         layout.netns_path("lan"),

@@ -256,7 +256,10 @@ def _nameservers(file: ResolvConfLines, ipv6: bool) -> tuple[str, ...]:
 
 
 def _last(file: ResolvConfLines, name: str) -> tuple[str, ...]:
-    """Return the values of the last line with this keyword, which is the only one that counts."""
+    """Return the values of the last resolv.conf line that has the keyword `name`, such as `search`.
+
+    Resolvers ignore the earlier lines with that keyword.
+    """
     return next((tuple(words[1:]) for words in reversed(file) if words[0] == name), ())
 
 

@@ -76,6 +76,9 @@ def _is_on(inside: list[str], switch: str) -> bool:
 
 
 def remove_bridge_rules() -> None:
-    """Remove the bridge's rules from this namespace, if the kernel supports them at all."""
+    """Delete the pod bridge's nftables table from the current network namespace.
+
+    Errors are ignored, because the kernel may not support such tables at all.
+    """
     with contextlib.suppress(netns.CommandError):
         netns.run_command(["nft", "-f", "-"], stdin=f"add table {BRIDGE_TABLE}\ndelete table {BRIDGE_TABLE}\n")

@@ -69,7 +69,11 @@ class RegistryGateway:
         self._servers: dict[str, asyncio.AbstractServer] = {}
 
     async def listen_on_node(self, node: str, namespace: str) -> None:
-        """Listen in the network namespace at this path. A failure is only logged."""
+        """Start accepting image pulls on the loopback address of `node`, whose network namespace is at the path
+        `namespace`.
+
+        A failure is only logged.
+        """
         self.close_node(node)
         try:
             sock = netns.open_listener(namespace, LOOPBACK, self._port)

@@ -64,7 +64,10 @@ class _RelayEnd(TransportProtocol):
             self.early += data
 
     def eof_received(self) -> bool:
-        """Keep the connection half open until the other end has finished too."""
+        """Note that the peer has finished sending, and pass that on to the other side of the forwarded connection.
+
+        Return True, which makes asyncio keep this side open for data that flows the other way.
+        """
         self.has_ended = True
         self._pass_end()
         return True

@@ -21,7 +21,7 @@ SocketAddress = tuple[str, int]
 
 
 class _UpstreamSocket(asyncio.DatagramProtocol):
-    """The socket to the target for one client."""
+    """A UDP socket that sends one client's datagrams to the relay's destination, and passes the replies back."""
 
     def __init__(self, relay: UdpRelay, client: SocketAddress) -> None:
         self._relay = relay

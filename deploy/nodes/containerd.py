@@ -59,7 +59,7 @@ def user_namespaces_handler(config: ClusterConfig) -> str:
 
 
 def containerd_path() -> str:
-    """Return containerd's path. Distributions use /usr/bin, and its own guide uses /usr/local/bin."""
+    """Return the path of the installed containerd executable, or /usr/bin/containerd if none is found."""
     return programs.find_program("containerd") or "/usr/bin/containerd"
 
 
@@ -189,7 +189,11 @@ def build_config_files(layout: Layout, config: ClusterConfig, mounts: Iterable[M
 
 
 def registry_files(saved: Mapping[str, Any], config: ClusterConfig) -> dict[str, str]:
-    """Return the saved registry files (`registry_hosts.load`) and those for `--registry`, by path in a node."""
+    """Return containerd's registry configuration files for a node, as a map from path in the node to contents.
+
+    They are the files in `saved`, as returned by `registry_hosts.load`, plus a `hosts.toml` for each `--registry`
+    flag.
+    """
     result = dict(saved["files"])
     for item in config.registries:
         name, _, url = item.partition("=")

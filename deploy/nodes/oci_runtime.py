@@ -60,7 +60,9 @@ class InstalledRuntimes:
 
 
 def detect_runtimes() -> InstalledRuntimes:
-    """Return the versions of the programs that a node started now would run."""
+    """Return the versions of containerd, crun and runc that are installed now, and whether crun has an AppArmor
+    profile.
+    """
     containerd, crun, runc = (
         versions.program_version(programs.find_program(name)) for name in ("containerd", "crun", "runc")
     )

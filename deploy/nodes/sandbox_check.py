@@ -28,8 +28,10 @@ class SandboxCheckError(UserError):
 async def wait_for_sandboxes(
     layout: Layout, names: Sequence[str], pids: Callable[[], Mapping[str, int]], timeout_s: float
 ) -> None:
-    """Return once each node has started a sandbox. `pids` returns each running node's PID 1. Raises
-    SandboxCheckError.
+    """Wait until each named node has started the test pod sandbox that its kubelet tries at boot.
+
+    `pids` returns the host PID of each running node's init process, by node name. Raises SandboxCheckError on failure
+    or timeout.
     """
     timeout_s = time_limits.step_timeout_s(timeout_s)
     waiting = list(names)

@@ -104,7 +104,10 @@ class NodeConfig:
 
     @property
     def provider_id(self) -> str:
-        """The provider ID of a node in a group, by which upstream's cluster autoscaler identifies it."""
+        """The `spec.providerID` by which Kubernetes' cluster autoscaler identifies this node.
+
+        It is empty unless the node belongs to an autoscaled node group.
+        """
         return f"argosy:///{self.name}" if self.group else ""
 
 

@@ -136,7 +136,10 @@ def control_plane_ip(number: int, lan: str = LAN_CIDR) -> str:
 
 
 def ingress_client_ip(number: int, lan: str = LAN_CIDR) -> str:
-    """Return an ingress's source address towards pods, which network policies distinguish from the API server's."""
+    """Return the source IP address from which the ingress on control plane `number` connects to pods.
+
+    It differs from the API server's address, so that NetworkPolicies can tell the two apart.
+    """
     return translate_to_lan(lan, f"10.77.4.{number}")
 
 
@@ -192,7 +195,7 @@ class Layout:
 
     @property
     def kubeconfigs_file(self) -> str:
-        """The list of kubeconfigs that hold the administrator's certificate."""
+        """The file that lists the kubeconfigs into which the cluster administrator's certificate was written."""
         return f"{self.state_dir}/kubeconfigs.json"
 
     @property
@@ -253,7 +256,7 @@ class Layout:
 
     @property
     def chaos_dir(self) -> str:
-        """The directory of the fault journal."""
+        """The directory in which `argosy chaos` records the cluster's active faults."""
         return f"{self.run_dir}/chaos"
 
     def fault_controls_path(self, process: str) -> str:

@@ -424,7 +424,10 @@ def _published(layout: Layout, config: ClusterConfig, topology: Topology) -> lis
 
 
 def local_domain(config: ClusterConfig) -> str:
-    """Return the ingress's domain. Browsers and curl resolve every name under `localhost` to the host."""
+    """Return the DNS domain, `CLUSTER.localhost`, under which this machine reaches the cluster's ingress.
+
+    It needs no DNS setup, because browsers and curl resolve every name under `localhost` to the loopback address.
+    """
     return f"{config.name}.localhost"
 
 

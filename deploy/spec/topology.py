@@ -285,7 +285,11 @@ def _hosts(addresses: Sequence[str], name: str) -> str:
 
 
 def _sockets_on_lan(config: ClusterConfig, control: Sequence[ControlPlaneLocation]) -> dict[str, Listener]:
-    """Return the listening sockets of the API servers and the relays."""
+    """Return the listening sockets to open for a cluster on a private LAN, by name.
+
+    They are for the API servers, the ingress, the published host ports, and forwarding to an etcd on the host's
+    loopback.
+    """
     sockets = {HOST_SOCKET_NAME: Listener("", config.listen_address, config.port)} if control else {}
     sockets |= {item.name: Listener(item.namespace, item.ip, item.port) for item in control}
     for item in control:

@@ -46,7 +46,7 @@ class NodeRemover:
         self._tasks: dict[str, asyncio.Task[None]] = {}
 
     def start_pending_removals(self, config: ClusterConfig) -> None:
-        """Start removing each leaving node that has no task yet."""
+        """Start a background removal for each node that `config` marks for removal, unless one is already running."""
         for item in config.nodes:
             if item.leaving and item.name not in self._tasks:
                 task = background.spawn_restarting(

@@ -155,7 +155,10 @@ class Recorder:
         return [(unit.name, unit.pid) for unit in units if unit is not None and unit.pid]
 
     def _process(self, name: str, pid: int, ended: str, *, is_node: bool = False) -> None:
-        """Record a process's state if it has changed. `pid` is 0 if it has exited."""
+        """Add a line to the recording if the named process or node has started or exited since it was last recorded.
+
+        `pid` is 0 if it has exited, and `ended` then describes how it exited.
+        """
         known = self._processes.get(name, {})
         if known and (known["pid"] if known["state"] == "running" else 0) == pid:
             return

@@ -41,7 +41,10 @@ _IMPORT = re.compile(r"^import(?= \w+_pb2 as )", re.M)
 
 
 def generate(out: Path) -> None:
-    """Write the modules of every source into `out`. Raises SystemExit when protoc fails."""
+    """Compile each of the project's .proto files into a Python module and type stub in the directory `out`.
+
+    Raises SystemExit if protoc fails.
+    """
     from grpc_tools import protoc
 
     out.mkdir(parents=True, exist_ok=True)

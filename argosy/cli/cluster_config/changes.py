@@ -25,7 +25,11 @@ if TYPE_CHECKING:
 def apply_to_existing(
     existing: ClusterConfig, layout: Layout, options: UpOptions, file_settings: FileSettings
 ) -> ClusterConfig:
-    """Return the existing config with the requested changes. Raises ValueError for the first immutable setting."""
+    """Return an existing cluster's config with the changes that the flags and configuration file of `argosy up`
+    request.
+
+    Raises ValueError if they try to change a setting that is fixed when the cluster is created.
+    """
     from argosy.deploy.lifecycle.host_access import published_ports
 
     _check_counts(existing, options, file_settings)
@@ -199,7 +203,11 @@ def _with_nodes(config: ClusterConfig, options: UpOptions, file_settings: FileSe
 
 
 def _compare_node_settings(found: NodeConfig, node: NodeSettings, options: UpOptions, nodes: int) -> dict[str, bool]:
-    """Return, for each setting of a node, whether the existing node matches the request."""
+    """Compare the existing node `found` with the settings requested by the configuration file (`node`) and the flags.
+
+    Return a map from each setting's name, such as `cpus`, to whether it matches. `nodes` is the cluster's number of
+    nodes.
+    """
     cpus = options.node_cpus or node.cpus
     memory = options.node_memory or node.memory
     disk = options.node_disk or node.disk

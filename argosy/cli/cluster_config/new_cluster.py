@@ -90,7 +90,11 @@ def _check_flag_targets(config: ClusterConfig) -> None:
 
 
 def resolve_node_settings(options: UpOptions, file_settings: FileSettings) -> tuple[NodeSettings, ...]:
-    """Return the file's nodes, truncated or padded to the count in `--nodes`. Raises ValueError if it is negative."""
+    """Return the settings of each node of a new cluster, taken from the configuration file.
+
+    If `--nodes` is given, the list is cut or padded with default nodes to that length. With neither, there are three
+    default nodes. Raises ValueError if `--nodes` is negative.
+    """
     from argosy.deploy.config.file_settings import NodeSettings
 
     if options.nodes is None:

@@ -125,7 +125,10 @@ def why(flags: WhyOptions) -> None:
 
 
 async def _explain(flags: WhyOptions) -> _Report:
-    """Diagnose what the arguments select. Raises ApiError, ValueError or OSError."""
+    """Diagnose the objects that the arguments of `argosy why` select, and return the report to print.
+
+    Raises ApiError, ValueError or OSError.
+    """
     import asyncio
 
     from argosy.why import live

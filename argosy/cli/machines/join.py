@@ -129,7 +129,10 @@ def _node_name(requested: str) -> str:
 
 
 def _identify_node(node: NodeConfig, cloud: str, metadata_url: str) -> NodeConfig:
-    """Return the node with its name, and on a cloud with what the metadata service says about the instance."""
+    """Return a joining node's configuration with its name filled in, which defaults to the host name.
+
+    If `cloud` or `metadata_url` is set, the node's identity comes from the cloud's instance metadata service instead.
+    """
     if cloud or metadata_url:
         return _apply_cloud_metadata(node, cloud, metadata_url)
     return replace(node, name=_node_name(node.name))

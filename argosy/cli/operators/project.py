@@ -30,7 +30,11 @@ FILES: Final = {
 
 
 def render(directory_name: str, kind: str, group: str, *, webhooks: bool) -> dict[str, str]:
-    """Return the project's files by path. Raises ValueError for a name, kind or group that cannot be used."""
+    """Return the files of a new operator project, as a map from relative path to text.
+
+    The operator is named after `directory_name`, and manages the custom resource `kind` in the API group `group`.
+    Raises ValueError if one of the three is invalid.
+    """
     name = re.sub(r"[\s_.]+", "-", directory_name.lower())
     check_name(name)
     kind, group = kind[:1].upper() + kind[1:], group.lower()

@@ -135,7 +135,7 @@ def _await_ready(layout: Layout, config: ClusterConfig) -> None:
 
 
 def _check_flags(options: UpOptions) -> None:
-    """Raise ValueError for the first given flag that requires nodes."""
+    """Raise ValueError if `argosy up --api-only` was also given a flag that only works for a cluster with nodes."""
     for item in fields(options):
         if item.name not in API_ONLY_FLAGS and getattr(options, item.name) != item.default:
             flag = "--" + item.name.replace("_", "-")

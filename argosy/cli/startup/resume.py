@@ -69,7 +69,10 @@ def has_unfinished_join(layout: Layout, ca_file: str, token: JoinToken) -> bool:
 
 
 def finish_member_changes(layout: Layout, config: ClusterConfig, progress: Progress) -> ClusterConfig:
-    """Finish interrupted node and etcd member changes that would block the start. Return the updated config."""
+    """Finish any `argosy node` or `argosy store` change that was interrupted and would block the cluster's start.
+
+    Return the cluster's configuration, which is reloaded if an etcd member was changed.
+    """
     if unfinished.list_interrupted(layout, (*unfinished.NODE_STATE_COMMANDS, "node remove")):
         control_socket.call(layout, "reload")
     for record in unfinished.list_interrupted(layout, unfinished.ETCD_MEMBER_COMMANDS):

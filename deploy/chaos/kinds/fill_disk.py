@@ -1,8 +1,8 @@
 """The `fill-disk` fault: uses up a disk's free space.
 
 If a node or etcd member has its own file system (`argosy up --node-disk 4Gi --store-disk 1Gi`), a file is allocated
-there, so writers get ENOSPC and statvfs shows it. For an etcd member without one, the Disk seam simulates a full
-disk. A node without one is rejected, because it shares the host's disk.
+there, so writers get ENOSPC and statvfs shows it. An etcd member without its own file system is told to simulate a
+full disk in its disk access layer. A node without one is rejected, because it shares the host's disk.
 """
 
 from __future__ import annotations

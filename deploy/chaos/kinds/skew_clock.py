@@ -1,8 +1,9 @@
 """The `skew-clock` fault: offsets the wall clock of a process, or of a node's processes.
 
-The offset is applied at the Clock seam, takes effect at once and survives restarts. It affects the timestamps that
-the process writes and compares: leases, heartbeats, tokens, certificates it issues or renews, events and schedules.
-Timers and OpenSSL's certificate validity checks are unaffected.
+Each process adds the offset in the `Clock` object through which it reads the time. The offset takes effect at once
+and survives restarts. It affects the timestamps that the process writes and compares: leases, heartbeats, tokens,
+certificates it issues or renews, events and schedules. Timers and OpenSSL's certificate validity checks are
+unaffected.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """The `slow-disk` fault: delays every disk sync of an etcd member.
 
-The syncing thread sleeps in the member's Disk seam. A node's disk cannot be slowed, because most of its writes go
-through the page cache, which cgroup v1 does not throttle.
+The member simulates this itself, by sleeping in its disk access layer at each sync. A node's disk cannot be slowed,
+because most of its writes go through the page cache, which cgroup v1 does not throttle.
 """
 
 from __future__ import annotations

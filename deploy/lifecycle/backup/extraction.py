@@ -46,7 +46,7 @@ class Extractor:
                 _set_attributes(member, path)
 
     def write_content(self, member: tarfile.TarInfo, path: str) -> None:
-        """Create a regular file with the member's content, which only its owner can read."""
+        """Create a new file at `path` with the content of the tar member. Only the file's owner can read it."""
         self._source.seek(member.offset_data)
         with open(os.open(path, os.O_WRONLY | os.O_CREAT | os.O_EXCL | os.O_CLOEXEC, 0o600), "wb") as target:
             for start, end in tar_members.data_ranges(member):

@@ -92,6 +92,9 @@ def encode_sparse_header(member: tarfile.TarInfo, ranges: Sequence[tuple[int, in
 
 
 def data_ranges(member: tarfile.TarInfo) -> list[tuple[int, int]]:
-    """Return the start and end of each part of a regular file that the archive stores."""
+    """Return the (start, end) offsets of the data regions of a file in a tar archive.
+
+    A sparse file may have several, with holes between them. Any other file has a single one.
+    """
     parts: Sequence[tuple[int, int]] = [(0, member.size)] if member.sparse is None else member.sparse  # type: ignore[assignment]  # typeshed says bytes
     return [(start, start + size_bytes) for start, size_bytes in parts]

@@ -75,9 +75,10 @@ async def wait_for_restarted_pods(api: Client, layout: Layout, names: Sequence[s
 
 
 def is_restarting(pod: JsonObject, booted_s: float, running: Collection[str]) -> bool:
-    """Return whether a container of the pod ran before the boot, and the kubelet has yet to run it again.
+    """Return whether the pod has a container that ran before its node rebooted at `booted_s` and has yet to run
+    again.
 
-    `running` has the IDs of the containers that the runtime runs now.
+    `running` holds the IDs of the containers that the node's runtime is running now.
     """
     status = meta.status(pod)
     if status.get("phase") in ("Succeeded", "Failed") or pod["metadata"].get("deletionTimestamp"):

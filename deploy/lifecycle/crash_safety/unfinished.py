@@ -95,7 +95,11 @@ class ChangeTracker:
                     _write(path, replace(record, failed=True))
 
     def begin(self, command: str, subject: str = "", **details: Any) -> None:
-        """Record a change, after its arguments have been validated and before its first step. Raises OSError."""
+        """Record on disk that `command`, such as `node remove`, begins to change `subject`, such as a node's name.
+
+        Call this after validating the arguments and before changing anything. `details` are saved with the record.
+        Raises OSError.
+        """
         record = ChangeRecord(command, subject, details, os.getpid(), children.read_start_ticks(os.getpid()))
         path = _path(self._layout, record)
         os.makedirs(self._layout.state_dir, mode=0o700, exist_ok=True)
@@ -126,7 +130,10 @@ def list_interrupted(layout: Layout, commands: Collection[str] = BLOCKING_COMMAN
 
 
 def discard_records(layout: Layout, commands: Collection[str]) -> None:
-    """Remove the records that these commands have left, once their changes are finished or undone."""
+    """Delete the on-disk records which say that earlier runs of these `argosy` commands left a change unfinished.
+
+    Call this once those changes have been finished or undone.
+    """
     for record in list_unfinished(layout, commands):
         atomic_file.remove(_path(layout, record))
 

@@ -181,7 +181,10 @@ def _replace(file: str, text: str, before: os.stat_result | None) -> None:
 
 @contextlib.contextmanager
 def _lock(file: str) -> Iterator[None]:
-    """Hold the lock file that kubectl also uses."""
+    """Hold the lock `FILE.lock` of a kubeconfig during the block, as kubectl does when it writes one.
+
+    Raises KubeconfigError if another program holds it for too long.
+    """
     os.makedirs(os.path.dirname(file), mode=0o700, exist_ok=True)
     with contextlib.ExitStack() as stack:
         try:

@@ -28,7 +28,10 @@ def check(plan: CheckScope) -> Iterator[CheckResult]:
 
 
 def check_free_space(folder: str) -> CheckResult:
-    """Report whether a cluster fits into the file system that `folder` is on, or would be."""
+    """Check that the file system of the directory `folder` has enough free space for a cluster.
+
+    If `folder` does not exist yet, its nearest existing parent is checked.
+    """
     while not os.path.isdir(folder):
         folder = os.path.dirname(folder)
     found = os.statvfs(folder)
@@ -42,7 +45,7 @@ def check_free_space(folder: str) -> CheckResult:
 
 
 def file_system_type(folder: str, mounts: str = "/proc/self/mountinfo") -> str:
-    """Return the type of the file system that `folder` is on, or would be."""
+    """Return the type, such as `ext4`, of the file system that holds the path `folder`, which need not exist yet."""
     kind, deepest = "", 0
     with open(mounts, encoding="utf-8") as file:
         for line in file:

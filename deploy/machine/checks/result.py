@@ -49,7 +49,11 @@ class CheckResult:
 
 
 def install_hint(*missing: str) -> str:
-    """Return the fix that installs these keys of `packages.PACKAGES_BY_REQUIREMENT` on this distribution."""
+    """Return advice on how to install the `missing` requirements, such as "the CNI plugins", on this Linux
+    distribution.
+
+    Each requirement must be a key of `packages.PACKAGES_BY_REQUIREMENT`.
+    """
     family = packages.detect_distribution().family
     names = packages.package_names(missing, family)
     return f"run `sudo {packages.install_command(names, family)}`" if family else f"install {' '.join(names)}"
