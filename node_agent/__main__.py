@@ -132,7 +132,11 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
 def _managers(
     config: Config, host: Host, network: Http2Network, machine: Machine, cgroups: NodeCgroups
 ) -> ResourceManagers:
-    """Build the resource managers. Raises ValueError for settings that the machine cannot meet, or OSError."""
+    """Build the kubelet's device, CPU and memory managers, and connect them to the registration of device plugins.
+
+    If memory is reserved for the system, this also limits the pods' cgroup to the rest. Raises ValueError for
+    settings that the machine cannot meet, or OSError.
+    """
     managers = ResourceManagers(
         config.root_dir, policies.build_machine_policies(config), machine.runtime, network, host.clock
     )

@@ -63,7 +63,10 @@ class Service:
 
 
 class RunInForkedChild(BaseException):
-    """Raised in a forked child to unwind the stack. It carries the command line of the service to run."""
+    """Raised in a child that the node's supervisor has forked, so that the child leaves the supervisor's loop.
+
+    `arguments` is the command line of the Python service that the child must run instead.
+    """
 
     def __init__(self, arguments: list[str]) -> None:
         self.arguments = arguments
@@ -214,7 +217,11 @@ class Init:
             os.rename(temporary, self.status_file)
 
     def _end_pods(self) -> None:
-        """Signal the kubelet to terminate the pods, and wait for it to exit."""
+        """Send SIGPWR to the kubelet so that it terminates the pods for a node shutdown, and wait for the kubelet to
+        exit.
+
+        The wait ends early if the kubelet's time limit passes or this process receives SIGINT.
+        """
         now = self.clock.monotonic()
         deadlines_s = {item.name: now + item.node_stop_s for item in self.services if item.pid and item.node_stop_s}
         signalled = [item for item in self.services if item.name in deadlines_s and not self.skip_pod_shutdown]

@@ -37,7 +37,11 @@ class DeviceSelection:
         return len(self.required) < self.count
 
     def finalize(self, preferred: Iterable[str] = ()) -> list[str]:
-        """Return the final selection, honouring the plugin's preferred devices where they are candidates."""
+        """Return the IDs of the `count` devices to allocate.
+
+        The required devices come first. Next come the candidates that the device plugin lists in `preferred`, and
+        then the other candidates.
+        """
         allowed = set(self.candidates)
         liked = [name for name in preferred if name in allowed]
         return list(dict.fromkeys((*self.required, *liked, *self.candidates)))[: self.count]

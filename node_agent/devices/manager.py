@@ -118,9 +118,10 @@ class DeviceManager:
         }
 
     async def assign(self, pod: JsonObject, container: JsonObject, hint: TopologyHint) -> None:
-        """Allocate the devices that the container still lacks.
+        """Allocate the plugin devices that the container requests and does not have yet, preferring the NUMA nodes in
+        `hint`.
 
-        Calls must not overlap. Raises UnexpectedAdmissionError on failure.
+        This method must not be called concurrently. Raises UnexpectedAdmissionError on failure.
         """
         for resource, count in self.unallocated_counts(pod, container).items():
             client, devices = self._client(resource), self.plugins.resources[resource].usable_devices
@@ -133,7 +134,10 @@ class DeviceManager:
             self.pod_devices.setdefault(meta.uid(pod), {}).setdefault(container["name"], {})[resource] = given
 
     def _client(self, resource: str) -> PluginClient:
-        """Return the client of the resource's plugin. Raises UnexpectedAdmissionError if it has no usable devices."""
+        """Return the gRPC client for the device plugin that provides `resource`.
+
+        Raises UnexpectedAdmissionError if that plugin is not connected or has no healthy devices.
+        """
         source = self.plugins.resources.get(resource)
         if source is None or source.client is None or not source.usable_devices:
             raise UnexpectedAdmissionError(
@@ -229,7 +233,10 @@ class DeviceManager:
         )
 
     def restore(self, state: JsonObject) -> None:
-        """Restore allocations from a checkpoint. Lookup and parse errors propagate if it is corrupt."""
+        """Load the containers' device allocations and the known device resources from the checkpoint `state`.
+
+        A corrupt checkpoint raises an error such as KeyError or ValueError.
+        """
         self.pod_devices, resources = allocation.decode_checkpoint(state)
         for resource in resources:
             self.plugins.add_expected_resource(resource)

@@ -151,8 +151,10 @@ class DevicePlugins:
             self._mark_disconnected(plugin.name, source, "its socket was removed")
 
     async def _follow(self, resource: str, source: PluginResource, client: PluginClient) -> None:
-        """Track the plugin's device list. As upstream, an ended stream is not reopened: the plugin must register
-        again.
+        """Keep the devices of `resource` up to date in `source`, from the device plugin's ListAndWatch stream.
+
+        When the stream ends, the resource is marked as disconnected. As in upstream Kubernetes, the stream is not
+        reopened until the plugin registers again.
         """
         try:
             async for source.devices in client.list_and_watch():

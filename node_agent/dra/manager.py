@@ -78,7 +78,11 @@ class DraManager(ClaimPreparer):
                 await self._prepare([record for record in records if record.key not in self._prepared])
 
     async def _fetch(self, pod: JsonObject) -> list[ClaimRecord]:
-        """Fetch the pod's claims. Raises ClaimError if one is missing or the pod may not use it."""
+        """Fetch the pod's ResourceClaims from the API server, and return a record with the name, UID and DRA drivers
+        of each.
+
+        Raises ClaimError if a claim cannot be fetched or the pod may not use it.
+        """
         wanted = list(claims.pod_resource_claims(pod))
         if name := claims.extended_resource_claim_name(pod):
             wanted.append(claims.PodResourceClaim("", name))
@@ -145,7 +149,10 @@ class DraManager(ClaimPreparer):
 
     @contextlib.asynccontextmanager
     async def _lock_claims(self, records: Iterable[ClaimRecord]) -> AsyncIterator[None]:
-        """Lock the claims, so that no pod joins one that is being unprepared."""
+        """Hold a lock on each of these ResourceClaims for the duration of the `async with` block.
+
+        This keeps a new pod from starting to use a claim while its devices are being unprepared.
+        """
         async with contextlib.AsyncExitStack() as stack:
             for key in sorted(record.key for record in records):
                 await stack.enter_async_context(self._locks.setdefault(key, asyncio.Lock()))

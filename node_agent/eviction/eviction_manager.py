@@ -183,7 +183,11 @@ class EvictionManager:
             )
 
     async def _delete_images(self, workers: Collection[PodWorker], wanted: int | None) -> int:
-        """Record image use, delete unused images to free `wanted` bytes (all if None), and return the bytes freed."""
+        """Delete unused container images until `wanted` bytes are freed, and return the bytes freed.
+
+        If `wanted` is None, every deletable image is deleted. The call first records which images the pods of
+        `workers` use. Those are kept, as are pinned and very new images.
+        """
         now_s = self._context.host.clock.monotonic()
         records = self._context.images.records
         pulled = records.image_ids()

@@ -57,7 +57,11 @@ def rank_pods_for_eviction(
 def eviction_message(
     pod: JsonObject, used: PodConsumption | None, met_threshold: Threshold, level: SignalLevel
 ) -> str:
-    """Return the eviction message for the pod's status and event."""
+    """Return the message that explains a pod's eviction in its status and event.
+
+    The message names the scarce resource, its threshold and the amount available. It also lists the containers that
+    use more than they request.
+    """
     resource = RESOURCE_BY_SIGNAL[met_threshold.signal]
     binary = resource in ("memory", "ephemeral-storage")
     threshold, available = met_threshold.value(level), level.available
@@ -114,7 +118,9 @@ def _request(pod: JsonObject, resource: str) -> int:
 
 
 class ThresholdTracker:
-    """Tracks how long each threshold has been met, to apply grace periods."""
+    """Tracks how long each eviction threshold has been met, so that a soft threshold takes effect only after its
+    grace period.
+    """
 
     def __init__(self) -> None:
         self._since_s: dict[Threshold, float] = {}

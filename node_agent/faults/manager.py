@@ -39,8 +39,8 @@ Key = tuple[str, str]
 
 @dataclass
 class _Plan:
-    """The fault effects that one sync of the PodFaults decides to apply on this node, and the resulting state of each
-    pod.
+    """The PodFault effects that the kubelet has decided to apply on this node, with the state to report for each
+    affected pod.
     """
 
     injections: dict[Key, list[Injection]] = field(default_factory=dict)

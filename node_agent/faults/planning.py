@@ -49,7 +49,12 @@ class Planner:
     has_other_cni: bool
 
     def plan(self, fault: JsonObject, worker: PodWorker, deadline_s: float | None) -> list[Injection]:
-        """Return a pod's injections, or none while it is not running. Raises NotApplicable."""
+        """Return the injections that apply the PodFault `fault` to the pod of `worker`, or an empty list if the pod
+        is not running.
+
+        An injection describes the effect on one container or on the pod's network. `deadline_s` is the monotonic time
+        at which the effect ends. Raises NotApplicable if the fault cannot be applied to this pod.
+        """
         effects, key = pod_faults.effects(fault), f"{meta.uid(fault)}/{worker.uid}"
         if pod_faults.effect_name(fault) not in pod_faults.ON_CONTAINERS:
             return self._plan_network(fault, worker, key, deadline_s)

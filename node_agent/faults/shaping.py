@@ -50,9 +50,10 @@ class Packet:
 
 
 class _Draws:
-    """Uniform random numbers, each of which repeats the last with the probability `correlation`.
+    """A source of uniform random numbers for a network fault, such as for deciding which packets to drop.
 
-    This causes bursts while keeping the configured average.
+    Each number repeats the previous one with the probability in the fault's `correlation` option. That causes bursts
+    without changing the average rate.
     """
 
     def __init__(self, options: JsonObject, rng: Rng) -> None:
@@ -109,7 +110,10 @@ class Shaper:
         return True
 
     def _transmit(self, packet: Packet) -> bool:
-        """Delay a packet until the bandwidth limit lets it pass. Return False if too much is already waiting."""
+        """Postpone the packet's release time as far as the fault's bandwidth limit requires, and return True.
+
+        Return False instead if too much traffic is already waiting, in which case the packet must be dropped.
+        """
         if not self._bytes_per_s:
             return True
         if self._link_free_s - packet.due_s > max(MAX_BACKLOG_S, MIN_BACKLOG_BYTES / self._bytes_per_s):

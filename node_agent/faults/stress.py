@@ -149,7 +149,10 @@ def _main_process(injection: Injection) -> int:
 
 
 def _check_memory(injection: Injection) -> None:
-    """Raise OSError if the stress would exhaust the machine's memory instead of only the container's."""
+    """Raise OSError if a memory stress fault needs more memory than the machine has available.
+
+    The amount needed is capped at the container's memory limit, if it has one.
+    """
     needed = min(injection.memory_bytes, injection.memory_limit_bytes or injection.memory_bytes)
     available = int(Path("/proc/meminfo").read_text(encoding="ascii").partition("MemAvailable:")[2].split()[0]) << 10
     if needed > available:

@@ -46,7 +46,9 @@ async def route_addresses_locally(first: str, count: int) -> None:
 
 @dataclass(frozen=True)
 class AddressBlock:
-    """A range of consecutive addresses, one per node."""
+    """A range of `count` consecutive IP addresses that starts at `first`, with one address for each simulated
+    node.
+    """
 
     first: str
     count: int

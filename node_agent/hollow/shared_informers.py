@@ -169,7 +169,11 @@ class SharedInformers:
     """The informers of hollow nodes. Each node sees its own pods and Node, and all Services."""
 
     def __init__(self, client: Client, host: Host) -> None:
-        """Create the informers. Nodes see nothing until `run` is running."""
+        """Create the informers for pods, Nodes, Services and PodFaults that all simulated nodes of this process
+        share.
+
+        They stay empty until `run` is started.
+        """
         bound = Informer(client.pods.lean(), host, fields="spec.nodeName!=")
         self._pods = SharedInformer(bound, lambda pod: str(meta.spec(pod).get("nodeName") or ""))
         self._nodes = SharedInformer(Informer(client.nodes.lean(), host), meta.name)

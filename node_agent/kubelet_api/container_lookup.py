@@ -43,7 +43,7 @@ class KnownPods(Protocol):
 
 
 class ContainerLister(Protocol):
-    """The part of the runtime that finds containers."""
+    """The container runtime's methods for listing containers and sandboxes and for reading a container's status."""
 
     async def list_containers(self, pod_uid: str = "") -> list[Container]: ...
 
@@ -166,7 +166,9 @@ class ContainerLookup:
             raise LookupFailure(503, "the kubelet has not yet received its pods from the API server") from None
 
     async def _attempts(self, pod: JsonObject, container: str) -> list[Container]:
-        """Return all instances of the named container, newest first."""
+        """Return every run of the pod's named container that the runtime still has, newest first. Each restart adds a
+        run.
+        """
         found = [item for item in await self._runtime.list_containers(_uid(pod)) if item.name == container]
         return sorted(found, key=lambda item: (item.attempt, item.created_at), reverse=True)
 

@@ -67,7 +67,11 @@ def open_host_log(path: str, root: str = HOST_LOG_DIR) -> LogFile | str:
 
 
 def _render_listing(fd: int) -> str:
-    """Render a directory listing as Go's file server does, because clients parse its links."""
+    """Return an HTML page with a link to each entry of the open directory `fd`.
+
+    The format is that of Go's HTTP file server, which upstream's kubelet uses for `/logs/`, because clients parse its
+    links.
+    """
     with os.scandir(fd) as entries:
         names = sorted(item.name + ("/" if item.is_dir() else "") for item in entries)
     links = [f'<a href="{quote(name)}">{escape(name)}</a>\n' for name in names]

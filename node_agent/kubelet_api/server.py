@@ -90,7 +90,11 @@ class KubeletServer:
         client: Client | None = None,
         health: Healthz | None = None,
     ) -> None:
-        """Create the server. `client` is used for token and access reviews."""
+        """Create the kubelet's HTTPS API server.
+
+        `streams` supplies the runtime's URLs for exec, attach and port-forward. `client` sends the TokenReviews and
+        SubjectAccessReviews that check callers.
+        """
         self._config = config
         self._host = host
         self._lookup = ContainerLookup(pods, runtime)
@@ -270,7 +274,11 @@ class KubeletServer:
         return await self._proxy_stream(request, await self._streams.port_forward(sandbox, ports))
 
     async def _proxy_stream(self, request: web.BaseRequest, url: str) -> web.StreamResponse:
-        """Send the same upgrade request to the runtime, and relay between the two connections."""
+        """Forward an exec, attach or port-forward request to the container runtime's streaming server at `url`.
+
+        If that server upgrades the connection, relay bytes between it and the client until the stream ends. Otherwise
+        return an error response.
+        """
         if "upgrade" not in request.headers.get("Connection", "").lower():
             return _text(400, "Upgrade request required")
         where, path = parse_streaming_url(url)
@@ -326,7 +334,10 @@ def _json(body: JsonObject) -> web.Response:
 
 
 def _connection_taken() -> web.StreamResponse:
-    """Return a response that writes nothing, for a handler whose connection was taken over."""
+    """Return an aiohttp response that writes nothing and closes the connection.
+
+    A handler returns this after it has used the raw connection itself, as for an exec stream.
+    """
     from aiohttp import web
 
     class Handover(web.StreamResponse):

@@ -45,7 +45,9 @@ DISK_USAGE_CACHE_TTL_S: Final = 60.0
 
 @dataclass(frozen=True)
 class MachineStats:
-    """The sources of statistics about the machine."""
+    """The machine's capacity, system information, boot time, cgroups and image disk usage, for the kubelet's
+    statistics endpoints.
+    """
 
     cgroups: NodeCgroups
     capacity: Capacity
@@ -57,7 +59,9 @@ class MachineStats:
 
 @dataclass(frozen=True)
 class KubeletStats:
-    """The sources of metrics about the kubelet itself."""
+    """The components from which `/metrics` reads the kubelet's own figures, such as its API calls and failed
+    certificate renewals.
+    """
 
     relister: Relister
     api_calls: ApiCallMetrics

@@ -117,7 +117,10 @@ def _group(usage: CgroupUsage, time: str, nano_cores: int | None) -> JsonObject:
 
 
 def _network(interfaces: Mapping[str, InterfaceStats], time: str) -> JsonObject:
-    """Return the network stats. The first interface is the default one, like upstream's `eth0`."""
+    """Return the `network` field of a `/stats/summary` entry, or an empty dict if there are no interfaces.
+
+    The first interface counts as the default one, so its counters also appear at the top level of the field.
+    """
     rows = [
         {
             "name": name,

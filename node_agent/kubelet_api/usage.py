@@ -79,7 +79,9 @@ class UsageSnapshot:
 
 @dataclass(frozen=True)
 class _PodSnapshot:
-    """A snapshot, taken from its worker, of a pod whose usage is to be read."""
+    """A pod with its cgroup path, sandbox ID and containers, captured so that another thread can measure the pod's
+    resource usage.
+    """
 
     pod: JsonObject
     group: str
@@ -105,7 +107,11 @@ class UsageReader:
         self._node_group = node_group
 
     async def read(self, *, brief: bool = False) -> UsageSnapshot:
-        """Read the current usage, skipping pods that are vanishing. `brief` omits pod networks and limits."""
+        """Measure and return the current resource usage of the node and of each pod that has a ready sandbox.
+
+        A pod that disappears during the measurement is skipped. If `brief` is set, pods' network traffic and cgroup
+        limits are not read.
+        """
         wanted = [
             self._wanted(worker) for worker in self._workers() if worker.observer.last_state.ready_sandbox is not None
         ]

@@ -276,7 +276,11 @@ class NodeCgroups:
                 log.warning("cannot limit huge pages: the hugetlb cgroup controller is not mounted", group=path)
 
     def _enable(self, mount: str, path: str) -> None:
-        """Enable the controllers in every cgroup from the root down to `path`."""
+        """Enable the cgroup v2 controllers that pods need in each cgroup from the hierarchy's root `mount` down to
+        `path`.
+
+        A controller that cannot be enabled is only logged.
+        """
         steps = [part for part in path.split("/") if part]
         for depth in range(len(steps) + 1):
             directory = "/".join((mount, *steps[:depth]))

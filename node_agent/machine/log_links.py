@@ -19,7 +19,10 @@ log = logs.get("node_agent.machine.log_links")
 
 
 def link_name(pod: str, namespace: str, container: str, container_id: str) -> str:
-    """Return the link's file name, truncated before the suffix if it is too long."""
+    """Return the file name of a container's symlink in /var/log/containers: `POD_NAMESPACE_CONTAINER-ID.log`.
+
+    A name that is too long is shortened, but still ends in `.log`.
+    """
     return f"{pod}_{namespace}_{container}-{container_id}"[: MAX_NAME_BYTES - len(LOG_SUFFIX)] + LOG_SUFFIX
 
 

@@ -47,7 +47,11 @@ class LogRotator:
             log.warning("cannot rotate container log, will retry", container=container.name, error=error)
 
     async def _rotate(self, container: ContainerStatus, reopen: Callable[[str], Awaitable[None]]) -> None:
-        """Rename the log and have the runtime reopen it. Raises RuntimeFailure or OSError on failure."""
+        """Rename the container's log to the next rotation number, and call `reopen` to make the runtime start a new
+        file.
+
+        If reopening fails, the log is renamed back. Raises RuntimeFailure or OSError on failure.
+        """
         path = container.log_path
         moved = f"{path}.{max(rotated_logs.list_rotated_logs(path), default=0) + 1}"
         os.rename(path, moved)

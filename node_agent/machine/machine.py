@@ -33,7 +33,11 @@ class NodeNetwork(AddressLeases, Protocol):
         """Configure the runtime's network with the node's pod CIDRs. Idempotent. Raises OSError on failure."""
 
     def sync_tunnel_mtu(self) -> None:
-        """Update new pods' MTU if the tunnel to other subnets has appeared or gone. Raises OSError on failure."""
+        """Adjust the MTU that new pods get, if the tunnel that carries pod traffic to nodes in other subnets has
+        appeared or disappeared.
+
+        Raises OSError on failure.
+        """
 
 
 class ContainerLogManager(Protocol):

@@ -97,7 +97,11 @@ class HostPortRestorer:
         return found
 
     def _repairs(self, present: RulesByChain) -> list[str]:
-        """Return the `iptables-restore` lines that bring back the mappings of running pods."""
+        """Return the `iptables-restore` lines that restore the missing hostPort rules of running pods.
+
+        `present` holds the rules that are in the kernel now, by chain. They are compared with the rules that were
+        remembered earlier.
+        """
         mappings = _mappings(self._known)
         running = self._sandboxes() if mappings else ()
         # The plugin deletes the chain of a pod that stops, but never the shared chains.

@@ -29,7 +29,10 @@ NO_ELEMENTS: Final[frozenset[tuple[str, int]]] = frozenset()
 
 @dataclass(frozen=True)
 class AllowRule:
-    """A rule that allows the packets that match all of its set fields."""
+    """A packet filter rule, compiled from a NetworkPolicy, that allows traffic by peer, protocol and port.
+
+    A packet must match every field that is set. A field that is empty matches all packets.
+    """
 
     peer: PodPeer | IpBlock | None = None
     protocol: str = ""

@@ -77,7 +77,11 @@ class CertificateRotator:
             await asyncio.sleep(min(MAX_CHECK_INTERVAL_S, *pauses_s))
 
     async def _renew_if_due(self, item: CertificateFile) -> float:
-        """Renew the certificate if it is due, and return the seconds until the next attempt."""
+        """Renew one of the kubelet's certificates if its renewal time has come, and return the seconds until it must
+        be checked again.
+
+        If renewal fails and there is no usable certificate, this keeps retrying instead of returning.
+        """
         while (left_s := await self._left_s(item)) <= 0:
             try:
                 await self._renew(item)

@@ -48,7 +48,11 @@ class PressureDebouncer:
         self._seen_at: dict[str, float] = {}
 
     def __call__(self, pressure: NodePressure, now: float) -> NodePressure:
-        """Return the conditions to report, given the measured `pressure` at the monotonic time `now`."""
+        """Return the node's memory, disk and PID pressure conditions, given the `pressure` measured at the monotonic
+        time `now`.
+
+        A condition stays true for the transition period after it was last measured, so that it does not flap.
+        """
         for name in ("memory", "disk", "pids"):
             if getattr(pressure, name):
                 self._seen_at[name] = now

@@ -114,7 +114,11 @@ def is_critical(pod: JsonObject) -> bool:
 
 
 def rejection_message(pod: JsonObject, pressure: NodePressure) -> str:
-    """Return why a node under pressure rejects the pod, or "" if it is admitted."""
+    """Return the message with which the node rejects a new pod because of memory, disk or PID pressure, or "" to
+    admit the pod.
+
+    Critical pods are always admitted. Memory pressure alone rejects only BestEffort pods that do not tolerate it.
+    """
     if is_critical(pod) or not (pressure.memory or pressure.disk or pressure.pids):
         return ""
     if pressure.memory and not pressure.disk and not pressure.pids:

@@ -70,7 +70,10 @@ class StatusSources:
 
 
 class NodeStatusManager:
-    """Maintains the Node. `run()` updates the status and `run_lease()` renews the lease, both until cancelled."""
+    """Registers this kubelet's Node object and keeps it up to date.
+
+    `run()` writes the Node's status, and `run_lease()` renews its heartbeat Lease. Both continue until cancelled.
+    """
 
     def __init__(
         self,
@@ -163,10 +166,11 @@ class NodeStatusManager:
         return self.ready and found is not None and found["status"] == "Unknown"
 
     async def register(self) -> JsonObject:
-        """Update the Node's labels or create it, retrying until that succeeds.
+        """Create this node's Node object, or update its labels if it exists, and return it. Failures are retried
+        until it succeeds.
 
-        It is fetched first, so a kubelet that a policy or webhook forbids to create Nodes can still use its existing
-        one.
+        The Node is fetched first, so an existing Node still works if a policy or webhook forbids the kubelet to
+        create one. If the Node's boot ID is outdated, a Rebooted event is recorded.
         """
         node = self._last_write_result = await self._register()
         boot_id = self._facts.system_info().boot_id

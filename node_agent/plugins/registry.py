@@ -50,8 +50,10 @@ class PluginRegistry:
         self._sockets: dict[str, _Socket] = {}
 
     def add_handler(self, type_: str, handler: Callable[[], PluginHandler]) -> None:
-        """Set the handler factory for a plugin type. It is called only when such a plugin appears, to allow lazy
-        imports.
+        """Set the function that creates the handler for kubelet plugins of the type `type_`, such as `CSIPlugin`.
+
+        The function is called only when such a plugin appears, so the handler's code need not be imported before
+        then.
         """
         self._handlers[type_] = handler
 

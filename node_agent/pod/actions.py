@@ -53,7 +53,9 @@ class PodActions:
 
 @dataclass(frozen=True)
 class ContainerHealth:
-    """Probe results and pending resize restarts, by container ID."""
+    """Says which of a pod's containers have started, have failed a probe, or must restart for an in-place resize, by
+    container ID.
+    """
 
     failed_probes: Mapping[str, str] = field(default_factory=dict)
     """The containers to kill, each with the probe that failed: `liveness` or `startup`."""

@@ -20,8 +20,9 @@ OS_LABEL = "kubernetes.io/os"
 
 
 def add_extended_resources(allocatable: Mapping[str, str], node: JsonObject | None) -> dict[str, str]:
-    """Return `allocatable` plus the extended resources that others, such as administrators, wrote to the Node's
-    status.
+    """Return a copy of `allocatable` that also has the extended resources in the Node's `status.allocatable`.
+
+    This covers resources that the kubelet does not manage, such as those that an administrator added to the Node.
     """
     amounts = (meta.status(node).get("allocatable") or {}) if node is not None else {}
     return {**{name: str(value) for name, value in amounts.items() if name not in BUILT_IN_RESOURCES}, **allocatable}

@@ -48,8 +48,9 @@ class ResourceAssigner:
         """Handle a node reboot, after which no earlier container runs. Raises OSError if saving the state fails."""
 
     def device_capacity(self, node_capacity: Mapping[str, str]) -> dict[str, tuple[int, int]]:
-        """Return device capacity and allocatable by resource. `node_capacity` is the capacity in the Node's current
-        status.
+        """Return (capacity, allocatable count) for each device plugin resource, by resource name.
+
+        `node_capacity` is the capacity in the Node's current status.
         """
         return {}
 
@@ -61,9 +62,10 @@ class ResourceAssigner:
         return {}
 
     async def assign(self, pod: JsonObject) -> tuple[str, str] | None:
-        """Assign all of a new pod's resources, or none and return (reason, message).
+        """Assign a new pod the devices, exclusive CPUs and pinned memory that it needs, and return None.
 
-        Raises OSError if saving fails.
+        If that is impossible, assign nothing and return the (reason, message) for rejecting the pod. Raises OSError
+        if the assignment cannot be saved to disk.
         """
         return None
 
@@ -104,7 +106,11 @@ class ResourceAssigner:
         return config
 
     def on_container_started(self, container_id: str, config: ContainerConfig) -> None:
-        """Record a started container. The shared CPU pool may have changed while it was being created."""
+        """Tell the resource managers that a container has started with `config`, so that they can keep its cpuset up
+        to date.
+
+        The set of shared CPUs may already have changed while the container was being created.
+        """
 
     def device_health(self, pod_uid: str) -> dict[str, list[JsonObject]]:
         """Return the pod's `allocatedResourcesStatus` entries by container name."""

@@ -135,7 +135,11 @@ class ContainerStopper:
         message: str = "",
         after: Sequence[asyncio.Event] = (),
     ) -> None:
-        """Run the preStop hook, wait for the `after` events, then stop the container, within the grace period."""
+        """Run a container's preStop hook and then stop the container, sharing `grace_s` seconds between these steps.
+
+        In between, it waits until the asyncio events in `after` are set, which lets a sidecar outlast other
+        containers. `message` is the text of the pod's Killing event.
+        """
         container = find_container(pod, status.name)
         path = container_field_path(pod, container) if container else ""
         text = message or f"Stopping container {status.name}"

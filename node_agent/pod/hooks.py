@@ -35,7 +35,11 @@ async def _send(context: PodContext, request: Request) -> None:
 
 
 async def _send_with_fallback(context: PodContext, pod: JsonObject, request: Request) -> None:
-    """Send the request, and again without TLS and credentials if the server has no TLS. Raises HttpError."""
+    """Send the HTTP request of a pod's lifecycle hook. Raises HttpError on failure.
+
+    If an HTTPS request reaches a server that speaks plain HTTP, it is repeated over HTTP without its Authorization
+    header. If that succeeds, a warning event is recorded on the pod.
+    """
     try:
         await _send(context, request)
     except HttpError as error:

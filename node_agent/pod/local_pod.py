@@ -77,7 +77,10 @@ class LocalPod:
 
     @property
     def pod(self) -> JsonObject:
-        """The pod with its allocated resources, which may differ from those it currently requests."""
+        """The Pod object with the container resources that the kubelet has allocated to it.
+
+        These differ from the requested resources while an in-place resize is pending.
+        """
         return self.resizer.allocated_pod(self.reporter.pod)
 
     @property

@@ -107,9 +107,10 @@ class PodVolumeManager(Protocol):
         """Mount an image's files as an `image` volume. Raises OSError on failure."""
 
     async def wait_responsive(self, pod: JsonObject, container: JsonObject) -> None:
-        """Wait for the volumes that `mounts` inspects to respond, as a file server may be down.
+        """Wait until the filesystems behind the container's subPath mounts respond, since a file server may be down.
 
-        Raises VolumeError.
+        Call this before the `mounts` method, which accesses those filesystems. Raises VolumeError if one fails or
+        times out.
         """
 
     def mounts(self, pod: JsonObject, container: JsonObject, env: Mapping[str, str]) -> list[Mount]:

@@ -51,8 +51,9 @@ class PodManager:
         registration: NodeStatusManager,
         can_reschedule: bool = False,
     ) -> None:
-        """Manage the pods from `informer`. `can_reschedule` says that other nodes can run them when this one
-        stops.
+        """Create the manager for the pods that `informer` reports as bound to this node.
+
+        Set `can_reschedule` if other nodes can take over those pods when this node shuts down.
         """
         self._context = context
         self._informer = informer
@@ -71,8 +72,9 @@ class PodManager:
         self._static_changed: Callable[[], None] | None = None
 
     def delegate_static_pods(self, on_worker_done: Callable[[], None]) -> None:
-        """Leave static pods and their mirrors to the caller. `on_worker_done` is called whenever a worker
-        finishes.
+        """Make this manager leave static pods and their mirror pods to the caller, which runs them itself.
+
+        `on_worker_done` is called whenever the task that manages a pod has finished.
         """
         self._static_changed = on_worker_done
 

@@ -128,7 +128,11 @@ class PodRunner:
         return 0.0
 
     async def _unprepare_claims(self, pod_state: PodState) -> None:
-        """Unprepare a finished pod's claims before its terminal status frees the devices. May raise ClaimError."""
+        """Have the DRA drivers unprepare the pod's ResourceClaims if its containers have exited and will not restart.
+
+        This must precede reporting the pod as Succeeded or Failed, which frees its devices for other pods. Raises
+        ClaimError on failure.
+        """
         local = self._local
         if self._context.claims.has_prepared_claims(local.uid):
             todo = compute_actions(local.pod, pod_state, self._health(pod_state))

@@ -216,7 +216,11 @@ class ContainerStarter:
         self._context.recorder.event(pod, "Warning", reason, message, field_path=path)
 
     def _attempt(self, pod: JsonObject, container: JsonObject, pod_state: PodState) -> int:
-        """Return the next attempt number, based on the runtime, or else on the pod's status or the log files."""
+        """Return the restart count for the container's next run, which is 0 for its first run.
+
+        The previous count comes from the container runtime. If the runtime no longer has the container, it comes from
+        the pod's status, or else from the container's log files.
+        """
         latest = pod_state.latest_container(container["name"])
         if latest is not None:
             return restart_count(latest) + 1

@@ -102,7 +102,11 @@ class PodTerminator:
             await self._context.volumes.release_csi_volumes(local.uid, local.warn)
 
     async def clean_up_finished(self, pod_state: PodState) -> None:
-        """Remove everything but the dead containers and logs of a finished pod whose object still exists."""
+        """Free the node resources of a Succeeded or Failed pod that still exists in the API server.
+
+        This stops its sandbox, tears down its volumes, removes its cgroup and unprepares its ResourceClaims. Its
+        exited containers and their logs are kept.
+        """
         local = self._local
         if self._cleared:
             if self._context.assignments.device_health(local.uid):

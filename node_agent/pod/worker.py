@@ -239,9 +239,11 @@ class PodWorker:
         self._wake.set()
 
     def _termination(self) -> Termination | None:
-        """Return how to terminate the pod, or None if it should run.
+        """Return the grace period for stopping the pod if it is being deleted or is gone from the API server, and
+        otherwise None.
 
-        A deleted pod keeps its last known grace period.
+        The grace period comes from the last known Pod object. An eviction or node shutdown in progress may shorten
+        it.
         """
         if self.has_object and not meta.is_deleting(self.pod):
             return None
@@ -366,7 +368,10 @@ class PodWorker:
         return delay_s if overdue_s is None else min(delay_s, overdue_s)
 
     def _overdue_s(self) -> float | None:
-        """Return the seconds left until activeDeadlineSeconds, or None if no deadline applies."""
+        """Return the seconds until the pod exceeds its `activeDeadlineSeconds`, which is negative if it already has.
+
+        Return None if the pod has no such deadline or has not started.
+        """
         deadline_s = meta.spec(self.pod).get("activeDeadlineSeconds")
         started = meta.status(self.reporter.pod_with_status).get("startTime")
         if deadline_s is None or not started:

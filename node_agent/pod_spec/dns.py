@@ -95,7 +95,11 @@ def _option(text: str) -> tuple[str, str]:
 
 
 def hostname(pod: JsonObject) -> str:
-    """Return the pod's hostname. `hostnameOverride` also replaces the domain, but changes no DNS record."""
+    """Return the pod's hostname: `spec.hostnameOverride`, or else `spec.hostname`, or else the pod's name, truncated
+    if too long.
+
+    An override is the complete name, including any domain, and does not change the pod's DNS records.
+    """
     spec = meta.spec(pod)
     return str(spec.get("hostnameOverride") or spec.get("hostname") or meta.name(pod))[:MAX_HOSTNAME_CHARS].rstrip(
         "-."

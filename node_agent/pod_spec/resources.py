@@ -168,7 +168,10 @@ def pod_limits(pod: JsonObject) -> PodCgroupLimits:
 
 
 def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:
-    """Return whether this is an extended resource that the node lacks, and so is tracked by a scheduler extender."""
+    """Return whether `resource` is an extended resource that is missing from the node's `allocatable` resources.
+
+    Such a resource is assumed to be cluster-wide and tracked by a scheduler extender, not by the node.
+    """
     return resource not in allocatable and "/" in resource
 
 

@@ -68,7 +68,11 @@ def _udp(old: Sequence[ServicePort], new: Sequence[ServicePort]) -> list[DeleteA
 
 
 def _endpoints(port: ServicePort) -> set[tuple[str, int]]:
-    """Return the serving (IP, port) pairs. The port matters because a targetPort change keeps the IP."""
+    """Return the (IP, port) pair of each serving endpoint of a Service port.
+
+    The port is included so that a changed `targetPort` counts as a different endpoint, even though the IP stays the
+    same.
+    """
     return {(endpoint.ip, endpoint.port) for endpoint in port.serving_endpoints}
 
 

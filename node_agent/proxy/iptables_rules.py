@@ -142,7 +142,10 @@ def _to_node_ports(family: IpFamily, node: ProxyNodeInfo) -> RuleLines:
 
 
 def _martians(family: IpFamily) -> RuleLines:
-    """Return the rule that keeps other hosts from reaching localhost, which route_localnet would allow."""
+    """Return the iptables rule that drops connections from other hosts to 127.0.0.0/8, or no rule for IPv6.
+
+    Without it, the `route_localnet` sysctl would expose services that listen only on localhost.
+    """
     if family == "IPv6":
         return ()
     return (

@@ -129,7 +129,10 @@ def _with_node_ports(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
 
 
 def _maps(table: str, address: str) -> list[str]:
-    """Return the statements that create the maps and sets. `address` is the family's nftables address type."""
+    """Return the nft statements that create the Service proxy's lookup maps and sets in `table`.
+
+    `address` is the nftables type of an IP address, `ipv4_addr` or `ipv6_addr`.
+    """
     vip_key, port_key = f"{address} . inet_proto . inet_service", "inet_proto . inet_service"
     lines = []
     for name, kind in (
@@ -156,7 +159,10 @@ def _maps(table: str, address: str) -> list[str]:
 
 
 def _martians(family: IpFamily) -> list[str]:
-    """Return the rule that keeps other hosts from reaching localhost; see iptables_rules.py."""
+    """Return the nftables rule that drops connections from other hosts to 127.0.0.0/8, or no rule for IPv6.
+
+    Without it, the `route_localnet` sysctl would expose services that listen only on localhost.
+    """
     if family == "IPv6":
         return []
     return ["ip saddr != 127.0.0.0/8 ip daddr 127.0.0.0/8 ct state new ct status & dnat == 0 drop"]
@@ -252,7 +258,12 @@ class _Writer:
             self._put(f"{kind}-endpoints", f"{key} . {index}", f"{endpoint.ip} . {endpoint.port}")
 
     def _own_chain(self, port: ServicePort, which: str, endpoints: Sequence[Endpoint]) -> str:
-        """Add a chain that picks among the endpoints, with session affinity if set, and return its name."""
+        """Add an nftables chain that sends one Service port's traffic to a random one of `endpoints`, and return the
+        chain's name.
+
+        With session affinity, a returning client gets its earlier endpoint. `which` is the prefix of the name, such
+        as `local` or `cluster`.
+        """
         name = f"{which}-{service_hash(port)}"
         if name in self.chains:
             return name

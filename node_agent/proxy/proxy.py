@@ -122,9 +122,10 @@ class ServiceProxy:
         addresses: LoadBalancerAddressManager | None = None,
         liberal: bool = False,
     ) -> None:
-        """Create the proxy. Without `addresses`, this node announces no load balancer addresses.
+        """Create the node's Service proxy, which writes its rules to the kernel through `applier`.
 
-        `liberal` says that conntrack accepts out-of-window TCP packets.
+        Without `addresses`, this node announces no load balancer addresses. Set `liberal` if conntrack is configured
+        to accept out-of-window TCP packets.
         """
         self._config = config
         self._host = host
@@ -238,7 +239,11 @@ class ServiceProxy:
         self._wake.set()
 
     async def _verify_rules(self) -> None:
-        """Trigger a full sync when another program removes our rules, and periodically in small clusters."""
+        """Request a rewrite of all Service proxy rules whenever another program has removed some, until cancelled.
+
+        Unless the cluster is large, a rewrite is also requested every `full_sync_period_s`. Each check also retries
+        the health check ports that could not be opened.
+        """
         last = self._host.clock.monotonic()
         while True:
             is_damaged = await self.rule_loss.wait(self._config.sync_period_s, self._is_intact)

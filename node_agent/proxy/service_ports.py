@@ -86,7 +86,7 @@ class Endpoint:
 
 @dataclass(frozen=True)
 class ServicePort:
-    """One port of one service in one family, with the endpoints that this node may use for it."""
+    """One port of a Service in one IP family, with the endpoints to which this node may send its traffic."""
 
     name: str
     """`namespace/service:port`, without the colon when the port has no name."""
@@ -339,7 +339,11 @@ def select_endpoints(candidates: Sequence[EndpointInfo], node: ProxyNodeInfo | N
 
 
 def _by_hints(ready: list[EndpointInfo], node: ProxyNodeInfo) -> list[EndpointInfo]:
-    """Filter by topology hints, but only if every endpoint has one and at least one matches this node."""
+    """Return the `ready` endpoints whose topology hints name this node, or failing that, this node's zone.
+
+    Node or zone hints are used only if every endpoint has them and at least one endpoint matches. If neither kind can
+    be used, all endpoints are returned.
+    """
     if all(item.node_hints for item in ready):
         near = [item for item in ready if node.name in item.node_hints]
         if near:

@@ -69,7 +69,12 @@ def build_policies(config: Config, read_layout: Callable[[], MachineTopology]) -
 
 
 def _check_reserved_memory(config: Config, given: settings.ResourceManagerSettings, layout: MachineTopology) -> None:
-    """Raise ValueError unless reservedMemory adds up to the reservations plus the hard eviction threshold."""
+    """Raise ValueError unless the per-NUMA-node `reservedMemory` setting adds up to the memory that the node
+    withholds from pods.
+
+    That amount is the sum of `kubeReserved`, `systemReserved` and the hard eviction threshold for memory, and it must
+    not be zero.
+    """
     whole = sum(sum(node.memory.values()) for node in layout.numa_nodes.values())
     hard = [item for item in pressure.parse_thresholds(config.eviction_hard) if item.signal == pressure.MEMORY_SIGNAL]
     kept = given.reserved["memory"].value if "memory" in given.reserved else 0

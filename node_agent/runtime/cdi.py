@@ -92,7 +92,11 @@ def _describe(spec_dirs: Sequence[str], names: Sequence[str]) -> tuple[dict[str,
 
 
 def _devices_in(directory: str, remarks: list[str]) -> Iterator[tuple[str, _Described]]:
-    """Yield the devices in a directory's specs. Broken files are noted and skipped, so they block no other driver."""
+    """Yield the full name and the container edits of each device in the CDI spec files in `directory`.
+
+    An invalid file is skipped and a message about it is appended to `remarks`, so that it does not block other
+    drivers' devices.
+    """
     for entry in sorted(os.listdir(directory)) if os.path.isdir(directory) else ():
         if not entry.endswith((".json", ".yaml")):
             continue

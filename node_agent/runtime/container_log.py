@@ -244,9 +244,10 @@ class _Reader:
 
 
 async def _wait(reader: _Reader, path: str, running: Callable[[], Awaitable[bool]]) -> _Reader | None:
-    """Wait for more data.
+    """Wait until a followed container log has more data, and return the reader from which to read it.
 
-    Return this reader, a reader for the next log file, or None if the container has stopped.
+    That is `reader` itself, or a new reader if the log at `path` was rotated. Return None if there is no more data
+    and the container has stopped.
     """
     pause_s, waited_s = POLL_MIN_S, RUNNING_CHECK_INTERVAL_S
     while True:

@@ -517,7 +517,11 @@ class FakeRuntime:
         self._emit_event(sandbox_id)
 
     def _emit_event(self, identifier: str) -> None:
-        """Send an event to all listeners. One that lags loses it, and catches up at its next relist."""
+        """Tell every subscriber to this fake runtime's events that the container or sandbox `identifier` started or
+        exited.
+
+        A subscriber whose queue is full misses the event, and notices the change when it next lists the containers.
+        """
         for queue in self._listeners:
             if not queue.full():
                 queue.put_nowait(identifier)

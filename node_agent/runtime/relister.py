@@ -36,7 +36,9 @@ RuntimeSnapshot = dict[str, dict[str, object]]
 
 @dataclass(frozen=True)
 class _Awaited:
-    """A container or sandbox with events that no relist has reflected yet."""
+    """A container or sandbox for which the runtime has sent a start or exit event that its container lists do not
+    show yet.
+    """
 
     before: object
     """The state when the first event came."""
@@ -109,7 +111,11 @@ class Relister:
             await asyncio.gather(listening, return_exceptions=True)
 
     def pod_states(self, pod_uid: str) -> Mapping[str, object]:
-        """Return a pod's states by ID from the last relist: readiness for a sandbox, State for a container."""
+        """Return the state of each of the pod's sandboxes and containers, by ID, from the latest listing of the
+        runtime.
+
+        The value is a bool (whether it is ready) for a sandbox, and a ContainerState for a container.
+        """
         return self._snapshot.get(pod_uid, {})
 
     async def _settle(self) -> None:

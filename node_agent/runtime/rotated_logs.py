@@ -54,7 +54,11 @@ def compress_rotated_logs(log_path: str) -> None:
 
 
 def rotation_number(fd: int, log_path: str) -> int:
-    """Return an open log's rotation number, even if it was since compressed or deleted, or 0 if not rotated."""
+    """Return the rotation number of the open container log `fd`, such as 2 for `0.log.2`, or 0 if it has not been
+    rotated.
+
+    `log_path` is the path of the current log. This works even if the file has since been compressed or deleted.
+    """
     name = os.readlink(f"/proc/self/fd/{fd}").removesuffix(_GONE)
     return _number(os.path.basename(name), os.path.basename(log_path))
 

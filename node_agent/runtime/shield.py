@@ -55,7 +55,10 @@ def finish_despite_cancel(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
 
 
 def continue_in_background(method: Callable[P, Call[T]]) -> Callable[P, Call[T]]:
-    """Let a cancelled caller leave at once while the call continues. Use it for calls that may take long."""
+    """Decorate an async method so that it keeps running in the background if its caller is cancelled.
+
+    The caller gets its CancelledError at once. Use this for container runtime calls that may take long.
+    """
 
     @functools.wraps(method)
     async def call(*args: P.args, **kwargs: P.kwargs) -> T:

@@ -15,7 +15,11 @@ from argosy.objects.types import JsonObject
 
 
 def exclusive_cpu_count(pod: JsonObject, container: JsonObject | None = None) -> int:
-    """Return the number of exclusive CPUs for a container, or for the pod's peak if `container` is None."""
+    """Return how many exclusive CPUs the container should get, which is 0 unless it requests whole CPUs in an
+    eligible Guaranteed pod.
+
+    If `container` is None, return the most that the pod's containers need at any one time.
+    """
 
     def of(item: JsonObject) -> dict[str, int]:
         request = resource_quantity(item, "requests", "cpu")

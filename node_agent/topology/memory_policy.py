@@ -113,7 +113,8 @@ class StaticMemoryPolicy:
         )
 
     def assign(self, pod: JsonObject, container: JsonObject, hint: TopologyHint) -> None:
-        """Assign memory on the hint's nodes, adding more if they are too small.
+        """Assign the container's memory and huge pages to the NUMA nodes in `hint`, adding further NUMA nodes if
+        those have too little free.
 
         Raises AdmissionError if that is impossible.
         """

@@ -261,7 +261,11 @@ class LocalPathProvisioner:
         informer.add_handler(added=enqueue, updated=lambda _old, new: enqueue(new))
 
     def watch_node(self, add_handler: Callable[..., object]) -> None:
-        """Subscribe to this Node's changes through its informer's `add_handler`."""
+        """Follow changes to this node's Node object, whose annotation says whether there are volume snapshots to
+        manage here.
+
+        `add_handler` is the method of the Node's informer that registers callbacks.
+        """
         add_handler(
             added=self._node_changed, updated=lambda _old, new: self._node_changed(new), deleted=self._node_gone
         )
@@ -413,7 +417,11 @@ class LocalPathProvisioner:
         )
 
     async def _make(self, claim: JsonObject, path: str) -> bool:
-        """Create or copy the volume's directory, and return whether the PVC still exists. May raise OSError."""
+        """Create the volume directory `path` for the PVC `claim`, either empty or as a copy of the PVC's data source.
+
+        If the PVC was deleted during the copy, remove the directory again and return False. Otherwise return True.
+        Raises OSError on failure.
+        """
         source = snapshots.data_source(claim)
         if source is None or self._copier is None:
             self._directory.create(path)
@@ -454,7 +462,11 @@ class LocalPathProvisioner:
         self._record_event(claim, "Warning", "ProvisioningFailed", message)
 
     async def _release(self, volume: JsonObject) -> None:
-        """Delete a released volume unless it is retained. Raises ApiError or OSError to be retried."""
+        """Delete a Released or Failed PersistentVolume and its directory, if its reclaim policy is Delete.
+
+        With another policy the data is kept, and only the finalizer is removed once the unbound volume is being
+        deleted. Raises ApiError or OSError on failure, so that the work queue retries.
+        """
         spec, name = meta.spec(volume), meta.name(volume)
         if spec.get("persistentVolumeReclaimPolicy") != "Delete":
             if meta.is_deleting(volume) and meta.status(volume).get("phase") != "Bound":

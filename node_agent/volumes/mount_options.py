@@ -68,7 +68,11 @@ def parse_mount_flags(options: Iterable[str] | None) -> int:
 
 
 def bind_with_flags(source: str, target: str, mount_flags: int) -> None:
-    """Bind-mount `source` if needed and set its flags, keeping the source's restrictions. May raise OSError."""
+    """Bind-mount `source` at `target` unless that is already a mount point, and apply the mount(2) flags
+    `mount_flags`.
+
+    Restrictive flags of the source's own mount stay in effect. Raises OSError on failure.
+    """
     os.makedirs(target, mode=0o750, exist_ok=True)
     if not mounts.is_mounted(target):
         mounts.bind_mount(source, target)

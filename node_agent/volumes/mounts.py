@@ -61,7 +61,12 @@ _FLAGS = {"ro": MS_RDONLY, "bind": MS_BIND, "rbind": MS_BIND}
 
 
 def _mount_layers(kind: str, source: str, target: str, flags: int, data: list[str]) -> None:
-    """Mount with `lowerdir` paths relative to their common parent, as the kernel accepts only one page of options."""
+    """Call mount(2) for a filesystem such as an overlay of image layers. `kind` is its type, and `data` lists its
+    options.
+
+    The paths in a `lowerdir` option are shortened to be relative to their common parent, because the kernel accepts
+    only one page of options.
+    """
     base = ""
     for index, option in enumerate(data):
         name, _, value = option.partition("=")

@@ -131,7 +131,11 @@ class NodeVolumes:
     async def set_up(
         self, pod: JsonObject, runtime_info: PodRuntimeInfo, warn: WarningRecorder | None = None
     ) -> None:
-        """Set up the pod's volumes. One that cannot be refreshed keeps its old contents, and the pod continues."""
+        """Set up or refresh each volume that the pod uses. Raises VolumeError on failure.
+
+        If an existing volume only fails to refresh, it keeps its old contents and the other volumes are still set up.
+        The error raised then is marked `stale`, so that the pod can keep running.
+        """
         stale: VolumeError | None = None
         for volume in storage.used_volumes(pod):
             source = find_volume_plugin(volume)

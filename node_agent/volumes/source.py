@@ -34,7 +34,10 @@ Payload = Mapping[str, ProjectedFile]
 
 @dataclass(frozen=True)
 class VolumeContext:
-    """One volume of one pod, with the dependencies that its source may use."""
+    """The input from which a volume plugin sets up one volume of one pod.
+
+    It holds the pod, the volume's spec and directory, and access to API objects, tokens and CSI drivers.
+    """
 
     pod: JsonObject
     volume: JsonObject

@@ -258,7 +258,12 @@ class ImageManager:
     async def _pull_with_any(
         self, pod: JsonObject, reference: str, sandbox: SandboxConfig, slot: _Slot
     ) -> tuple[Image, Credential | None]:
-        """Pull with each matching credential, or anonymously if none matches. Raises the last RuntimeFailure."""
+        """Pull the image `reference`, trying each matching registry credential until one works. Return the image and
+        that credential.
+
+        If no credential matches, the pull is anonymous and the returned credential is None. If every attempt fails,
+        the last RuntimeFailure is raised.
+        """
         runtime = self._runtime
         loopback_hosts.link_registry_config(self._loopback_folder, reference)
         last: RuntimeFailure | None = None

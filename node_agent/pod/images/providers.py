@@ -46,7 +46,9 @@ class TokenSource(Protocol):
 
 @dataclass(frozen=True)
 class _CallerIdentity:
-    """The identity on whose behalf a provider is called: the node or a pod's service account."""
+    """The identity for which an image credential provider is asked for credentials: the node, or a pod's service
+    account with its token.
+    """
 
     holder: Credential = field(default=Credential(RegistryAuth(), owner=CredentialOwner.NODE))
     token: str = ""
@@ -134,7 +136,11 @@ class CredentialProviders:
     async def _get_response(
         self, provider: ProviderConfig, image: str, identity: _CallerIdentity
     ) -> ProviderResponse:
-        """Return a cached response, or run the provider once for all identical requests. Raises ProviderError."""
+        """Return an image credential provider's response for `image`, from the cache or else by running the
+        provider's binary.
+
+        Identical concurrent requests share one run of the binary. Raises ProviderError on failure.
+        """
         for scope in CACHE_KEY_TYPES:
             until_s, response = self._responses.get(_key(provider, scope, image, identity), (0.0, None))
             if response is not None and self._clock.now() < until_s:

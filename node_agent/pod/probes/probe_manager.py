@@ -38,7 +38,9 @@ MIN_INITIAL_DELAY_S = 0.3
 
 @dataclass
 class _Probed:
-    """A running container and its probes."""
+    """The probe tasks of one running container, and their results: whether it has started, is ready or has failed a
+    probe.
+    """
 
     container_id: str
     pod_uid: str

@@ -57,7 +57,12 @@ def apply_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
 
 
 def allocation_from_status(pod: JsonObject) -> dict[str, JsonObject]:
-    """Reconstruct the allocation from the pod's status, for when there is no checkpoint."""
+    """Return the requests and limits allocated to each resizable container, by name, as the pod's status reports
+    them.
+
+    The kubelet uses this when it has no checkpoint of the pod's allocation. A container without resources in its
+    status gets those in its spec.
+    """
     status = meta.status(pod)
     listed = [*(status.get("containerStatuses") or []), *(status.get("initContainerStatuses") or [])]
     statuses = {item["name"]: item for item in listed if item.get("resources") is not None}
@@ -107,7 +112,12 @@ def has_larger_requests(new: JsonObject, old: JsonObject) -> bool:
 def check_resize_fit(
     pod: JsonObject, granted: JsonObject, others: Iterable[JsonObject], allocatable: Mapping[str, str]
 ) -> tuple[str, str] | None:
-    """Return (reason, message) if the node cannot fit the resize, else None. `granted` is the pod as allocated."""
+    """Return (`Infeasible` or `Deferred`, message) if the pod's in-place resize does not fit on the node, and
+    otherwise None.
+
+    The resize is infeasible if it exceeds the node's `allocatable` resources, and deferred if the pods in `others`
+    leave too little. `granted` is the same pod with the resources that are currently allocated to it.
+    """
     for resource, unit in (("memory", 10**9), ("cpu", 10**6)):
         wanted, there = pod_total_nano(pod, resource), quantity.parse(allocatable.get(resource, "0")).nano
         if wanted > there:
@@ -141,7 +151,11 @@ def widest_limits(before: PodCgroupLimits, after: PodCgroupLimits) -> PodCgroupL
 
 
 def lowered_memory_limit(resources: JsonObject, actual: JsonObject) -> int:
-    """Return the new memory limit in bytes if it is lower than the current one, else 0."""
+    """Return the memory limit in a container's new `resources`, in bytes, if it is lower than the limit in its
+    current ones (`actual`).
+
+    Otherwise return 0. Adding a limit where there was none counts as lowering it.
+    """
     new, old = (
         resource_quantity({"resources": resources}, "limits", "memory"),
         resource_quantity({"resources": actual}, "limits", "memory"),

@@ -171,7 +171,11 @@ class PodResizer:
         }
 
     def cgroup_limits(self, pod: JsonObject, pod_state: PodState) -> PodCgroupLimits:
-        """Return the pod's cgroup limits, wide enough for both actual and allocated resources during a resize."""
+        """Return the limits to set on the pod's own cgroup.
+
+        During an in-place resize, they are high enough for both the containers' current resources and their newly
+        allocated ones.
+        """
         if not self._actual:
             return self._granted_limits(pod)
         has = self.actual_resources(pod, pod_state)
@@ -238,7 +242,11 @@ class PodResizer:
     def _containers_to_update(
         self, granted: JsonObject, pod_state: PodState, has: Mapping[str, JsonObject]
     ) -> list[tuple[JsonObject, ContainerStatus]]:
-        """Return the containers to update, starting with those whose memory limit shrinks."""
+        """Return (spec, status) for each running container whose resources an in-place resize must still change.
+
+        `granted` is the pod with its new resources, and `has` holds the current resources by container ID. Containers
+        whose memory limit shrinks come first.
+        """
         found = []
         for container in allocation.resizable_containers(granted):
             status = pod_state.latest_container(container["name"])

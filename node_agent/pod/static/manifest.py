@@ -65,7 +65,11 @@ def _items(found: ValidationReport, data: Any) -> Iterator[tuple[FieldPath, Json
 
 
 def _as_written(found: ValidationReport, path: FieldPath, item: JsonObject) -> JsonObject:
-    """Return the pod without server-set fields, in case the file was copied from `kubectl get`."""
+    """Return the static pod `item` without its status and server-set metadata, in case the manifest came from
+    `kubectl get`.
+
+    Wrong field types and a missing name are recorded in `found`. `path` is the pod's position in the manifest.
+    """
     given = check_field_types(found, "core.Pod", {**item, "status": None}, path)
     written = meta.metadata(given)
     if not written.get("name") and not found.errors:

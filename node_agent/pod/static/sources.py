@@ -126,7 +126,11 @@ class FileManifestSource:
                         await watch.wait()
 
     def _watched(self) -> str:
-        """Return the directory to watch: the path itself or its nearest existing ancestor."""
+        """Return the directory to watch for changes to static pod manifests.
+
+        That is the configured manifest path if it is a directory, and otherwise its nearest existing parent
+        directory.
+        """
         path = os.path.abspath(self._path)
         while not os.path.isdir(path):
             path = os.path.dirname(path)

@@ -170,7 +170,10 @@ class StaticPodManager:
 
 
 def _chosen(manifests: Sequence[Manifest]) -> tuple[dict[str, JsonObject], list[str]]:
-    """Return the pods by namespace/name, and the errors. If two share a name or UID, the first wins."""
+    """Return the static pods that these manifests define, by `namespace/name`, and a list of error messages.
+
+    A pod with the same name or UID as an earlier one is skipped and adds an error.
+    """
     pods: dict[str, JsonObject] = {}
     origins: dict[str, str] = {}
     complaints: list[str] = []

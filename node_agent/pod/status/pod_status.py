@@ -65,7 +65,10 @@ class PodFailure:
 
 @dataclass(frozen=True)
 class StatusInputs:
-    """Everything besides the pod that its status is computed from."""
+    """The inputs, apart from the Pod object, from which the kubelet computes a pod's status.
+
+    They include the container runtime's state, probe results and allocated resources.
+    """
 
     pod_state: PodState
     now: float
@@ -176,7 +179,11 @@ def _container(
 
 
 def _mount(entry: JsonObject, history: Sequence[ContainerStatus]) -> JsonObject:
-    """Return a mount's status, which shows whether `recursiveReadOnly: IfPossible` took effect."""
+    """Return the entry in a container's status for the `volumeMounts` item `entry`.
+
+    For a read-only mount, it also says whether `recursiveReadOnly` took effect in the container's latest run, which
+    is the first in `history`.
+    """
     result: JsonObject = {"name": entry["name"], "mountPath": entry["mountPath"]}
     if entry.get("readOnly"):
         is_so = (
@@ -228,7 +235,10 @@ def _from_history(
 
 
 def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatus, inputs: StatusInputs) -> None:
-    """Add the allocated and actual resources to `result` (upstream `convertContainerStatusResources`)."""
+    """Add a container's allocated resources, applied resources and device health to its API status `result`.
+
+    `latest` is the container's newest run. This follows upstream's `convertContainerStatusResources`.
+    """
     allocated = inputs.allocated_resources.get(latest.name, container.get("resources") or {})
     if allocated.get("requests"):
         result["allocatedResources"] = allocated["requests"]
@@ -369,7 +379,12 @@ def compute_phase(
     terminal: bool,
     initialized: bool = False,
 ) -> str:
-    """Return the pod's phase. Once its sandbox is `initialized`, a restarting sidecar no longer makes it Pending."""
+    """Return the pod's `status.phase`, given the API statuses of its init containers (`inits`) and main containers
+    (`mains`).
+
+    `terminal` says that the pod has stopped permanently. `initialized` says that initialization has completed in its
+    sandbox, after which a restarting sidecar no longer makes the pod Pending.
+    """
     spec = meta.spec(pod)
     by_name = {status["name"]: status for status in inits}
     pending_init = pending_sidecars = failed_init = unknown = running = waiting = stopped = succeeded = 0

@@ -23,7 +23,10 @@ RESIZE_CONDITIONS = (RESIZE_PENDING, RESIZE_IN_PROGRESS)
 
 
 def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
-    """Return the patch from `pod.status` to `new` for the kubelet's fields, or None if they are equal."""
+    """Return the strategic merge patch that changes the pod's status to `new`, or None if nothing needs to change.
+
+    Only the fields and conditions that the kubelet owns are compared and patched.
+    """
     old = meta.status(pod)
     change: JsonObject = {}
     for field in KUBELET_OWNED_FIELDS:
@@ -52,7 +55,10 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
 
 
 def apply_status(pod: JsonObject, new: JsonObject) -> JsonObject:
-    """Return `pod` as it will be after the patch. Conditions owned by others are kept."""
+    """Return a copy of `pod` as it will be once the kubelet has written the status `new`.
+
+    Conditions that other components own, such as readiness gates, are kept.
+    """
     merged: JsonObject = {**meta.status(pod), **new}
     for field in KUBELET_OWNED_FIELDS:
         if field not in new:

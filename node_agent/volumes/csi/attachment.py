@@ -33,7 +33,10 @@ async def get_publish_context(links: NodeContext, paths: VolumePaths) -> dict[st
 
 
 async def has_hit_attach_limit(links: NodeContext, paths: VolumePaths) -> bool:
-    """Return whether attaching failed because the node has reached its volume limit."""
+    """Return whether a CSI volume's VolumeAttachment reports that the node has reached its limit of attached volumes.
+
+    Return False if the VolumeAttachment cannot be read.
+    """
     with contextlib.suppress(ApiError):
         error = meta.status(await _get(links, paths)).get("attachError") or {}
         return error.get("errorCode") == Code.RESOURCE_EXHAUSTED

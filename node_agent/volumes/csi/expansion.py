@@ -116,7 +116,12 @@ class NodeExpander:
         )
 
     async def _failed(self, claim: JsonObject, size: str, error: CsiError) -> None:
-        """Record a failed expansion. Raises CsiError unless the driver only requires the volume to be offline."""
+        """Handle a CSI driver's failure to expand a volume on this node, recording a final error in the status of the
+        PVC `claim`.
+
+        Raises CsiError, unless the driver only refused because the volume is in use. In that case the volume is
+        marked as expandable only while offline.
+        """
         if error.is_final and storage.resize_status(claim):
             now = rfc3339(self._links.host.clock.now())
             found = conditions.new_condition(

@@ -91,7 +91,12 @@ class MountSpec:
         )
 
     def check_supported(self, csi_driver: JsonObject | None) -> None:
-        """Raise CsiError if the CSIDriver does not allow this lifecycle mode, or an SELinux mount would be needed."""
+        """Raise CsiError if this volume cannot be mounted with the driver that the CSIDriver object `csi_driver`
+        describes.
+
+        The driver's `volumeLifecycleModes` must include the volume's mode, Persistent or Ephemeral. A volume that
+        needs an SELinux context mount option is also rejected, because this node does not support that.
+        """
         spec, driver = meta.spec(csi_driver or {}), self.csi_source["driver"]
         mode, modes = "Persistent" if self.volume else "Ephemeral", spec.get("volumeLifecycleModes") or ["Persistent"]
         if mode not in modes:

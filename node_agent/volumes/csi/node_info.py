@@ -99,7 +99,11 @@ class NodeInfoPublisher:
 
 
 async def _write_with_retries(kind: str, write: Callable[[], Awaitable[JsonObject]]) -> JsonObject:
-    """Retry a write, because a transient error would fail the registration and make the driver's registrar exit."""
+    """Call `write` to update the Node or CSINode (`kind`), retrying on API errors, and return the written object.
+
+    Without retries, a transient error would fail the CSI driver's registration and make its registrar sidecar exit.
+    Raises CsiError if every attempt fails.
+    """
     for attempt in range(MAX_WRITE_ATTEMPTS - 1):
         with contextlib.suppress(ApiError):
             return await write()

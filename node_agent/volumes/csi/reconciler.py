@@ -139,7 +139,11 @@ class VolumeReconciler:
                 self._links.wake_pod(publication.paths.pod_uid)
 
     async def _provide(self, publication: Publication, spec: MountSpec) -> None:
-        """Mount the volume for a pod and expand it if due. Raises VolumeError on failure."""
+        """Have the CSI driver mount the volume for the pod that `publication` belongs to, and expand it if its PVC
+        was resized.
+
+        The volume is then marked as ready for the pod's containers. Raises VolumeError on failure.
+        """
         paths = publication.paths
         csi_driver = await self._shared.drivers.get_csi_driver_object(self.driver)
         if not publication.is_confirmed or meta.spec(csi_driver or {}).get("requiresRepublish"):
@@ -179,7 +183,11 @@ class VolumeReconciler:
             await self._publish(publication, spec, driver, driver_info)
 
     async def _attached(self, publication: Publication, csi_driver: JsonObject | None) -> dict[str, str]:
-        """Return the volume's publish context. Raises VolumeError if it is not attached yet."""
+        """Return the publish context that the CSI driver supplied when it attached this volume to the node.
+
+        The result is empty for a volume that needs no attachment. Raises VolumeError if the volume is not attached
+        yet.
+        """
         paths, in_use = publication.paths, self._shared.in_use
         if paths.is_inline or not storage.needs_attachment(csi_driver):
             return {}

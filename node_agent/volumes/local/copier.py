@@ -56,7 +56,11 @@ class VolumeCopier:
         return f"{self._root}/snapshots/{name}"
 
     def completed_at_ns(self, path: str) -> int | None:
-        """Return when a finished copy was renamed into place, or None if it does not exist."""
+        """Return the time at which the copy of a volume at `path` was completed, in Unix nanoseconds, or None if
+        `path` does not exist.
+
+        This is the directory's ctime, which the final rename of the copy sets.
+        """
         try:
             return os.lstat(path).st_ctime_ns
         except FileNotFoundError:
