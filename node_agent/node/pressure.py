@@ -1,7 +1,7 @@
 """Pure functions for eviction thresholds, node pressure, and the pods that a node under pressure rejects.
 
-The signals and thresholds follow upstream (pkg/kubelet/eviction, `helpers.go`). `NodeStatusManager` reports pressure in
-the Node's conditions, and `EvictionManager` evicts pods for it.
+The signals and thresholds follow upstream (pkg/kubelet/eviction, `helpers.go`). `NodeStatusManager` reports pressure
+in the Node's conditions, and `EvictionManager` evicts pods for it.
 """
 
 from __future__ import annotations
