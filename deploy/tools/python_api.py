@@ -107,7 +107,8 @@ def _class(node: ast.ClassDef) -> Iterator[ApiEntry]:
 
 def _methods(owner: str, body: list[ast.stmt]) -> Iterator[ApiEntry]:
     for node in body:
-        if isinstance(node, _Function) and _is_public(owner, node):
+        is_overload = isinstance(node, _Function) and "overload" in map(ast.unparse, node.decorator_list)
+        if isinstance(node, _Function) and _is_public(owner, node) and not is_overload:
             yield ApiEntry(f"{owner}.{node.name}", _signature(node), _docstring(node))
 
 
