@@ -42,10 +42,17 @@ class AccessControl:
             and (kind < CommandKind.ALARM or kind == CommandKind.ANY_TXN)
             and has_alarm(store, pb.CORRUPT)
         ):
-            raise errors.corrupt_cluster()
+            return self._propose_unless_corrupt(kind, request, call)
         if not store.state_machine.users.enabled:
             return store.propose(kind, request)
         return self._propose_as_user(kind, request, call)
+
+    async def _propose_unless_corrupt(self, kind: CommandKind, request: bytes, call: Call) -> bytes:
+        """Catch up with the leader before rejecting a write, because another member may have cleared the alarm."""
+        await self._store.read_barrier()
+        if has_alarm(self._store, pb.CORRUPT):
+            raise errors.corrupt_cluster()
+        return await self.propose(kind, request, call)
 
     async def _propose_as_user(self, kind: CommandKind, request: bytes, call: Call) -> bytes:
         await self.wait_for_token(call)
