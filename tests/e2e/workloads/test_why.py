@@ -58,7 +58,12 @@ CASES = [
     ),
     Case("pods po/not-found", "exit code 127 (command not found)", r"| \x1b[2Jstarting", "logs pod/not-found"),
     Case("pods po/no-executable", "container app cannot be started", "/bin/serve", "delete pod/no-executable"),
-    Case("pods po/ends-at-once", "exit code 0, but is expected to keep running", "| done", "delete pod/ends-at-once"),
+    Case(
+        "pods po/ends-at-once",
+        "exits with code 0, but is expected to keep running",
+        "| done",
+        "delete pod/ends-at-once",
+    ),
     Case(
         "pods po/out-of-memory", "more memory than its limit of 16Mi", "137 (OOMKilled)", "delete pod/out-of-memory"
     ),
