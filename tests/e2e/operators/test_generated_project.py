@@ -10,6 +10,7 @@ import pytest
 from argosy.testing import Cluster, CommandFailed
 from tests.bench import peers
 from tests.e2e.api.test_client import upstream_programs
+from tests.root import ROOT
 
 NAME = "shop-operator"
 OWN = ("-n", f"{NAME}-system")
@@ -44,7 +45,8 @@ def test_it_survives_every_fault(tmp_path: Path, flags: tuple[str, ...]) -> None
 
 
 @pytest.mark.soak
-def test_it_is_fully_typed(tmp_path: Path) -> None:
+def test_it_is_fully_typed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setenv("PYTHONPATH", str(ROOT))  # mypy does not follow an editable install's import hook.
     python(create_project(tmp_path, "--webhooks"), "mypy", "--strict", "shop_operator")
 
 
