@@ -1,7 +1,7 @@
 """What a simulation measured: the data that the model produces and the reports present.
 
-A `Result` is one run of one scenario with one seed. A `Study` holds all runs of one command. Times are seconds since the
-start of the run. Nothing here depends on the wall clock, so one seed gives the same bytes.
+A `Result` is one run of one scenario with one seed. A `Study` holds all runs of one command. Times are seconds since
+the start of the run. Nothing here depends on the wall clock, so one seed gives the same bytes.
 """
 
 from __future__ import annotations
@@ -102,7 +102,7 @@ class Marker(Struct, frozen=True):
 
 
 class Note(Struct, frozen=True):
-    """A sentence about one subject, such as `Deployment shop/web`. The reports group notes that have the same text."""
+    """A sentence about one subject, such as `Deployment shop/web`. The reports group notes with the same text."""
 
     subject: str
     text: str
