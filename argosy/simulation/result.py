@@ -10,14 +10,43 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
-LossReason = Literal["saturated", "node_saturated", "no_ready_pods", "dead_endpoint", "failing_pod"]
+LossReason = Literal[
+    "metrics",
+    "hpa",
+    "scheduling",
+    "node_boot",
+    "readiness",
+    "max_replicas",
+    "max_nodes",
+    "quota",
+    "unschedulable",
+    "no_autoscaler",
+    "autoscaler_failing",
+    "target_not_reached",
+    "node_cpu",
+    "no_ready_pods",
+    "dead_endpoint",
+    "failing_pod",
+]
 LOSS_REASONS: Final[dict[LossReason, str]] = {
-    "saturated": "The ready pods were at their CPU limits.",
-    "node_saturated": "The pods' nodes had no CPU left.",
-    "no_ready_pods": "No pod was ready.",
-    "dead_endpoint": "They were sent to a pod that was gone but still listed as an endpoint.",
-    "failing_pod": "They were sent to a ready pod that returned errors.",
+    "metrics": "the metrics did not show the load yet",
+    "hpa": "the autoscaler had not asked for enough pods yet",
+    "scheduling": "new pods were waiting for the scheduler",
+    "node_boot": "new pods were waiting for nodes to boot",
+    "readiness": "new pods were not ready yet",
+    "max_replicas": "the autoscaler was at its maximum number of replicas",
+    "max_nodes": "the node groups were at their maximum size",
+    "quota": "a quota or admission rule rejected new pods",
+    "unschedulable": "new pods fit on no node",
+    "no_autoscaler": "the pods were overloaded and had no autoscaler",
+    "autoscaler_failing": "the autoscaler could not read its metric",
+    "target_not_reached": "the pods were overloaded before they reached the autoscaler's target",
+    "node_cpu": "the pods' nodes had no CPU left",
+    "no_ready_pods": "no pod was ready",
+    "dead_endpoint": "a pod that was gone was still listed as an endpoint",
+    "failing_pod": "a ready pod returned errors",
 }
+"""For each reason, the end of the sentence "Requests were lost because …"."""
 
 
 class Series(Struct, frozen=True):
@@ -28,12 +57,16 @@ class Series(Struct, frozen=True):
     values: tuple[float, ...] = ()
 
 
-class ScaleUp(Struct, frozen=True, kw_only=True):
+class Spike(Struct, frozen=True, kw_only=True):
     """One rise in load and the wait for enough pods. The five phases add up to the time from spike to capacity."""
 
     start_s: float
-    pods_before: int
-    pods_after: int
+    from_rps: float
+    peak_rps: float
+    outcome: Literal["absorbed", "reached", "never"]
+    """Whether the pods had enough spare capacity, capacity caught up, or it never did. If it never did, the phases
+    cover the time until the load fell or the run ended."""
+    lost_requests: float = 0.0
     metrics_s: float = 0.0
     """From the rise until a metric showed it."""
     hpa_s: float = 0.0
@@ -43,8 +76,6 @@ class ScaleUp(Struct, frozen=True, kw_only=True):
     node_boot_s: float = 0.0
     readiness_s: float = 0.0
     """From that pod's binding until it was a ready endpoint."""
-    reached: bool = True
-    """False if capacity never caught up. The phases then cover the time until the load fell or the run ended."""
 
     @property
     def total_s(self) -> float:
@@ -73,7 +104,7 @@ class WorkloadResult(Struct, frozen=True, kw_only=True):
     restarts: int = 0
     oom_kills: int = 0
     evictions: int = 0
-    scale_ups: tuple[ScaleUp, ...] = ()
+    spikes: tuple[Spike, ...] = ()
 
     @property
     def lost_requests(self) -> float:
@@ -93,7 +124,7 @@ class NodeGroupResult(Struct, frozen=True, kw_only=True):
 
 
 class Marker(Struct, frozen=True):
-    """A timed event, such as the loss of a zone, which the charts mark."""
+    """Something that happened at one time, such as the loss of a zone."""
 
     time_s: float
     text: str
@@ -116,6 +147,9 @@ class Result(Struct, frozen=True, kw_only=True):
     workloads: tuple[WorkloadResult, ...] = ()
     node_groups: tuple[NodeGroupResult, ...] = ()
     events: tuple[Marker, ...] = ()
+    """The scenario's timed events."""
+    timeline: tuple[Marker, ...] = ()
+    """What the cluster did, such as scaling and adding nodes. Its length is bounded."""
     warnings: tuple[Note, ...] = ()
     """What went wrong or limited scaling, such as an HPA at its maximum, a quota or a drain that a PDB blocked."""
     assumptions: tuple[Note, ...] = ()
