@@ -88,6 +88,8 @@ class WorkloadResult(Struct, frozen=True, kw_only=True):
     kind: str
     namespace: str
     name: str
+    label: str = ""
+    """The unique name that reports show. Empty means `name`."""
     requests: float = 0.0
     """All requests or messages that arrived, including those that were lost."""
     lost: dict[LossReason, float] = {}
@@ -137,6 +139,8 @@ class Note(Struct, frozen=True):
 
     subject: str
     text: str
+    override: str = ""
+    """For an assumption, the flag or field of the model file that sets it."""
 
 
 class Result(Struct, frozen=True, kw_only=True):
