@@ -80,7 +80,7 @@ class ListType:
 
 @dataclass(frozen=True)
 class MapType:
-    """A mapping with user-chosen keys. `check` validates the keys, and the values have the type `item_type`."""
+    """A mapping with user-chosen keys. `check_key` validates the keys, and the values have the type `item_type`."""
 
     item_type: SchemaType
     check_key: Callable[[str], object] | None = None

@@ -48,7 +48,7 @@ class MvccHistory:
         `base_versions`.
         """
         self._to_settle = 0
-        """The number of the first change after the compacted revision. `drop` works towards it in slices."""
+        """The number of the first change after the compacted revision. `drop_compacted` advances to it in slices."""
 
     # Reading
 
@@ -147,7 +147,7 @@ class MvccHistory:
         else:
             numbers.append(item.number)
 
-    # Compaction: `compact` decides, `drop` does the work in slices (argosy.etcd.state.compaction says why)
+    # `compact` sets the revision, and `drop_compacted` frees versions in slices. See argosy.etcd.state.compaction.
 
     def compact(self, revision: int) -> None:
         """Set the compacted revision, without validating it. The memory of older versions is freed later, by

@@ -37,8 +37,9 @@ MAX_REVIEW_BYTES: Final = 4 << 20
 class AdmissionWebhook:
     """The webhook's request handler and server.
 
-    `autoscalers` and `ranges` list a namespace's VPAs and LimitRanges. `selector_of` returns a VPA's pod selector or
-    raises TargetLookupError. `top_controller_of` returns the topmost controller of a pod in a namespace.
+    `autoscalers` and `limit_ranges` list a namespace's VPAs and LimitRanges. `selector_of` returns a VPA's pod
+    selector or raises TargetLookupError.
+    `top_controller_of` returns the topmost controller of a pod in a namespace.
     """
 
     def __init__(

@@ -50,7 +50,7 @@ class Rule:
     """
     name_pattern: re.Pattern[str]
     name_replacement: str
-    """The metric's name, as a regular expression replacement that may refer to the groups of `matches`."""
+    """The metric's name, as a regular expression replacement that may refer to the groups of `name_pattern`."""
     query_template: str
     namespaced: bool = True
 

@@ -117,7 +117,7 @@ class ManagementApiTrigger:
     length_field: str
     """The response field that holds a queue's length."""
     operation: str = ""
-    """The key of OPERATIONS that combines a list of queues, or empty for a single queue."""
+    """How to combine a list of queues (`sum`, `avg` or `max`), or empty for a single queue."""
 
     async def read(self, reach: PollContext) -> list[MetricReading]:
         """Fetch the queue statistics from RabbitMQ and return the metric for the trigger's `mode` as a single

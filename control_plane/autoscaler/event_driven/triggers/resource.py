@@ -31,7 +31,7 @@ class ResourceTrigger:
     resource: str
     container: str
     target_percent: int | None
-    """The target utilization as a percentage of requests. If None, `milli` is the target average value."""
+    """The target utilization as a percentage of requests. If None, `target_milli` is the target average value."""
     target_milli: int = 0
 
     async def compute_demand(
