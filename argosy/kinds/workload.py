@@ -48,7 +48,7 @@ def validate_selector_and_template(
         wrong = validate_selector(selector, "spec.selector")
         if wrong:
             wrong.append(invalid_value("spec.selector", selector, selector_error))
-            # Only for a StatefulSet (empty `selector_error`) does upstream still check restartPolicy and the deadline.
+            # Upstream still checks restartPolicy and the deadline only for a StatefulSet (no `selector_error`).
             return (
                 wrong
                 if selector_error
