@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from argosy.chaos_mesh.api import EXPERIMENT_ANNOTATION
 from argosy.deploy.chaos import inject, journal
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
@@ -47,10 +48,19 @@ def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Seq
         if names or cluster is None:
             raise
         return Healed(faults, warning=f"faults that are API objects, if there are any, were not healed: {error}")
-    deleted = [objects.delete(fault) for fault in found if not ids or meta.name(fault) in names]
-    for fault in filter(None, deleted):
+    chosen = [fault for fault in found if not ids or meta.name(fault) in names]
+    deleted = [fault for fault in map(objects.delete, chosen) if fault is not None]
+    for fault in deleted:
         objects.wait_until_healed(fault)
-    return Healed(faults, [fault for fault in deleted if fault is not None])
+    return Healed(faults, deleted, _describe_experiments(deleted))
+
+
+def _describe_experiments(deleted: Sequence[JsonObject]) -> str:
+    """Return a warning about the Chaos Mesh experiments that created any of these PodFaults, or "" if none did."""
+    keys = sorted({meta.annotations(fault).get(EXPERIMENT_ANNOTATION, "") for fault in deleted})
+    experiments = [parts for key in keys if len(parts := key.split("/")) == 3]
+    commands = ", ".join(f"`kubectl delete {kind.lower()} {name} -n {space}`" for kind, space, name in experiments)
+    return commands and f"a running Chaos Mesh experiment injects its fault again; to end it, run {commands}"
 
 
 def _list_objects(cluster: LocalCluster | None, objects: FaultObjects) -> Sequence[JsonObject]:
