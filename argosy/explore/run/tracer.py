@@ -72,16 +72,14 @@ class Tracer:
                 self.leases |= {(request.namespace, meta.name(obj)) for obj in _objects_of(result)}
             return result
         before, revision, step = _cached(request), self._feeder.revision, self.step
-        code, changed = 500, []
+        code = 500
+        applied: PipelineResult | None = None
         self.in_flight[request.verb] += 1
         try:
-            result = await self._handle(request)
-            code, changed = 200, self._note_changes(request, before, result)
-            self._note_effects(request, before, changed, revision)
+            applied = result = await self._handle(request)
+            code = 200
         except ConnectionDropped as dropped:
-            if dropped.result is not None:
-                changed = self._note_changes(request, before, dropped.result)
-                self._note_effects(request, before, changed, revision)
+            applied = dropped.result
             raise
         except ApiError as error:
             code = error.code
@@ -89,6 +87,8 @@ class Tracer:
                 self.refusals[error.message] = None
             raise
         finally:
+            changed = [] if applied is None else self._note_changes(request, before, applied)
+            self._note_effects(request, before, changed, revision)
             self.in_flight[request.verb] -= 1
             self.requests += 1
             self.writes += request.verb not in READS
