@@ -25,7 +25,9 @@ LossReason = Literal[
     "target_not_reached",
     "node_cpu",
     "no_ready_pods",
+    "lost_node",
     "dead_endpoint",
+    "starting_pod",
     "failing_pod",
 ]
 LOSS_REASONS: Final[dict[LossReason, str]] = {
@@ -43,8 +45,10 @@ LOSS_REASONS: Final[dict[LossReason, str]] = {
     "target_not_reached": "the pods were overloaded before they reached the autoscaler's target",
     "node_cpu": "the pods' nodes had no CPU left",
     "no_ready_pods": "no pod was ready",
+    "lost_node": "pods on a lost node had not been replaced yet",
     "dead_endpoint": "a pod that was gone was still listed as an endpoint",
-    "failing_pod": "a ready pod returned errors",
+    "starting_pod": "a pod was listed as an endpoint before its application had started",
+    "failing_pod": "pods of a bad version failed",
 }
 """For each reason, the end of the sentence "Requests were lost because …"."""
 
@@ -58,7 +62,10 @@ class Series(Struct, frozen=True):
 
 
 class Spike(Struct, frozen=True, kw_only=True):
-    """One rise in load and the wait for enough pods. The five phases add up to the time from spike to capacity."""
+    """One rise in load and the wait for enough pods.
+
+    The five phases add up to the time to capacity, which is the time for which the load exceeded the capacity.
+    """
 
     start_s: float
     from_rps: float
@@ -76,6 +83,11 @@ class Spike(Struct, frozen=True, kw_only=True):
     node_boot_s: float = 0.0
     readiness_s: float = 0.0
     """From that pod's binding until it was a ready endpoint."""
+    limit: LossReason | None = None
+    """If capacity never caught up, what held it back in the end."""
+    settled_s: float | None = None
+    """From `start_s` until all pods that the autoscaler added were ready, which it also does for an absorbed spike.
+    None if it added none, or if they were never all ready."""
 
     @property
     def total_s(self) -> float:

@@ -68,6 +68,9 @@ class Workload(Struct, frozen=True, kw_only=True):
     memory_bytes: int = 64 << 20
     run_time_s: float | None = None
     """How long a pod runs before it succeeds. None means that it runs until it is stopped."""
+    metrics: dict[str, Literal["rate", "queue"]] = {}
+    """What an HPA metric or KEDA trigger measures, by metric name, trigger name or trigger type. The simulator infers
+    this for the others from their names and queries."""
 
 
 class NodeGroup(Struct, frozen=True, kw_only=True):
@@ -184,6 +187,8 @@ class Scenario(Struct, frozen=True, kw_only=True):
     """Valid flags of the autoscaler process, such as `--scan-interval=10`."""
     metrics_resolution_s: float = 15.0
     """How often the metrics server samples pods."""
+    warm_up_s: float = 1800.0
+    """How long the cluster runs at the initial load before time 0, in order to reach a steady state."""
     assumptions: tuple[Note, ...] = ()
     """Each default that was used, and how to override it."""
     ignored: tuple[Note, ...] = ()
