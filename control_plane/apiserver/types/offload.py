@@ -110,7 +110,8 @@ async def run_offloaded(size_bytes: int, work: Callable[[], T]) -> T:
 
     `work` must not modify shared state, and it runs to completion even if the calling task is cancelled.
     """
-    if size_bytes < OFFLOAD_MIN_BYTES:
+    # The simulator's event loop has no threads.
+    if size_bytes < OFFLOAD_MIN_BYTES or not getattr(asyncio.get_running_loop(), "has_threads", True):
         return work()
     turns = _SHORT if size_bytes < LONG_JOB_MIN_BYTES else _LONG
     return await asyncio.wrap_future(turns.submit(*_request.get(), work))

@@ -106,6 +106,11 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         self._autoscalers.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
 
     @property
+    def metrics(self) -> MetricsClient:
+        """The source of metrics, which the simulator overrides."""
+        return self._metrics
+
+    @property
     def workers(self) -> int:
         """The number of HPAs that are reconciled concurrently."""
         return self.config.concurrent_horizontal_pod_autoscaler_syncs
@@ -275,7 +280,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         labels = str(selectors.from_label_selector(metric["selector"])) if metric.get("selector") else ""
         per_pod = wanted.get("averageValue")
         if kind == "Pods":
-            samples = await self._metrics.get_pod_metric(space, selector, metric["name"], labels)
+            samples = await self.metrics.get_pod_metric(space, selector, metric["name"], labels)
             milli = quantity.parse_milli(per_pod)
             proposal = replicas_for_average(current, milli, "", target.pods, samples, allowed, self._readiness, now_s)
             return proposal, f"pods metric {metric['name']}"
@@ -286,12 +291,12 @@ class HorizontalPodAutoscalerController(Controller[Config]):
             except TargetLookupError as error:
                 raise CalculationError(str(error)) from None
             qualified = f"{found.plural}.{found.group}" if found.group else found.plural
-            usage = await self._metrics.get_object_metric(
+            usage = await self.metrics.get_object_metric(
                 space, qualified, str(described["name"]), metric["name"], labels
             )
             name = f"{described['kind']} metric {metric['name']}"
         else:
-            usage = await self._metrics.get_external_metric(space, metric["name"], labels)
+            usage = await self.metrics.get_external_metric(space, metric["name"], labels)
             name = f"external metric {metric['name']}({labels})"
         if per_pod is not None:
             running = int(meta.status(target.scale).get("replicas") or 0)
@@ -308,7 +313,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         shown = f"{name} container resource" if container else f"{name} resource"
         percent = wanted.get("averageUtilization")
         try:
-            samples = await self._metrics.get_resource_metric(namespace, str(target.selector), name, container)
+            samples = await self.metrics.get_resource_metric(namespace, str(target.selector), name, container)
             if percent is None:
                 milli = quantity.parse_milli(wanted["averageValue"])
                 return (

@@ -75,7 +75,7 @@ class ScaledJobController(Controller[Config]):
             self.informer(CLUSTER_TRIGGER_AUTHENTICATIONS).get,
         )
         services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
-        self._poller = TriggerPoller(credentials, self.http, self.network, services, self.host.clock)
+        self.poller = TriggerPoller(credentials, self.http, self.network, services, self.host.clock)
 
     @property
     def workers(self) -> int:
@@ -93,7 +93,7 @@ class ScaledJobController(Controller[Config]):
         """
         item, is_behind = self._objects.get(key), self.is_behind(key)
         if item is None or meta.is_deleting(item):
-            self._poller.forget(key)
+            self.poller.forget(key)
             return None
         if is_keda_operator_running(self.informer(OPERATOR_LEASES), self.host.clock):
             return OPERATOR_TIMEOUT_S
@@ -133,7 +133,7 @@ class ScaledJobController(Controller[Config]):
             return dict(meta.spec(item)["jobTargetRef"].get("template") or {})
 
         workload = WorkloadEnvSource(template, str(meta.spec(item).get("envSourceContainerName") or ""))
-        polled = await self._poller.poll_triggers(item, workload, warnings, is_keda=True)
+        polled = await self.poller.poll_triggers(item, workload, warnings, is_keda=True)
         jobs = await self._apply_rollout(item, scaled)
         running = [job for job in jobs if not _finished_condition(job)]
         count = scaled.strategy.count_jobs_to_create(

@@ -42,7 +42,7 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     RunningReplicas,
 )
 from argosy.control_plane.autoscaler.horizontal.behavior import BehaviorDefaults, ScalingHistory, get_tolerances
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient
+from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, ReadinessPeriods
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
@@ -114,6 +114,11 @@ class ScaledObjectController(Controller[Config]):
         self.poller = TriggerPoller(
             self.make_credential_resolver(), self.http, self.network, services, self.host.clock, self.queue.add_after
         )
+
+    @property
+    def metrics(self) -> MetricsClient:
+        """The source of metrics, which the simulator overrides."""
+        return self._metrics
 
     @property
     def workers(self) -> int:
@@ -221,7 +226,7 @@ class ScaledObjectController(Controller[Config]):
             try:
                 if isinstance(trigger, ResourceTrigger):
                     size = await trigger.compute_demand(
-                        self._metrics, space, target.selector, running, self._readiness, self.host.clock.now()
+                        self.metrics, space, target.selector, running, self._readiness, self.host.clock.now()
                     )
                     return TriggerResult(size, is_resource_trigger=True)
                 # A cron trigger's replica count is exact, so no tolerance applies to it.

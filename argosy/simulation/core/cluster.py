@@ -1,0 +1,203 @@
+"""A whole cluster on virtual time: the real API server, controllers, scheduler and autoscalers with simulated nodes.
+
+async def main() -> None:
+    async with SimulatedCluster(ClusterSettings(seed=1)) as cluster:
+        await cluster.client().deployments.create(deployment)
+        await asyncio.sleep(3600)
+
+virtual.run(main())
+"""
+
+from __future__ import annotations
+
+import asyncio
+import contextlib
+import tempfile
+from collections.abc import Callable, Coroutine, Sequence
+from dataclasses import replace
+from typing import Any, Final, TypeVar
+
+from argosy.client import Client
+from argosy.control_plane.apiserver.config import Config as ApiConfig
+from argosy.control_plane.apiserver.server import ApiServer
+from argosy.control_plane.apiserver.state.request import User
+from argosy.control_plane.autoscaler.config import Config as AutoscalerConfig
+from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
+from argosy.control_plane.autoscaler.event_driven.keda_crds import KEDA_CRDS
+from argosy.control_plane.autoscaler.registration.crd_installer import install_crds
+from argosy.control_plane.controllers.config import Config as ControllersConfig
+from argosy.control_plane.controllers.manager import select_controllers
+from argosy.control_plane.scheduler.config import Config as SchedulerConfig
+from argosy.control_plane.scheduler.scheduler import Scheduler
+from argosy.controller import Context, ResourceName, run_controllers
+from argosy.daemon import flags
+from argosy.etcd.local import InProcessEtcd
+from argosy.host import Host, SeededRng
+from argosy.informer import Informer
+from argosy.lookup.resource_names import PODS
+from argosy.objects.types import JsonObject
+from argosy.simulation.core import volumes
+from argosy.simulation.core.autoscalers import build_autoscalers
+from argosy.simulation.core.disk import SimDisk
+from argosy.simulation.core.failures import SimulationError, reporting_failures
+from argosy.simulation.core.nodes import NodePool
+from argosy.simulation.core.recording import SimulationRecording
+from argosy.simulation.core.settings import ClusterSettings, Hooks
+from argosy.simulation.core.virtual import VirtualClock
+from argosy.tasks import background
+from argosy.wire.memory import MemoryNetwork
+
+C = TypeVar("C")
+
+STARTUP_S: Final = 30.0
+"""The virtual time that a cluster takes to start. Components start at random moments within it."""
+_API_ADDRESS: Final = "api:6444"
+_ETCD_ADDRESS: Final = "api:2379"
+_ADMIN: Final = User("kubernetes-admin", ("system:masters",))
+
+
+class SimulatedCluster:
+    """A cluster that runs inside `async with`, on the loop of `argosy.simulation.core.virtual.run`.
+
+    Entering takes `STARTUP_S` of virtual time, after which the initial nodes are ready. If a component logs an
+    exception, the body of the `async with` is cancelled and SimulationError is raised.
+    """
+
+    def __init__(self, settings: ClusterSettings | None = None, hooks: Hooks | None = None) -> None:
+        """Prepare a cluster on the running loop. Raises ValueError if a flag in the settings is invalid."""
+        self.settings = settings = settings or ClusterSettings()
+        self.hooks = hooks or Hooks()
+        self.clock = VirtualClock(asyncio.get_running_loop(), settings.start_unix_s)
+        self.recording: SimulationRecording | None = None
+        self._autoscaler_config = _parse_flags(AutoscalerConfig, settings.autoscaler_flags)
+        self._autoscaler_config.validate()
+        self._controllers_config = _parse_flags(ControllersConfig, settings.controller_flags)
+        self._controllers_config.validate()
+        self._network = MemoryNetwork(self.host("network").rng, latency_s=0.0005, jitter_s=0.001)
+        self._context = Context(None, self.host("nodes"), self.client("kubelet"), lean=True)
+        self.nodes = NodePool(
+            settings.node_groups, self._context.client, self._context.host, self.hooks, self.informer(PODS)
+        )
+        self._closing = contextlib.AsyncExitStack()
+        self._owner: asyncio.Task[Any] | None = None
+        self._failure: SimulationError | None = None
+
+    def host(self, name: str) -> Host:
+        """Return a `Host` with the cluster's clock, and random numbers that depend on the seed and `name`."""
+        return Host(self.clock, SeededRng(f"{name}/{self.settings.seed}"), SimDisk())
+
+    def client(self, field_manager: str = "argosy") -> Client:
+        """Return a new SDK client with administrator rights. It need not be closed."""
+        return Client(self._network.host(field_manager), [_API_ADDRESS], field_manager=field_manager)
+
+    def informer(self, resource: ResourceName) -> Informer:
+        """Return the shared cache of a resource. One that is first requested after startup syncs a moment later."""
+        return self._context.informers.informer(*resource[:3], fields=resource.fields)
+
+    def on_change(
+        self, resource: ResourceName, handler: Callable[[JsonObject | None, JsonObject | None], None]
+    ) -> None:
+        """Call `handler(old, new)` for each existing object and every change. It must not modify the objects."""
+        self.informer(resource).add_handler(
+            added=lambda new: handler(None, new), updated=handler, deleted=lambda old: handler(old, None)
+        )
+
+    def spawn(self, work: Coroutine[Any, Any, object], name: str) -> None:
+        """Run `work` in the background until the cluster stops. If it raises, the simulation fails."""
+        self._closing.push_async_callback(_cancel, background.spawn(work, name))
+
+    async def __aenter__(self) -> SimulatedCluster:
+        self._owner = asyncio.current_task()
+        self._closing.enter_context(reporting_failures(self._fail))
+        try:
+            await self._start()
+        except BaseException:
+            await self.__aexit__()
+            raise
+        return self
+
+    async def __aexit__(self, *_: object) -> None:
+        owner, self._owner = self._owner, None
+        if self._failure is not None and owner is not None:
+            with contextlib.suppress(asyncio.CancelledError):
+                await asyncio.sleep(0)  # Receive the cancellation if it is still pending.
+            owner.uncancel()
+        await self._closing.aclose()
+        if self._failure is not None:
+            raise self._failure
+
+    def _fail(self, description: str, error: BaseException | None) -> None:
+        if self._failure is not None:
+            return
+        self._failure = SimulationError(
+            f"the simulation with seed {self.settings.seed} failed after {self.clock.monotonic():.3f} s: {description}"
+        )
+        self._failure.__cause__ = error
+        if self._owner is not None:
+            self._owner.cancel()
+
+    async def _start(self) -> None:
+        ready_s = self.clock.monotonic() + STARTUP_S
+        await self._start_api_server()
+        client = self.client()
+        await client.storageclasses.create(volumes.build_storage_class(volumes.DEFAULT_CLASS))
+        await install_crds(client, (SCALED_OBJECT_CRD, *KEDA_CRDS))
+        self.spawn(run_controllers(self._context, [volumes.VolumeProvisioner]), "nodes")
+        self._closing.callback(self.nodes.close)
+        for group in self.settings.node_groups:
+            for _ in range(group.initial_size):
+                self.nodes.add_node(group.name, boot_s=0.0)
+        for run in (self._run_controllers, self._run_scheduler, self._run_autoscalers):
+            self.spawn(run(), run.__name__)
+        await asyncio.sleep(ready_s - self.clock.monotonic())
+
+    async def _start_api_server(self) -> None:
+        host, network = self.host("api"), self._network.host("api")
+        etcd = InProcessEtcd(host)
+        await network.serve(_ETCD_ADDRESS, etcd.methods())
+        self._closing.callback(etcd.close)
+        if self.settings.recording:
+            directory = self._closing.enter_context(tempfile.TemporaryDirectory(prefix="argosy-simulation-"))
+            recording = SimulationRecording(directory, f"seed {self.settings.seed}", self.settings.start_unix_s)
+            self._closing.callback(lambda: recording.save(self.settings.recording, self.clock.monotonic()))
+            self.recording = recording
+        config = ApiConfig(
+            etcd_servers=(_ETCD_ADDRESS,),
+            etcd_follow_members=False,
+            listen_grpc=(_API_ADDRESS,),
+            local_path_storage=False,
+        )
+        part = self.recording.part("api") if self.recording else None
+        server = ApiServer(config, host, network, default_grpc_user=_ADMIN, part=part)
+        self.spawn(server.run(), "API server")
+        await server.ready.wait()
+
+    async def _start_at_random_moment(self, name: str) -> tuple[Host, Client]:
+        """Wait for up to 20 s, so that seeds vary the phases of periodic loops. Return the component's host and client."""
+        host = self.host(name)
+        await asyncio.sleep(host.rng.random() * 20.0)
+        return host, self.client(name)
+
+    async def _run_controllers(self) -> None:
+        config = self._controllers_config
+        config = replace(config, load_balancer_pool=config.load_balancer_pool or ("198.18.0.0/16",))
+        context = Context(config, *await self._start_at_random_moment("kube-controller-manager"), lean=True)
+        await run_controllers(context, select_controllers(config.controllers))
+
+    async def _run_scheduler(self) -> None:
+        config = SchedulerConfig((_API_ADDRESS,), leader_elect=False)
+        await Scheduler(config, *await self._start_at_random_moment("kube-scheduler")).run()
+
+    async def _run_autoscalers(self) -> None:
+        context = Context(self._autoscaler_config, *await self._start_at_random_moment("autoscaler"), lean=True)
+        await run_controllers(context, build_autoscalers(self.hooks, self.clock, self.nodes))
+
+
+def _parse_flags(config: type[C], arguments: Sequence[str]) -> C:
+    values = flags.parse_partial(config, [f"--api-servers={_API_ADDRESS}", *arguments])
+    return config(**values)
+
+
+async def _cancel(task: asyncio.Task[Any]) -> None:
+    task.cancel()
+    await asyncio.wait([task])
