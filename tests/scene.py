@@ -15,7 +15,7 @@ import operator
 from collections.abc import Callable, Coroutine
 from typing import Any
 
-from tests.sim import virtual
+from argosy.simulation.core import virtual
 
 Body = Callable[..., Coroutine[Any, Any, None]]
 

@@ -29,7 +29,8 @@ from argosy.lookup.resource_names import PODS
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from tests.sim import faults, virtual
+from argosy.simulation.core import disk
+from tests.sim import faults
 from tests.sim.faults import Fault
 from tests.sim.pool import Job
 from tests.sim.scenario import WORKLOADS, Outcome, Workload
@@ -115,7 +116,7 @@ def unconfirmed_reads() -> None:
 
 def lying_disk() -> None:
     """datasync returns without doing anything."""
-    virtual._SimFile.datasync = lambda self: None  # type: ignore[method-assign]
+    disk._SimFile.datasync = lambda self: None  # type: ignore[method-assign]
 
 
 def duplicate_ordinal() -> None:

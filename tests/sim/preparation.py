@@ -7,10 +7,10 @@ from __future__ import annotations
 
 from functools import cache
 
-from tests.sim import virtual
+from argosy.simulation.core import virtual
+from argosy.simulation.core.disk import SimDisk
 from tests.sim.patience import wait_until
 from tests.sim.trace import Trace
-from tests.sim.virtual import SimDisk
 from tests.sim.world import STORES, World
 
 BOOTSTRAP_AGE_S = 60.0

@@ -16,14 +16,15 @@ from argosy.host import Rng, SeededRng
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from tests.sim import checks, faults, preparation, remains, virtual
+from argosy.simulation.core import virtual
+from argosy.simulation.core.disk import SimDisk
+from tests.sim import checks, faults, preparation, remains
 from tests.sim.clients.readers import MemberClient, ReadHistory
 from tests.sim.clients.watchers import ApiWatcher, EtcdWatcher
 from tests.sim.clients.writers import WriteHistory, Writer, wait_for_next_burst
 from tests.sim.faults import Fault
 from tests.sim.patience import retry_until_done, wait_until
 from tests.sim.trace import Trace
-from tests.sim.virtual import SimDisk
 from tests.sim.workloads.autoscaling import AutoscalingWorkload
 from tests.sim.workloads.cronjobs import CronJobWorkload
 from tests.sim.workloads.sets import DuplicatePodChecker, Workloads

@@ -9,7 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import logging
+import traceback
 from collections.abc import Awaitable, Callable, Mapping
 from functools import lru_cache
 from typing import Any
@@ -35,11 +35,13 @@ from argosy.etcd.storage.wal import WalFailed
 from argosy.host import Host, SeededRng
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.runtime.fake import FakeRuntime
+from argosy.simulation.core.disk import SimDisk
+from argosy.simulation.core.failures import reporting_failures
+from argosy.simulation.core.virtual import VirtualClock
 from argosy.wire.memory import MemoryNetwork
 from tests.sim import receipts
 from tests.sim.ledger import Ledger
 from tests.sim.trace import Trace
-from tests.sim.virtual import SimDisk, VirtualClock
 
 STORES = ("etcd-1", "etcd-2", "etcd-3")
 NODES = ("node-1", "node-2", "node-3")
@@ -88,19 +90,6 @@ _HEAD_BYTES = 32
 """Of a message between members: its type and, in an AppendEntries, its term."""
 
 
-class LoggedExceptionHandler(logging.Handler):
-    """An unexpected exception that some part caught and logged is a bug all the same."""
-
-    def __init__(self, violation: Callable[[str], None]) -> None:
-        super().__init__(logging.WARNING)
-        self._violation = violation
-
-    def emit(self, record: logging.LogRecord) -> None:
-        if record.exc_info and record.exc_info[1] is not None:
-            text = logging.Formatter().formatException(record.exc_info)
-            self._violation(f"{record.name}: {record.getMessage()}\n{text}")
-
-
 class World:
     def __init__(
         self,
@@ -147,7 +136,7 @@ class World:
         self.boots = 0
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._observer: asyncio.Task[None] | None = None
-        self._tracebacks = LoggedExceptionHandler(self.violation)
+        self._closing = contextlib.ExitStack()
 
     def violation(self, text: str) -> None:
         if len(self.violations) < MAX_VIOLATIONS:
@@ -164,18 +153,17 @@ class World:
 
     async def start(self, *names: str) -> None:
         """Boot the hosts of these names, all by default."""
-        logging.getLogger().addHandler(self._tracebacks)
-        asyncio.get_running_loop().set_exception_handler(self._unhandled)
+        self._closing.enter_context(reporting_failures(self._on_failure))
         for name in names or self.hosts:
             self.boot(name)
         self._observer = asyncio.get_running_loop().create_task(self._observe())
 
     async def close(self) -> None:
-        logging.getLogger().removeHandler(self._tracebacks)
         if self._observer is not None:
             self._observer.cancel()
         for name in list(self._tasks):
             await self.crash(name)
+        self._closing.close()
 
     def is_running(self, name: str) -> bool:
         return name in self._tasks
@@ -347,7 +335,5 @@ class World:
         if leader != source:
             self.violation(f"{leader} and {source} both lead in term {term}")
 
-    def _unhandled(self, _loop: asyncio.AbstractEventLoop, context: dict[str, object]) -> None:
-        error = context.get("exception")
-        if not isinstance(error, asyncio.CancelledError):
-            self.violation(f"unhandled: {context.get('message')}: {error!r}")
+    def _on_failure(self, description: str, error: BaseException | None) -> None:
+        self.violation("\n".join((description, "".join(traceback.format_exception(error)) if error else "")))

@@ -13,8 +13,8 @@ import tarfile
 from pathlib import Path
 
 from argosy.pb import etcd_pb2 as pb
-from tests.sim import virtual
-from tests.sim.virtual import SimDisk
+from argosy.simulation.core import virtual
+from argosy.simulation.core.disk import SimDisk
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 FOUNDERS = ("m1",)

@@ -129,9 +129,8 @@ class SimulatedCluster:
     def _fail(self, description: str, error: BaseException | None) -> None:
         if self._failure is not None:
             return
-        self._failure = SimulationError(
-            f"the simulation with seed {self.settings.seed} failed after {self.clock.monotonic():.3f} s: {description}"
-        )
+        seed, now_s = self.settings.seed, self.clock.monotonic()
+        self._failure = SimulationError(f"the simulation with seed {seed} failed after {now_s:.3f} s: {description}")
         self._failure.__cause__ = error
         if self._owner is not None:
             self._owner.cancel()
@@ -173,7 +172,7 @@ class SimulatedCluster:
         await server.ready.wait()
 
     async def _start_at_random_moment(self, name: str) -> tuple[Host, Client]:
-        """Wait for up to 20 s, so that seeds vary the phases of periodic loops. Return the component's host and client."""
+        """Return a component's host and client after a random delay, so that seeds vary the phases of its loops."""
         host = self.host(name)
         await asyncio.sleep(host.rng.random() * 20.0)
         return host, self.client(name)

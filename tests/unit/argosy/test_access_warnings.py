@@ -7,10 +7,10 @@ import pytest
 from argosy import Client, InformerFactory
 from argosy.host import SeededRng
 from argosy.objects import errors
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 
 DENIED = 'User "bob" cannot list resource "widgets" in API group "a.test" at the cluster scope'
 CASES = [

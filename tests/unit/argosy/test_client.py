@@ -15,11 +15,11 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
 from argosy.sdk.pods import Pods
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Methods
 from tests.memory_api import MemoryApi
 from tests.scene import scene
-from tests.sim import virtual
 
 
 def config_map(name: str, **data: str) -> JsonObject:

@@ -8,10 +8,10 @@ from argosy.client import Client
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.host import SeededRng
 from argosy.objects import errors
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 
 
 class ElectionHarness:

@@ -8,11 +8,11 @@ from argosy.events import GIVE_WAY_S, EventRecorder
 from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.rush import simulate_write_burst
 from tests.scene import scene
-from tests.sim import virtual
 
 POD: JsonObject = {
     "apiVersion": "v1",

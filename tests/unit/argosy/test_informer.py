@@ -8,10 +8,10 @@ from argosy.host import SeededRng
 from argosy.informer import Cache, InformerFactory, by_label
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene
-from tests.sim import virtual
 
 
 def config_map(name: str, value: str = "", **labels: str) -> JsonObject:

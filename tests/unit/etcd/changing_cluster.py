@@ -10,8 +10,9 @@ from argosy.etcd.consensus.admission import MemberRemovedError
 from argosy.etcd.sim_member import create_sim_member
 from argosy.host import Host, SeededRng
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core.disk import SimDisk
+from argosy.simulation.core.virtual import VirtualClock
 from argosy.wire.rpc import Channel, Code, RpcError
-from tests.sim.virtual import SimDisk, VirtualClock
 from tests.unit.etcd.sim_cluster import Client, Cluster
 
 CLUSTER = "/etcdserverpb.Cluster"

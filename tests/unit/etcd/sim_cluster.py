@@ -16,9 +16,10 @@ from argosy.etcd.member import Member
 from argosy.etcd.sim_member import create_sim_member
 from argosy.host import Host, SeededRng
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core.disk import SimDisk
+from argosy.simulation.core.virtual import VirtualClock
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Channel, RpcError
-from tests.sim.virtual import SimDisk, VirtualClock
 
 NAMES = ("m1", "m2", "m3")
 

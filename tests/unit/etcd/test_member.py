@@ -12,10 +12,11 @@ from argosy.etcd.storage import entries
 from argosy.etcd.storage.wal import WalFailed
 from argosy.host import Host, SeededRng
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core import virtual
+from argosy.simulation.core.disk import SimDisk
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Code, RpcError
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 from tests.unit.etcd.sim_cluster import NAMES, get, put, start_cluster
 
 
@@ -127,7 +128,7 @@ async def test_a_member_whose_disk_fails_stops_and_the_others_go_on() -> None:
 
 @scene(virtual_time)
 async def test_idle_single_member_rarely_ticks_but_responds_promptly() -> None:
-    loop, network, disk = asyncio.get_running_loop(), MemoryNetwork(SeededRng(1), latency_s=0.001), virtual.SimDisk()
+    loop, network, disk = asyncio.get_running_loop(), MemoryNetwork(SeededRng(1), latency_s=0.001), SimDisk()
     host = Host(virtual.VirtualClock(loop), SeededRng(2), disk)
     config = Config(name="m1", data_dir="/m1", listen_client="m1:2379", initial_cluster=("m1=m1:2380",))
     member = create_sim_member(config, host, network.host("m1"))

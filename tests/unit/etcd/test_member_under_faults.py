@@ -13,8 +13,8 @@ from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import RaftEngine
 from argosy.etcd.storage.snapshot import SnapshotCorrupt
 from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed
+from argosy.simulation.core import virtual
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 from tests.soak import SOAKING
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.resending import acknowledge_and_resend

@@ -15,9 +15,9 @@ from argosy.node_agent.runtime.fake import FakeRuntime
 from argosy.objects import conditions, errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi, apply_merge_patch
-from tests.sim import virtual
 
 NODE = "node-1"
 MERGE_KEYS = {"conditions": "type", "podIPs": "ip", "hostIPs": "ip"}

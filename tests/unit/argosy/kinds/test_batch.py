@@ -8,7 +8,7 @@ from argosy.kinds.batch.cron_job import CRON_JOB
 from argosy.kinds.batch.job import JOB
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from tests.sim.virtual import EPOCH_S
+from argosy.simulation.core.virtual import EPOCH_S
 
 
 def job(name: str = "work", **spec: Any) -> JsonObject:

@@ -9,11 +9,11 @@ from argosy.host import SeededRng
 from argosy.operators.caches import OperatorInformers
 from argosy.operators.reconcile_loop import all_watches, controller_for
 from argosy.operators.resource_types import resolve
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.e2e.operators.widgets import Widget, WidgetSpec, config_map
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 
 WIDGET = Widget(metadata={"name": "a", "namespace": "ns"}, spec=WidgetSpec()).to_dict()
 

@@ -11,11 +11,11 @@ from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.pods import MAX_LINE_BYTES
+from argosy.simulation.core import virtual
 from argosy.streaming import remotecommand
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 from tests.scene import scene
-from tests.sim import virtual
 
 
 class FakePodServer:

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from argosy.sdk.traffic import BURST_COOLDOWN_S, BURST_THRESHOLD_WRITES, MAX_LOW_PRIORITY_WRITES, WriteTracker
+from argosy.simulation.core import virtual
 from tests.rush import simulate_write_burst
-from tests.sim import virtual
 
 
 @pytest.fixture(autouse=True)

@@ -11,11 +11,11 @@ from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.sdk.watch import INITIAL_EVENTS_END_ANNOTATION, is_condition_met
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError
 from tests.memory_api import MemoryApi
 from tests.scene import scene
-from tests.sim import virtual
 
 
 def config_map(name: str, **data: str) -> JsonObject:

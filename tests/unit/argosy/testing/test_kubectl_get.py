@@ -8,10 +8,10 @@ import pytest
 from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from argosy.testing.kubectl_get import GetResult, ObjectNotFound, parse_get_args, run_query, wait_for_change
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
-from tests.sim import virtual
 
 CHANGE_DELAY_S = 5
 MAX_WAIT_S = 60

@@ -19,9 +19,9 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork
-from tests.sim import virtual
 from tests.unit.prepared_store import PreparedStores
 
 ADMIN = User("admin", ("system:masters",))

@@ -13,9 +13,9 @@ from argosy.host import Host, SeededRng
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
-from tests.sim import virtual
 
 
 class World:

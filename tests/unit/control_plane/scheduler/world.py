@@ -15,8 +15,8 @@ from argosy.objects import conditions, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
 from argosy.sdk.builtin_resources import BuiltinResourceAttribute, BuiltinResources
 from argosy.sdk.traffic import WriteTracker
+from argosy.simulation.core import virtual
 from argosy.wire.http import MemoryHttpClient
-from tests.sim import virtual
 
 CONFIG_HEADER = "apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n"
 

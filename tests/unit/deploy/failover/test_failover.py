@@ -14,10 +14,10 @@ from argosy.deploy.failover.virtual_ip import VirtualIpHolder
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsLocation
 from argosy.host import SeededRng
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import real_time, scene, virtual_time
-from tests.sim import virtual
 
 A, B, C = PLANES = ("192.0.2.1", "192.0.2.2", "192.0.2.3")
 

@@ -13,11 +13,11 @@ from argosy.deploy.join import server_tokens, tokens
 from argosy.deploy.join.server_tokens import ControlPlaneBundle
 from argosy.deploy.join.tokens import TokenError
 from argosy.host import Host, RealRng, SeededRng, real_host
+from argosy.simulation.core import virtual
 from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 
 AUTHORITY = pki.CertificateAuthority.create("test", real_host()).key_pair
 BUNDLE = ControlPlaneBundle("unit", {"pki/ca.crt": AUTHORITY.certificate, "pki/ca.key": AUTHORITY.key})

@@ -10,9 +10,9 @@ from argosy.deploy.lifecycle.bring_up import StartupTimeoutError, wait_for_nodes
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
 from argosy.scheduling import taints
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
-from tests.sim import virtual
 
 
 def node(name: str, *, ready: str = "True", taint: str = "", boot: str = "now") -> JsonObject:

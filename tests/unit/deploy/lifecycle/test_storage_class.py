@@ -10,9 +10,9 @@ from argosy.deploy.lifecycle import storage_class
 from argosy.host import SeededRng
 from argosy.objects import meta
 from argosy.objects.storage import DEFAULT_CLASS_ANNOTATION
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
-from tests.sim import virtual
 
 
 @pytest.mark.parametrize(

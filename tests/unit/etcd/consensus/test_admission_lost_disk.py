@@ -7,10 +7,10 @@ import pytest
 
 from argosy.etcd.consensus import admission
 from argosy.etcd.consensus.admission import DataDirMismatchError
+from argosy.simulation.core import virtual
+from argosy.simulation.core.disk import SimDisk
 from argosy.wire.rpc import RpcError
 from tests.scene import scene
-from tests.sim import virtual
-from tests.sim.virtual import SimDisk
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put, start_cluster
 
 KEYS = [b"k%d" % number for number in range(5)]

@@ -18,9 +18,9 @@ from argosy.etcd.consensus.admission import DataDirMismatchError, PeerAdmission
 from argosy.etcd.storage import marks
 from argosy.etcd.storage.wal import WalCorrupt
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core.disk import SimDisk
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
-from tests.sim.virtual import SimDisk
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 NAMES = ("m1", "m2", "m3")

@@ -9,7 +9,7 @@ from argosy.etcd.consensus.messages import AppendEntries, ApplyCommand, InstallS
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import DENIED
 from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE
-from tests.sim import virtual
+from argosy.simulation.core import virtual
 from tests.unit.etcd.guarded_side import OTHER, STRANGER, TERM, GuardHarness
 from tests.unit.etcd.sim_cluster import put, start_cluster
 

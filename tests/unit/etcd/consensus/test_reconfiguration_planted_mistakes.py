@@ -17,9 +17,9 @@ from argosy.etcd.state.members import MEMBER_REMOVE, MemberChange
 from argosy.etcd.storage.identity import MemberIdentity
 from argosy.etcd.storage.wal import WalFailed
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core import virtual
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer
 
 FOUNDERS = ("m1", "m2", "m3")

@@ -8,9 +8,9 @@ import asyncio
 
 import pytest
 
+from argosy.simulation.core import virtual
 from tests.history.checker import find_violations
 from tests.history.recorder import Recorder
-from tests.sim import virtual
 from tests.soak import SOAKING
 from tests.unit.etcd import sim_cluster
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster, Writer

@@ -14,8 +14,8 @@ from argosy.etcd.snapshot_file.restore import restore_data_dir
 from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.etcd.storage import snapshot
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core.disk import SimDisk
 from tests.scene import scene, virtual_time
-from tests.sim.virtual import SimDisk
 from tests.unit.etcd import snapshot_files
 from tests.unit.etcd.sim_cluster import NAMES, Client, Cluster, get, put
 

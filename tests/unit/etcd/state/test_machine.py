@@ -9,7 +9,7 @@ from argosy.etcd.snapshot_file.contents import SnapshotFileContents
 from argosy.etcd.state.machine import CommandKind, StateMachine
 from argosy.etcd.storage.snapshot import SnapshotHeader, read_snapshot, write_snapshot
 from argosy.pb import etcd_pb2 as pb
-from tests.sim.virtual import SimDisk
+from argosy.simulation.core.disk import SimDisk
 from tests.unit.etcd.history_size import assert_history_size
 from tests.unit.etcd.snapshot_files import save
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS

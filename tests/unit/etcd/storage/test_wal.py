@@ -8,8 +8,8 @@ import pytest
 from argosy.etcd.storage.wal import Wal, WalCorrupt, WalFailed, WalOwnerMismatch
 from argosy.etcd.storage.writers import ThreadWriter
 from argosy.host import File, SeededRng
+from argosy.simulation.core.disk import SimDisk
 from tests.scene import real_time, scene
-from tests.sim.virtual import SimDisk
 
 
 def run_inline(work: Callable[[], None], done: Callable[[BaseException | None], None]) -> None:

@@ -9,9 +9,9 @@ import pytest
 from argosy.host import SeededRng
 from argosy.node_agent.hollow.nodes import Config, container_lifetime_s, run
 from argosy.objects import conditions, meta, storage
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.scene import scene
-from tests.sim import virtual
 from tests.unit.node_agent.node_world import NodeApi, make_pod
 
 CONFIG = Config(

@@ -8,9 +8,9 @@ from collections.abc import Callable
 from argosy.host import SeededRng
 from argosy.node_agent.network.routes import NodeRoutes
 from argosy.pod_network.pod_routes import PodRoutes
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
-from tests.sim import virtual
 
 
 class DryRunRoutes(PodRoutes):

@@ -7,8 +7,8 @@ from collections.abc import AsyncIterator, Awaitable, Callable
 
 from argosy.node_agent.runtime.interface import Container, ContainerState, Sandbox
 from argosy.node_agent.runtime.relister import Relister
+from argosy.simulation.core import virtual
 from tests.scene import scene
-from tests.sim import virtual
 
 
 class ScriptedRuntime:

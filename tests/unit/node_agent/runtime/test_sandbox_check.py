@@ -11,7 +11,7 @@ import pytest
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.fake import FakeRuntime
 from argosy.node_agent.runtime.sandbox_check import PENDING_MESSAGE, SandboxCheck, SandboxCheckSettings
-from tests.sim import virtual
+from argosy.simulation.core import virtual
 
 IMAGE = "registry.k8s.io/pause:3.9"
 OCI_VERSION_FAILURE = rt.RuntimeFailure(

@@ -14,8 +14,8 @@ from argosy.deploy.lifecycle.store.store_reader import EtcdReader, EtcdReadError
 from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state.machine import CommandKind
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
-from tests.sim import virtual
 
 Captured = pytest.CaptureFixture[str]
 POD = {"metadata": {"name": "a", "managedFields": []}, "spec": {}, "status": {"phase": "Pending"}}

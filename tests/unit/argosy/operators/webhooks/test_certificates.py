@@ -8,11 +8,11 @@ from cryptography import x509
 from argosy.host import SeededRng
 from argosy.operators.webhooks import certificates
 from argosy.operators.webhooks.configurations import Endpoint
+from argosy.simulation.core import virtual
 from argosy.wire import pki
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 
 DAY_S = 86400.0
 

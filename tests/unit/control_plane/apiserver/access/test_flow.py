@@ -22,8 +22,8 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.kinds.flowcontrol import flow_defaults
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from tests.scene import scene
-from tests.sim import virtual
 from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.apiserver.api_cases import assert_rejected
 

@@ -15,9 +15,9 @@ from argosy.etcd.local import InProcessEtcd
 from argosy.etcd.state.machine import CommandKind
 from argosy.host import Host, SeededRng
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Methods
-from tests.sim import virtual
 
 PREFIX = "/registry/configmaps/"
 RANGE = "/etcdserverpb.KV/Range"

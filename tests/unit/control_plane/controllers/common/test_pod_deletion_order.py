@@ -4,7 +4,7 @@ from argosy.control_plane.controllers.common.pod_deletion_order import DELETION_
 from argosy.objects import meta
 from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
-from tests.sim.virtual import EPOCH_S
+from argosy.simulation.core.virtual import EPOCH_S
 from tests.unit.control_plane.controllers.world import pod
 
 

@@ -9,8 +9,8 @@ from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.simulation.core.virtual import EPOCH_S
 from tests.scene import scene
-from tests.sim.virtual import EPOCH_S
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.world import deployment, pod, template
 

@@ -4,8 +4,8 @@ from argosy.control_plane.controllers.node.taint_eviction import eviction_time
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
+from argosy.simulation.core.virtual import EPOCH_S
 from tests.scene import scene
-from tests.sim.virtual import EPOCH_S
 from tests.unit.control_plane.controllers.common.test_pod_status import running_pod
 from tests.unit.control_plane.controllers.world import World, pod, run
 

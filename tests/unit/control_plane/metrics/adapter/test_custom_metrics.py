@@ -13,12 +13,12 @@ from argosy.control_plane.metrics.adapter.rules import parse_rules
 from argosy.host import SeededRng
 from argosy.objects import selectors
 from argosy.objects.errors import ApiError
+from argosy.simulation.core import virtual
 from argosy.wire.http import BodySink, HttpError, Request, Response
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.prometheus import PrometheusClient, PrometheusError
 from tests.memory_api import MemoryApi
 from tests.scene import scene
-from tests.sim import virtual
 
 NOW = 1_700_000_000.0
 CONFIG: dict[str, Any] = {

@@ -6,9 +6,9 @@ import pytest
 
 from argosy.node_agent.pod.probes.http_probe import probe_http
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
+from argosy.simulation.core import virtual
 from argosy.wire.http import MemoryHttpClient, Request, Response, StreamHttpClient
 from tests.scene import real_time, scene
-from tests.sim import virtual
 from tests.unit.node_agent.pod.probe_cases import SUBJECT, probe_against_response
 
 

@@ -6,8 +6,8 @@ import pytest
 
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from tests.scene import scene
-from tests.sim import virtual
 from tests.unit.node_agent.node_world import World, make_pod, run_on_node
 
 

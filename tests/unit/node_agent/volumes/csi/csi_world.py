@@ -18,9 +18,9 @@ from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
+from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.csi_driver import NAME, DirectoryDriver
-from tests.sim import virtual
 from tests.unit.node_agent.node_world import NODE, NodeApi, World, make_pod
 
 SOCKET = "/driver.sock"

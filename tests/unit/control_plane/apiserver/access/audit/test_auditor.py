@@ -8,7 +8,7 @@ from argosy.control_plane.apiserver.access.audit import auditor
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.config import Config
 from argosy.host import Host, RealClock, RealRng
-from tests.sim.virtual import SimDisk
+from argosy.simulation.core.disk import SimDisk
 
 PATH = "/logs/audit.log"
 

@@ -7,8 +7,8 @@ import pytest
 from argosy.control_plane.apiserver.access.audit.counters import AuditCounters
 from argosy.control_plane.apiserver.access.audit.files import DAY_S, RotatingFile, StandardOutput
 from argosy.control_plane.apiserver.access.audit.writer import AuditLogWriter
+from argosy.simulation.core.disk import SimDisk
 from tests.clock import ManualClock
-from tests.sim.virtual import SimDisk
 
 MB = 1 << 20
 PATH = "/logs/audit.log"

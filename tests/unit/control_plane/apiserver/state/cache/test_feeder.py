@@ -15,9 +15,9 @@ from argosy.control_plane.apiserver.state.storage.encryption.transformer import 
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core import virtual
 from argosy.wire.rpc import Call, Methods
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 from tests.unit.control_plane.apiserver.state.feeding_cases import PREFIX, FeederHarness, config_map_bytes, run_feeder
 from tests.unit.etcd.sim_cluster import NAMES, Cluster
 

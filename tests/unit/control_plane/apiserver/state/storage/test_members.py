@@ -19,12 +19,12 @@ from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.etcd.local import InProcessEtcd
 from argosy.host import real_host
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core import virtual
 from argosy.wire import pki
 from argosy.wire.http2.network import Http2Network
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError, Tls
 from tests.scene import real_time, scene, virtual_time
-from tests.sim import virtual
 from tests.unit.etcd.changing_cluster import Operator, ReconfigurableCluster
 
 LIST = "/etcdserverpb.Cluster/MemberList"

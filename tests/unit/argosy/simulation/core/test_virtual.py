@@ -5,8 +5,9 @@ import threading
 
 import pytest
 
+from argosy.simulation.core import virtual
+from argosy.simulation.core.disk import SimDisk
 from tests.scene import scene, virtual_time
-from tests.sim import virtual
 
 
 @scene(virtual_time)
@@ -44,7 +45,7 @@ def test_starting_a_thread_directly_is_refused() -> None:
 
 
 def test_power_cut_keeps_only_what_was_synced() -> None:
-    disk = virtual.SimDisk()
+    disk = SimDisk()
     disk.makedirs("/d")
     for name in ("kept", "nameless"):
         file = disk.open(f"/d/{name}", create=True)
