@@ -25,7 +25,7 @@ from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.syncobj import NEVER_APPENDED_CODES, RaftCallbacks
 from argosy.etcd.errors import EtcdError
 from argosy.etcd.service.nospace_alarm import NospaceAlarm
-from argosy.etcd.service.store import MemberInfo
+from argosy.etcd.service.store import MemberInfo, has_alarm
 from argosy.etcd.state.compaction import Compactor
 from argosy.etcd.state.machine import CommandKind, StateMachine, Waiter
 from argosy.etcd.state.members import MemberChange
@@ -479,7 +479,10 @@ class Member:
         if not self._admission.filter_message(peer, message):
             self._tick_soon()  # this member may just have been admitted
             return
-        if isinstance(message, messages.RAFT_MESSAGE_TYPES):
+        if isinstance(message, messages.ApplyCommand) and self._is_forbidden_by_alarm(message.command):
+            refusal = messages.ApplyCommandResponse(message.request_id, error=batch.CORRUPT_ALARM_CODE)
+            self._peers.send(peer, messages.encode(refusal))
+        elif isinstance(message, messages.RAFT_MESSAGE_TYPES):
             self.raft.receive(peer, message)
             if (
                 not isinstance(message, messages.NO_TICK_MESSAGE_TYPES)
@@ -503,6 +506,14 @@ class Member:
             self._spawn(self._reconfiguration.handle_request(peer, message))
         elif isinstance(message, messages.MemberChangeResponse):
             self._reconfiguration.handle_response(message)
+
+    def _is_forbidden_by_alarm(self, entry: bytes) -> bool:
+        """Return whether a follower forwarded writes because it has not yet applied a CORRUPT alarm.
+
+        `entry` is a type byte followed by the command. etcd rejects such writes when it applies them, but here that
+        would change the outcome of logs that are already stored.
+        """
+        return has_alarm(self, pb.CORRUPT) and self.raft.is_leader and batch.has_data_writes(entry[1:])
 
     # Status for the client services
 

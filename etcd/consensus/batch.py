@@ -22,12 +22,20 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 import msgspec
+from google.protobuf.message import DecodeError
 
 from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.etcd import errors
 from argosy.etcd.errors import EtcdError
-from argosy.etcd.state.machine import LAST_PLAIN_WRITE_KIND, CommandKind, StateMachine, Waiter, unwrap_user_command
+from argosy.etcd.state.machine import (
+    LAST_PLAIN_WRITE_KIND,
+    CommandKind,
+    StateMachine,
+    Waiter,
+    is_data_write,
+    unwrap_user_command,
+)
 from argosy.host import Clock
 
 log = logs.get("etcd.batch")
@@ -39,6 +47,10 @@ MAX_QUEUED_REQUESTS = 50_000
 REQUEST_TIMEOUT_S = 7.0
 """etcd's request timeout: 5 s plus two election timeouts."""
 RETRY_DELAY_S = 0.05
+CORRUPT_ALARM_CODE = 100
+"""The failure code with which the leader rejects a forwarded command during a CORRUPT alarm. It is outside the range
+of PySyncObj's codes, so older releases report it as a change of leader.
+"""
 
 BatchResults = list["bytes | EtcdError"]
 """One result for each request of a command, in order."""
@@ -82,6 +94,14 @@ def apply_batch(
 def decode_batch(command: bytes) -> BatchCommand:
     """Decode a command into its requests. Raises msgspec.DecodeError if it is malformed."""
     return _decoder.decode(command)
+
+
+def has_data_writes(command: bytes) -> bool:
+    """Return whether any request of a command changes keys or leases. A malformed command changes nothing."""
+    try:
+        return any(is_data_write(kind, request) for kind, request in decode_batch(command))
+    except (msgspec.DecodeError, DecodeError):
+        return False
 
 
 @dataclass(slots=True)
@@ -216,6 +236,12 @@ class Batcher:
             self._waiting.extendleft(reversed(batch))
             asyncio.get_running_loop().call_later(RETRY_DELAY_S, self.schedule_flush)
             return
+        elif code == CORRUPT_ALARM_CODE:
+            for waiting in reversed(batch):
+                if is_data_write(waiting.kind, waiting.request):
+                    _fail(waiting, errors.corrupt_cluster())
+                else:
+                    self._waiting.appendleft(waiting)
         else:
             for waiting in batch:
                 _fail(waiting, errors.leader_changed())

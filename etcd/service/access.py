@@ -15,7 +15,7 @@ from google.protobuf.message import DecodeError
 
 from argosy.etcd import errors
 from argosy.etcd.service.store import EtcdBackend, has_alarm
-from argosy.etcd.state.machine import CommandKind
+from argosy.etcd.state.machine import CommandKind, is_data_write
 from argosy.etcd.state.users import AuthStore
 from argosy.pb import etcd_pb2 as pb
 from argosy.pb import users_pb2
@@ -37,11 +37,7 @@ class AccessControl:
         store = self._store
         if len(request) > store.limits.request_bytes:
             raise errors.request_too_large()
-        if (
-            store.state_machine.alarms
-            and (kind < CommandKind.ALARM or kind == CommandKind.ANY_TXN)
-            and has_alarm(store, pb.CORRUPT)
-        ):
+        if store.state_machine.alarms and is_data_write(kind, request) and has_alarm(store, pb.CORRUPT):
             return self._propose_unless_corrupt(kind, request, call)
         if not store.state_machine.users.enabled:
             return store.propose(kind, request)

@@ -1,4 +1,4 @@
-"""Tests that an etcd login works at once, even on a member that has not applied it yet."""
+"""Tests that an etcd login or alarm takes effect at once, even on a member that has not applied it yet."""
 
 from __future__ import annotations
 
@@ -13,7 +13,7 @@ from argosy.pb import users_pb2
 from argosy.wire.rpc import RpcError
 from tests.scene import scene, virtual_time
 from tests.unit.etcd.changing_cluster import CLUSTER, Operator, ReconfigurableCluster
-from tests.unit.etcd.sim_cluster import Cluster, start_cluster
+from tests.unit.etcd.sim_cluster import NAMES, Cluster, get, put, start_cluster
 from tests.unit.etcd.users import ENABLE_AUTH_COMMANDS
 
 
@@ -23,10 +23,10 @@ async def test_new_token_is_accepted_at_once_by_lagging_members() -> None:
     for kind, request in ENABLE_AUTH_COMMANDS:
         await cluster.members["m1"].propose(kind, request.SerializeToString())
     await cluster.wait_for_convergence()
-    put = pb.PutRequest(key=b"k").SerializeToString()
+    write = pb.PutRequest(key=b"k").SerializeToString()
     watch = pb.WatchRequest(create_request=pb.WatchCreateRequest(key=b"k")).SerializeToString()
     for number in range(30):
-        for path, request in (("KV/Put", put), ("Watch/Watch", watch), ("Maintenance/Status", b"")):
+        for path, request in (("KV/Put", write), ("Watch/Watch", watch), ("Maintenance/Status", b"")):
             token = f"{number}{path}"
             login = users_pb2.Login(name="root", token=tokens.hash_token(token), revision=cluster_revision(cluster))
             await cluster.members[cluster.leader()].propose(CommandKind.LOGIN, login.SerializeToString())
@@ -37,6 +37,27 @@ async def test_new_token_is_accepted_at_once_by_lagging_members() -> None:
                     break
             else:
                 await channel.unary(f"/etcdserverpb.{path}", request, timeout_s=20, metadata={"token": token})
+    await cluster.close()
+
+
+@scene(virtual_time)
+async def test_lagging_member_rejects_writes_after_a_corrupt_alarm() -> None:
+    cluster, client = await start_cluster()
+    leader = cluster.leader()
+    lagging = next(name for name in NAMES if name != leader)
+    cluster.network.set_latency(leader, lagging, 0.1)
+
+    async def set_alarm(member: str, action: str) -> None:
+        request = pb.AlarmRequest(action=action, memberID=1, alarm=pb.CORRUPT).SerializeToString()
+        await client.channels[NAMES.index(member)].unary("/etcdserverpb.Maintenance/Alarm", request, timeout_s=20)
+
+    await set_alarm(leader, "ACTIVATE")
+    assert not cluster.members[lagging].state_machine.alarms
+    with pytest.raises(RpcError, match="corrupt cluster"):
+        await put(client, NAMES.index(lagging), b"k")
+    assert await get(client, NAMES.index(leader), b"k") == []
+    await set_alarm(lagging, "DEACTIVATE")
+    await put(client, NAMES.index(lagging), b"k")
     await cluster.close()
 
 
