@@ -61,6 +61,7 @@ class Scraper:
         places = {meta.name(node): kubelet_address(node) for node in nodes}
         for gone in sorted(self._known - places.keys()):
             self._window.remove_node(gone)
+            self._failing.discard(gone)
         self._known = set(places)
 
         async def one(name: str, endpoint: str) -> None:

@@ -133,11 +133,12 @@ class RbacAuthorizer:
             self.index_binding(entry, cache)
 
     def _invalidate_grants(self) -> None:
-        """Forget the cached RBAC decisions.
+        """Forget the cached RBAC decisions and the rules of aggregated ClusterRoles.
 
-        The cache is replaced instead of cleared, because another thread may still write an outdated decision to the
+        The caches are replaced instead of cleared, because another thread may still write an outdated decision to an
         old one.
         """
+        self._aggregated = {}
         self._grants = BoundedCache(MAX_CACHED_DECISIONS)
 
     # Decisions

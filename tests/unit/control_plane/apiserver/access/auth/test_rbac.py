@@ -85,3 +85,12 @@ async def test_decision_racing_a_binding_deletion_is_not_cached(api, *, monkeypa
         patched.setattr(policy_rules, "rule_allows", allows_meanwhile)
         assert rbac.authorize(action).allowed
     assert not rbac.authorize(action).allowed
+
+
+@scene("with_api")
+async def test_rules_of_a_deleted_aggregated_role_are_not_kept(api) -> None:
+    rbac, roles = RbacAuthorizer(api.server.components.resources), api.client().resource(RBAC, "v1", "clusterroles")
+    assert rbac.role_rules("ClusterRole", "", "view")
+    await roles.delete("view")
+    await roles.list()
+    assert "view" not in rbac._aggregated
