@@ -68,7 +68,9 @@ async def _serve(layout: Layout, control_plane: ControlPlane, renewing: Coroutin
     loop = asyncio.get_running_loop()
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, control_plane.stop)
-    server = await control_requests.serve_control_socket(layout, control_plane.stop, control_plane.save_etcd_snapshot)
+    server = await control_requests.serve_control_socket(
+        layout, control_plane.stop, control_plane.save_etcd_snapshot, control_plane.failing_components
+    )
     jobs = (
         background.run_with_restarts(process_memory.trim_heap_periodically, "memory upkeep"),
         process_memory.defer_full_gc_until(control_plane.ready),

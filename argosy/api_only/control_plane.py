@@ -8,12 +8,14 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import math
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final
 
 from argosy import logs
 from argosy.api_only import clients
 from argosy.api_only.in_process_network import InProcessNetwork
+from argosy.base.errors import describe_error
 from argosy.base.ip_families import order_by_family
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
@@ -26,6 +28,8 @@ from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Methods, Network, Tls
 
 RESTART_DELAY_S: Final = 1.0
+CRASH_LOOP_S: Final = 30.0
+"""A component that fails twice within this time is reported as failing, until it has run for as long again."""
 FIRST_HOLLOW_NODE_IPS: Final = ("127.77.16.1", "fe80::77:16:1")
 """Addresses where nothing listens, so that a request for a hollow node's logs cannot reach an unrelated host. IPv6
 has only one loopback address, but a link-local address without a zone cannot be dialed either.
@@ -55,6 +59,8 @@ class ControlPlane:
             self._flags["hollow"] = (*self._flags["hollow"], "--first-ip", first)
         self._flags["apiserver"] = ("--listen-fds", str(listen_fd), *self._flags["apiserver"])
         self._stopping = asyncio.Event()
+        self._crash_loops: dict[str, tuple[float, str]] = {}
+        """The monotonic time and the error of the last failure of each component that has failed repeatedly."""
         self.ready = asyncio.Event()
         self.api_server: ApiServer | None = None
         """The API server, once `run` has created it."""
@@ -62,6 +68,11 @@ class ControlPlane:
     def stop(self) -> None:
         """Ask `run` to shut the control plane down, without waiting for it to finish."""
         self._stopping.set()
+
+    def failing_components(self) -> dict[str, str]:
+        """Return the last error of each component that is crashing in a loop, by the component's name."""
+        now = self._host.clock.monotonic()
+        return {kind: error for kind, (at, error) in self._crash_loops.items() if now - at < CRASH_LOOP_S}
 
     async def run(self) -> None:
         """Serve until stopped. If etcd or the API server fails, stop everything and raise that error."""
@@ -138,12 +149,22 @@ class ControlPlane:
 
         `kind` is the component's name and `part` is its main function.
         """
+        failed_at = -math.inf
         while True:
             try:
                 await part(self._flags[kind], self._host, self._network)
-            except Exception:
+            except Exception as error:
                 log.exception("component failed and will be restarted", part=kind)
+                now = self._host.clock.monotonic()
+                if now - failed_at < CRASH_LOOP_S:
+                    self._crash_loops[kind] = (now, _describe_first(error))
+                failed_at = now
             await asyncio.sleep(RESTART_DELAY_S)
+
+
+def _describe_first(error: Exception) -> str:
+    """Return an exception's message, or for a group of exceptions that of the first one in it."""
+    return _describe_first(error.exceptions[0]) if isinstance(error, ExceptionGroup) else describe_error(error)
 
 
 def _start_task(

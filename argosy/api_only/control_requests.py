@@ -15,12 +15,16 @@ from argosy.deploy.spec.layout import Layout
 
 
 async def serve_control_socket(
-    layout: Layout, stop: Callable[[], None], save_store: Callable[[str], Awaitable[None]]
+    layout: Layout,
+    stop: Callable[[], None],
+    save_store: Callable[[str], Awaitable[None]],
+    failing_components: Callable[[], dict[str, str]] = dict,
 ) -> asyncio.Server:
     """Start the server that answers commands such as `argosy status` on an API-only cluster's control socket.
 
     A stop request calls `stop`. A snapshot request calls `save_store` with the path of an existing file, to which it
-    must write an etcd snapshot. Raises OSError if the socket cannot be opened.
+    must write an etcd snapshot. `failing_components` returns the last error of each component that keeps crashing.
+    Raises OSError if the socket cannot be opened.
     """
 
     stopping = asyncio.Event()
@@ -34,15 +38,16 @@ async def serve_control_socket(
         return {"pid": os.getpid()}
 
     async def failing(_request: Mapping[str, Any]) -> control_socket.ControlResponse:
-        return {}
+        return failing_components()
 
     async def status(_request: Mapping[str, Any]) -> control_socket.ControlResponse:
         from argosy.deploy.supervisor import status
 
         pid = os.getpid()
         cpu_s, up_s = status.read_cpu_and_uptime(pid)
+        reason = "; ".join(f"{kind} keeps failing: {error}" for kind, error in failing_components().items())
         line = status.ProcessReport(
-            PROCESS_NAME, pid, "running", True, 0, "", status.read_pss_bytes(pid), cpu_s, up_s
+            PROCESS_NAME, pid, "running", not reason, 0, "", status.read_pss_bytes(pid), cpu_s, up_s, reason
         )
         return {"name": layout.name, "processes": [asdict(line)], "nodes": []}
 

@@ -15,7 +15,7 @@ import sys
 from typing import Final
 
 from argosy.base.well_known import SAFE_PATH_ENV
-from argosy.deploy.lifecycle import cleanup, launch
+from argosy.deploy.lifecycle import cleanup, control_socket, launch
 from argosy.deploy.lifecycle.crash_safety import transitions
 from argosy.deploy.lifecycle.credentials import certificates
 from argosy.deploy.linux import netns, time_limits
@@ -31,6 +31,19 @@ PROCESS_NAME: Final = "control-plane"
 READY_MESSAGE: Final = b"ready"
 """The message that the process sends once the API is ready."""
 READY_TIMEOUT_S: Final = 120.0
+
+
+def check_components(layout: Layout) -> None:
+    """Raise LaunchError if the API-only cluster's process has exited, or one of its components keeps crashing."""
+    log_path = layout.log_file(PROCESS_NAME)
+    try:
+        failing = control_socket.call(layout, "failing", timeout_s=5.0)
+    except control_socket.NotRunningError:
+        raise launch.LaunchError(f"the control plane exited: {launch.format_log_tail(log_path)}") from None
+    except control_socket.ControlError:
+        return
+    for name, error in failing.items():
+        raise launch.LaunchError(f"the component {name} keeps failing: {error}. Its log is {log_path}")
 
 
 class PendingControlPlane:

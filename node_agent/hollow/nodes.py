@@ -13,6 +13,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import ipaddress
+import itertools
 import signal
 import ssl
 import sys
@@ -49,6 +50,8 @@ START_TIMEOUT_S = 10.0
 MAX_CONCURRENT_API_CALLS = 150
 """The limit on concurrent API calls across all nodes. It is below the number that the API server queues per user."""
 RESTART_DELAY_S = 1.0
+MAX_FAILED_STARTS = 3
+"""After this many failures of a kubelet whose node has never been Ready, the process fails, so that it is noticed."""
 GC_ALLOCATION_THRESHOLD = 200_000
 """Allocations between runs of the cycle collector. It is high because each pod is hundreds of long-lived objects."""
 
@@ -143,7 +146,7 @@ class HollowNode:
                     self._runtime.crash()
 
     async def _run_agent(self) -> None:
-        while True:
+        for attempt in itertools.count(1):
             agent = build_hollow_kubelet(
                 self.name,
                 self._config.node_ip,
@@ -159,6 +162,8 @@ class HollowNode:
             try:
                 await agent.run()
             except Exception:
+                if attempt >= MAX_FAILED_STARTS and not self._started.is_set():
+                    raise
                 log.exception("hollow node's kubelet failed, restarting it", node=self.name)
             finally:
                 self.agent = None

@@ -120,10 +120,11 @@ def _check_same(existing: ClusterConfig, options: UpOptions, cidrs: Mapping[str,
 
 
 def _await_ready(layout: Layout, config: ClusterConfig) -> None:
-    """Wait for the API server and the hollow nodes. Raises StartupTimeoutError."""
+    """Wait for the API server and the hollow nodes. Raises StartupTimeoutError, or LaunchError after a crash."""
     import asyncio
 
     from argosy.deploy.lifecycle import bring_up
+    from argosy.deploy.lifecycle.api_only import check_components
 
     async def wait() -> None:
         async with bring_up.create_client(layout, config) as api:
@@ -131,7 +132,7 @@ def _await_ready(layout: Layout, config: ClusterConfig) -> None:
             if config.hollow_nodes:
                 await bring_up.wait_hollow_nodes(api, config.hollow_nodes, processes.HOLLOW_NODES_TIMEOUT_S)
 
-    asyncio.run(wait())
+    asyncio.run(processes.wait_while_checking(wait(), lambda: check_components(layout)))
 
 
 def _check_flags(options: UpOptions) -> None:

@@ -17,7 +17,7 @@ from argosy.cli.startup import other_cni
 from argosy.deploy.linux import time_limits
 
 if TYPE_CHECKING:
-    from collections.abc import Sequence
+    from collections.abc import Callable, Coroutine, Sequence
     from concurrent.futures import Future
 
     from argosy.client import Client
@@ -158,19 +158,27 @@ def _await_endpoint(layout: Layout, endpoint: ControlPlaneEndpoint, progress: Pr
 async def _wait_supervised(
     layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float, loading: Future[Any]
 ) -> None:
-    import asyncio
-
     from argosy.deploy.lifecycle import image_loading, launch
 
-    async def supervised() -> None:
+    def check() -> None:
+        launch.check_for_crashes(layout)
+        if loading.done():  # Without the built-in images no sandbox starts.
+            with contextlib.suppress(image_loading.LoadedImagesFailed):
+                loading.result()
+
+    await wait_while_checking(_wait_ready(layout, config, progress, ready_s), check)
+
+
+async def wait_while_checking(waiting: Coroutine[Any, Any, None], check: Callable[[], None]) -> None:
+    """Await `waiting` while calling `check` periodically in a thread. An exception from either ends the wait."""
+    import asyncio
+
+    async def keep_checking() -> None:
         while True:
             await asyncio.sleep(SUPERVISOR_POLL_S)
-            await asyncio.to_thread(launch.check_for_crashes, layout)
-            if loading.done():  # Without the built-in images no sandbox starts.
-                with contextlib.suppress(image_loading.LoadedImagesFailed):
-                    loading.result()
+            await asyncio.to_thread(check)
 
-    tasks = [asyncio.create_task(_wait_ready(layout, config, progress, ready_s)), asyncio.create_task(supervised())]
+    tasks = [asyncio.create_task(waiting), asyncio.create_task(keep_checking())]
     try:
         done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
         for task in done:

@@ -140,6 +140,14 @@ def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -
     user.argosy("down")
 
 
+@pytest.mark.soak
+def test_up_fails_when_a_component_keeps_crashing(user: UnprivilegedUser) -> None:
+    line = ("up", "--api-only", "--hollow-nodes", "1", "--flag", "hollow:--taints=no-effect")
+    assert user.argosy_expecting_error(*line).startswith("the component hollow keeps failing: --register-with-taints")
+    status = user.run_command(sys.executable, "-m", "argosy.cli", "status", "-o", "json", "--name", NAME, check=False)
+    assert [item["healthy"] for item in json.loads(status.stdout)["processes"]] == [False]
+
+
 @pytest.mark.parametrize(
     ("line", "reason"),
     [
