@@ -31,14 +31,14 @@ def render_empty_page() -> str:
     return _html(content_security_policy(is_served=True), "")
 
 
-def content_security_policy(*, is_served: bool = False) -> str:
-    """Return the page's Content Security Policy. With `is_served`, the page may also make requests to its own
-    server.
+def content_security_policy(*, bundle: str = "page", is_served: bool = False) -> str:
+    """Return the Content Security Policy of a page that embeds the bundle's script and style. With `is_served`, the
+    page may also make requests to its own server.
     """
     rules = [
         "default-src 'none'",
-        f"script-src '{_digest('page.js')}'",
-        f"style-src '{_digest('page.css')}'",
+        f"script-src '{_digest(bundle + '.js')}'",
+        f"style-src '{_digest(bundle + '.css')}'",
         "img-src data:",
         "base-uri 'none'",
         "form-action 'none'",
@@ -46,12 +46,13 @@ def content_security_policy(*, is_served: bool = False) -> str:
     return "; ".join([*rules, "connect-src 'self'"] if is_served else rules)
 
 
-def _read_built_asset(name: str) -> str:
+def read_built_asset(name: str) -> str:
+    """Return a script or style sheet that `make page` built."""
     return resources.files("argosy.ui").joinpath("built", name).read_text(encoding="utf-8")
 
 
 def _digest(name: str) -> str:
-    return "sha256-" + base64.b64encode(hashlib.sha256(_read_built_asset(name).encode()).digest()).decode()
+    return "sha256-" + base64.b64encode(hashlib.sha256(read_built_asset(name).encode()).digest()).decode()
 
 
 def _html(rules: str, story: str) -> str:
@@ -63,12 +64,12 @@ def _html(rules: str, story: str) -> str:
 <meta name="viewport" content="width=device-width, initial-scale=1">
 <link rel="icon" href="data:,">
 <title>Argosy</title>
-<style>{_read_built_asset("page.css")}</style>
+<style>{read_built_asset("page.css")}</style>
 </head>
 <body>
 <div id="page"><p class="padded" role="status">Opening the recording… This page needs JavaScript.</p></div>
 {story}
-<script>{_read_built_asset("page.js")}</script>
+<script>{read_built_asset("page.js")}</script>
 </body>
 </html>
 """

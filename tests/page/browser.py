@@ -34,9 +34,11 @@ def launch_chromium() -> Iterator[Browser]:
 
 
 @contextlib.contextmanager
-def open_page(browser: Browser, url: str, width: int = 2000, height: int = 900, **options: object) -> Iterator[Page]:
-    """Open a page for the block. Fail afterwards if it logged to the console, requested another URL or is too
-    wide.
+def open_page(
+    browser: Browser, url: str, width: int = 2000, height: int = 900, *, awaited: str = "", **options: object
+) -> Iterator[Page]:
+    """Open a page for the block, once it shows the time slider or the `awaited` selector. Fail afterwards if it
+    logged to the console, requested another URL or is too wide.
     """
     with browser.new_context(viewport={"width": width, "height": height}, **options) as context:
         page, complaints = context.new_page(), []
@@ -46,7 +48,7 @@ def open_page(browser: Browser, url: str, width: int = 2000, height: int = 900, 
         page.on("request", lambda request: request.url.startswith(own) or complaints.append(f"asked {request.url}"))
         page.goto(url)
         try:
-            expect(slider(page)).to_be_visible()
+            expect(page.locator(awaited).first if awaited else slider(page)).to_be_visible()
             yield page
             assert page.evaluate("document.documentElement.scrollWidth") <= width
         finally:

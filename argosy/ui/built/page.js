@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: 300a3de88409f3193b5132c1b894794a39333ac4474ed940dfec000ab56f916c */
+/* Made by `make page`; do not edit. Sources: 33decd8f908fb6d443f686fcce9ad6b9a6a8f1203ce114b0d8e072cdbf068834 */
 /* Includes Preact.
 
 The MIT License (MIT)

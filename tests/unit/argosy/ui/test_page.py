@@ -19,7 +19,7 @@ from tests.root import ROOT
 UI = ROOT / "argosy" / "ui"
 
 
-@pytest.mark.parametrize("name", ["page.js", "page.css"])
+@pytest.mark.parametrize("name", ["page.js", "page.css", "simulation.js", "simulation.css"])
 def test_bundle_is_up_to_date(name: str) -> None:
     web, digest = UI / "web", hashlib.sha256()
     sources = [str(path.relative_to(web)) for path in (web / "src").rglob("*") if path.is_file()]

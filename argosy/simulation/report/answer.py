@@ -1,0 +1,138 @@
+"""Writes the sentences that open a report: how many requests were lost, why, and how long scaling took."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.simulation.report.totals import Spread, Totals, count_losses, wait_s
+from argosy.simulation.report.units import format_amount, format_count, format_percent, format_time
+from argosy.simulation.result import LOSS_REASONS, Result, Study, Variant, WorkloadResult
+from argosy.why.rules.phrases import pluralize
+
+PHASES: Final = {
+    "metrics_s": "Metrics",
+    "hpa_s": "HPA",
+    "scheduling_s": "Scheduling",
+    "node_boot_s": "Node boot",
+    "readiness_s": "Readiness",
+}
+"""The fields of `Spike` that add up to the time to capacity, with their titles."""
+_WAITED_FOR: Final = {
+    "metrics_s": "metrics",
+    "hpa_s": "the autoscaler",
+    "scheduling_s": "the scheduler",
+    "node_boot_s": "nodes to boot",
+    "readiness_s": "pods to become ready",
+}
+
+StudyTotals = Sequence[Sequence[Totals]]
+"""For each variant of a study, the totals of each run."""
+
+
+def summarize(study: Study) -> StudyTotals:
+    """Return the totals of every run in a study."""
+    return [[Totals.of(run) for run in variant.runs] for variant in study.variants]
+
+
+def label_of(workload: WorkloadResult) -> str:
+    """Return the name that reports use for a workload."""
+    return workload.label or workload.name
+
+
+def write_answer(study: Study, totals: StudyTotals) -> list[str]:
+    """Return the result of a study in a few sentences, the most important first."""
+    if len(study.variants) > 1:
+        sentences = _compare(study, totals)
+    else:
+        run, first = study.variants[0].runs[0], totals[0][0]
+        sentences = [_describe_losses(run, first), _describe_slowest_spike(run), _describe_queue(run)]
+        if len(totals[0]) > 1 and first.requests:
+            sentences[0] = f"With seed {run.seed}, {sentences[0][0].lower()}{sentences[0][1:]}"
+            sentences.append(_describe_spread(totals[0]))
+    checks = [check for variant in study.variants for check in variant.checks]
+    if failed := sum(not check.passed for check in checks):
+        sentences.append(f"Failed assertions: {failed} of {len(checks)}.")
+    return [sentence for sentence in sentences if sentence]
+
+
+def describe_scope(study: Study) -> str:
+    """Say what was simulated, and which seed the details are from."""
+    runs = study.variants[0].runs
+    text = f"{format_time(runs[0].duration_s)} simulated with {pluralize(len(runs[0].workloads), 'workload')}"
+    if len(runs) == 1:
+        return f"{text} and seed {runs[0].seed}."
+    return (
+        f"{text} and {len(runs)} seeds. The summary shows the median and the range; "
+        f"the charts and other tables show seed {runs[0].seed}."
+    )
+
+
+def _describe_losses(run: Result, totals: Totals) -> str:
+    if not totals.requests:
+        return (
+            f"No load was simulated. Up to {pluralize(totals.peak_pods, 'pod')} ran "
+            f"on up to {pluralize(totals.peak_nodes, 'node')}."
+        )
+    losses = count_losses(run.workloads)
+    if not losses:
+        return f"None of the {format_count(totals.requests)} requests was lost."
+    reason, count = next(iter(losses.items()))
+    share = "" if len(losses) == 1 else "mostly " if count > totals.lost_requests / 2 else "most often "
+    counts = f"{format_count(totals.lost_requests)} of {format_count(totals.requests)}"
+    percent = format_percent(totals.lost_fraction)
+    return f"{percent} of the requests were lost ({counts}), {share}because {LOSS_REASONS[reason]}."
+
+
+def _describe_slowest_spike(run: Result) -> str:
+    spikes = [(workload, spike) for workload in run.workloads for spike in workload.spikes]
+    if not spikes:
+        return ""
+    workload, spike = max(spikes, key=lambda pair: (wait_s(pair[1]), pair[1].lost_requests))
+    which = f"the spike at {format_time(spike.start_s)}"
+    if spike.outcome == "absorbed":
+        return f"There was enough spare capacity for {which if len(spikes) == 1 else 'every spike'}."
+    if spike.outcome == "never":
+        limit = f": {LOSS_REASONS[spike.limit]}" if spike.limit else ""
+        return f"{label_of(workload)} never had enough capacity for {which}{limit}."
+    longest = max(PHASES, key=lambda phase: getattr(spike, phase))
+    return (
+        f"{label_of(workload)} took {format_time(spike.total_s)} to catch up with {which}, "
+        f"including {format_time(getattr(spike, longest))} waiting for {_WAITED_FOR[longest]}."
+    )
+
+
+def _describe_queue(run: Result) -> str:
+    length, label = max(
+        ((max(each.queue_length.values, default=0.0), label_of(each)) for each in run.workloads), default=(0.0, "")
+    )
+    return f"The queue of {label} held up to {format_count(length)} messages." if length >= 1 else ""
+
+
+def _describe_spread(runs: Sequence[Totals]) -> str:
+    lowest, _, highest = map(format_percent, Spread.of(runs, "lost_fraction"))
+    if lowest == highest:
+        return f"All {len(runs)} seeds lost {lowest}."
+    return f"Over {len(runs)} seeds, the loss was between {lowest} and {highest}."
+
+
+def _compare(study: Study, totals: StudyTotals) -> list[str]:
+    """Rank the variants by their median loss, and those with equal losses by their cost."""
+
+    def rank(variant: Variant, runs: Sequence[Totals]) -> tuple[float, float, str]:
+        return Spread.of(runs, "lost_fraction").median, Spread.of(runs, "cost").median, variant.name
+
+    ranks = sorted(map(rank, study.variants, totals))
+    if len({format_percent(lost) for lost, _, _ in ranks}) == 1:
+        has_load = any(runs[0].requests for runs in totals)
+        costs = "; ".join(f"{name} cost {format_amount(cost)}" for _, cost, name in ranks)
+        lost = f"Every variant lost {_format_share(ranks[0][0])} of the requests."
+        return [lost if has_load else "No load was simulated.", f"{costs}."]
+    (lost_fraction, cost, name), *others = ranks
+    best = f"{_format_share(lost_fraction)} of the requests, at a cost of {format_amount(cost)}"
+    rest = (f"{name} lost {_format_share(lost)} and cost {format_amount(cost)}" for lost, cost, name in others)
+    return [f"{name} lost the least: {best}.", f"In comparison, {'; '.join(rest)}."]
+
+
+def _format_share(fraction: float) -> str:
+    return format_percent(fraction) if fraction else "none"

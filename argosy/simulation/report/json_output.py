@@ -1,0 +1,47 @@
+"""Renders a study as JSON for scripts (`argosy simulate --json`)."""
+
+from __future__ import annotations
+
+import re
+from typing import Any, Final
+
+import msgspec
+import orjson
+
+from argosy.simulation.report.answer import summarize, write_answer
+from argosy.simulation.report.totals import Spread, Totals
+from argosy.simulation.result import Series, Study
+
+_CONTROL: Final = re.compile(r"[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
+"""Matches the characters that JSON allows in a string but that a terminal would act on."""
+
+
+def render_json(study: Study) -> bytes:
+    """Return everything that a study measured, with its totals. A time to capacity that was never reached is null."""
+    totals = summarize(study)
+    variants = [
+        {
+            "name": variant.name,
+            "checks": variant.checks,
+            "spread": {field: Spread.of(runs, field)._asdict() for field in Totals.__struct_fields__},
+            "runs": [
+                {"seed": run.seed, "totals": each, **msgspec.structs.asdict(run)}
+                for run, each in zip(variant.runs, runs, strict=True)
+            ],
+        }
+        for variant, runs in zip(study.variants, totals, strict=True)
+    ]
+    document = {
+        "answer": " ".join(write_answer(study, totals)),
+        "passed": all(check.passed for variant in study.variants for check in variant.checks),
+        "variants": variants,
+    }
+    text = orjson.dumps(document, default=_encode, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE).decode()
+    return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text).encode()
+
+
+def _encode(value: msgspec.Struct) -> Any:
+    if isinstance(value, Series):
+        # One line for a series, instead of one for each of its numbers.
+        return orjson.Fragment(msgspec.json.encode(value))
+    return msgspec.structs.asdict(value)

@@ -1,0 +1,53 @@
+"""Selects and describes the spikes whose time to capacity a report explains."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from argosy.simulation.report.answer import label_of
+from argosy.simulation.report.totals import wait_s
+from argosy.simulation.report.units import format_count, format_time
+from argosy.simulation.result import LOSS_REASONS, Spike, Study
+
+MAX_SPIKES: Final = 5
+"""The most spikes that a report lists for one variant."""
+
+
+class SpikeRow(NamedTuple):
+    """A spike with the variant and the workload that it belongs to."""
+
+    variant: str
+    """Empty unless variants are compared."""
+    workload: str
+    spike: Spike
+
+
+def select_spikes(study: Study) -> tuple[list[SpikeRow], int]:
+    """Return the slowest spikes of each variant in order of time, and the number of other spikes."""
+    shown: list[SpikeRow] = []
+    omitted = 0
+    for variant in study.variants:
+        rows = [
+            SpikeRow(variant.name if len(study.variants) > 1 else "", label_of(workload), spike)
+            for workload in variant.runs[0].workloads
+            for spike in workload.spikes
+        ]
+        shown += sorted(rows, key=lambda row: (-wait_s(row.spike), -row.spike.lost_requests))[:MAX_SPIKES]
+        omitted += len(rows[MAX_SPIKES:])
+    return sorted(shown, key=lambda row: (round(row.spike.start_s), row.workload)), omitted
+
+
+def describe_wait(spike: Spike) -> str:
+    """Return the time to capacity in a few words."""
+    return {"never": "never caught up", "absorbed": "no wait"}.get(spike.outcome, format_time(spike.total_s))
+
+
+def describe_spike(spike: Spike) -> str:
+    """Say how large a spike was, what it lost, and when scaling ended."""
+    text = f"The load rose from {format_count(spike.from_rps)} to {format_count(spike.peak_rps)} per second"
+    text += f", and {format_count(spike.lost_requests)} requests were lost." if spike.lost_requests else "."
+    if spike.limit:
+        text += f" In the end, {LOSS_REASONS[spike.limit]}."
+    if spike.settled_s is not None:
+        text += f" The last added pod was ready after {format_time(spike.settled_s)}."
+    return text

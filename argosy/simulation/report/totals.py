@@ -1,0 +1,79 @@
+"""Reduces a run to the few numbers that reports compare and `--assert` checks."""
+
+from __future__ import annotations
+
+import math
+import statistics
+from collections.abc import Iterable
+from typing import NamedTuple
+
+from msgspec import Struct
+
+from argosy.simulation.report.series import add_series, compute_saturation
+from argosy.simulation.result import LossReason, Result, Spike, WorkloadResult
+
+
+class Totals(Struct, frozen=True, kw_only=True):
+    """The summary of one run, or of one workload in it."""
+
+    requests: float
+    lost_requests: float
+    lost_fraction: float
+    time_to_capacity_s: float
+    """The longest wait after a spike. It is 0 without spikes, and infinite if capacity never caught up with one."""
+    peak_saturation: float
+    """The highest ratio of load to capacity in any workload, up to `MAX_SATURATION`."""
+    peak_queue_length: float
+    peak_pods: int
+    """The most pods that were ready at once."""
+    peak_nodes: int
+    node_hours: float
+    cost: float
+
+    @classmethod
+    def of(cls, result: Result, only: WorkloadResult | None = None) -> Totals:
+        """Summarize a run. With `only`, count just that workload; nodes and cost are always the whole cluster's."""
+        workloads = result.workloads if only is None else (only,)
+        requests = sum((each.requests for each in workloads), 0.0)
+        lost = sum((each.lost_requests for each in workloads), 0.0)
+        return cls(
+            requests=requests,
+            lost_requests=lost,
+            lost_fraction=min(lost / requests, 1.0) if requests else 0.0,
+            time_to_capacity_s=max((wait_s(spike) for each in workloads for spike in each.spikes), default=0.0),
+            peak_saturation=max((compute_saturation(each).peak() for each in workloads), default=0.0),
+            peak_queue_length=max((max(each.queue_length.values, default=0.0) for each in workloads), default=0.0),
+            peak_pods=round(add_series(each.ready_pods for each in workloads).peak()),
+            peak_nodes=round(add_series(group.nodes for group in result.node_groups).peak()),
+            node_hours=result.node_hours,
+            cost=result.cost,
+        )
+
+
+class Spread(NamedTuple):
+    """How one of the totals varies over seeds."""
+
+    lowest: float
+    median: float
+    highest: float
+
+    @classmethod
+    def of(cls, runs: Iterable[Totals], field: str) -> Spread:
+        """Return the spread of a field of `Totals`. For an even number of runs, the median is the higher one."""
+        values = [getattr(totals, field) for totals in runs]
+        return cls(min(values), statistics.median_high(values), max(values))
+
+
+def wait_s(spike: Spike) -> float:
+    """Return the time from a spike until capacity caught up, which is infinite if it never did."""
+    return math.inf if spike.outcome == "never" else spike.total_s
+
+
+def count_losses(workloads: Iterable[WorkloadResult]) -> dict[LossReason, float]:
+    """Return the requests that were lost for each reason, largest first."""
+    losses: dict[LossReason, float] = {}
+    for workload in workloads:
+        for reason, count in workload.lost.items():
+            if count > 0:
+                losses[reason] = losses.get(reason, 0.0) + count
+    return dict(sorted(losses.items(), key=lambda item: (-item[1], item[0])))

@@ -1,0 +1,60 @@
+"""Test the sentences that open a report."""
+
+from msgspec.structs import replace
+
+from argosy.simulation.report.answer import summarize, write_answer
+from argosy.simulation.result import Study, Variant, WorkloadResult
+from tests.page.studies import comparison, run_of, spiking_workload, steps, study_of
+
+
+def answer(study: Study) -> list[str]:
+    return write_answer(study, summarize(study))
+
+
+def test_one_run_names_the_loss_its_main_cause_and_the_slowest_phase() -> None:
+    assert answer(study_of(run_of(spiking_workload(), spiking_workload("quick", boot_s=70)))) == [
+        "3.89% of the requests were lost (112,000 of 2,880,000), mostly because new pods were waiting for nodes to "
+        "boot.",
+        "web took 2m30s to catch up with the spike at 10m, including 1m30s waiting for nodes to boot.",
+    ]
+
+
+def test_a_spike_that_was_never_served_outranks_a_longer_one_that_was() -> None:
+    capped = spiking_workload("capped", boot_s=0)
+    capped = replace(capped, spikes=(replace(capped.spikes[0], outcome="never", limit="max_replicas"),))
+    assert answer(study_of(run_of(spiking_workload(), capped)))[1] == (
+        "capped never had enough capacity for the spike at 10m: the autoscaler was at its maximum number of replicas."
+    )
+
+
+def test_a_run_without_load_does_not_claim_that_nothing_was_lost() -> None:
+    idle = WorkloadResult(kind="Deployment", namespace="shop", name="idle", ready_pods=steps({0: 1}))
+    assert answer(study_of(run_of(idle))) == ["No load was simulated. Up to 1 pod ran on up to 4 nodes."]
+
+
+def test_a_queue_is_mentioned_because_it_loses_nothing() -> None:
+    worker = replace(spiking_workload("worker"), lost={}, spikes=(), queue_length=steps({0: 0, 9: 1200}))
+    assert answer(study_of(run_of(worker))) == [
+        "None of the 1,440,000 requests was lost.",
+        "The queue of worker held up to 1,200 messages.",
+    ]
+
+
+def test_seeds_give_the_range() -> None:
+    first, *_, last = answer(study_of(*comparison().variants[0].runs))
+    assert first.startswith("With seed 1, 4.17% of the requests were lost")
+    assert last == "Over 3 seeds, the loss was between 4.17% and 4.72%."
+
+
+def test_variants_are_ranked_by_their_median_loss() -> None:
+    assert answer(comparison()) == [
+        "spare lost the least: 1.67% of the requests, at a cost of 0.80.",
+        "In comparison, base lost 4.44% and cost 0.50.",
+        "Failed assertions: 1 of 2.",
+    ]
+
+
+def test_variants_with_the_same_loss_are_ranked_by_cost() -> None:
+    safe = replace(spiking_workload(), lost={})
+    study = Study((Variant("big", (run_of(safe, cost=2),)), Variant("small", (run_of(safe, cost=1),))))
+    assert answer(study) == ["Every variant lost none of the requests.", "small cost 1.00; big cost 2.00."]
