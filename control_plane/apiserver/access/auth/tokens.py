@@ -11,7 +11,7 @@ import hashlib
 import math
 from collections import OrderedDict
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 from cryptography.hazmat.primitives import serialization
@@ -70,6 +70,8 @@ class _VerifiedClaims:
     expires_s: float
     bound: tuple[tuple[ResourceCache, str, Any], ...]
     """The cache, key and UID of each object whose deletion invalidates the token."""
+    holder: str = ""
+    """For a legacy token, the key of its Secret. The token is valid only while that Secret holds it."""
 
 
 class ServiceAccountTokens:
@@ -128,8 +130,8 @@ class ServiceAccountTokens:
         """Sign and return a legacy ServiceAccount token, which is stored in `secret` and has no expiry and no
         audience.
 
-        The token includes the Secret's UID, which ties it to that Secret. Upstream (pkg/serviceaccount/legacy.go)
-        instead compares the token with the Secret's content.
+        Besides upstream's claims (pkg/serviceaccount/legacy.go) it has the Secret's UID, so that a new Secret with
+        the same name gets a different token.
         """
         import jwt
 
@@ -154,7 +156,16 @@ class ServiceAccountTokens:
             raise TokenError("wrong audience")
         for cache, key, uid in found.bound:
             self._check_bound_object(cache, key, uid)
+        if found.holder:
+            self._check_held(found.holder, token)
         return found.user, common
+
+    def _check_held(self, secret_key: str, token: str) -> None:
+        """Raise TokenError unless the Secret contains the token and is not being deleted."""
+        entry = self._secrets.get(secret_key)
+        held = (entry.obj.get("data") or {}).get("token") if entry and not meta.is_deleting(entry.obj) else None
+        if held != base64.b64encode(token.encode()).decode():
+            raise TokenError(f"the Secret {secret_key} no longer holds the token")
 
     def _decode(self, token: str) -> _VerifiedClaims:
         """Verify the token's signature and issuer, then cache and return its claims."""
@@ -168,10 +179,13 @@ class ServiceAccountTokens:
         except jwt.PyJWTError as error:
             raise TokenError(str(error)) from None
         if claims.get("iss") == LEGACY_ISSUER and PRIVATE_CLAIM not in claims:
-            claims = _from_legacy_claims(claims, self.audiences)
-        elif claims.get("iss") != self.issuer:
+            holder = "/".join(str(claims.get(LEGACY_CLAIM_PREFIX + part)) for part in ("namespace", "secret.name"))
+            found = replace(self._interpret(_from_legacy_claims(claims, self.audiences)), holder=holder)
+        elif claims.get("iss") == self.issuer:
+            found = self._interpret(claims)
+        else:
             raise TokenError("Invalid issuer")
-        found = self._verified[token] = self._interpret(claims)
+        self._verified[token] = found
         if len(self._verified) > MAX_CACHED_TOKENS:
             self._verified.popitem(last=False)
         return found

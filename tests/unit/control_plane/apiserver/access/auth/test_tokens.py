@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import base64
+
 import jwt
 import pytest
 
@@ -120,7 +122,7 @@ async def test_service_account_token_is_valid_until_its_bound_object_is_deleted(
 
 
 @scene("with_api")
-async def test_token_of_a_token_secret_has_legacy_claims_and_lasts_as_long_as_the_secret(api) -> None:
+async def test_token_of_a_token_secret_has_legacy_claims_and_lasts_while_the_secret_holds_it(api) -> None:
     await api.account()
     secrets = api.client().resource("", "v1", "secrets")
     metadata = {"name": "s", "namespace": "default", "annotations": {"kubernetes.io/service-account.name": "default"}}
@@ -131,9 +133,12 @@ async def test_token_of_a_token_secret_has_legacy_claims_and_lasts_as_long_as_th
     claims = jwt.decode(token, options={"verify_signature": False})
     assert (claims["iss"], claims["kubernetes.io/serviceaccount/secret.name"]) == ("kubernetes/serviceaccount", "s")
     assert not {"exp", "aud"} & claims.keys()
-    assert await is_token_valid(api, token)
+    data = {"token": base64.b64encode(token.encode()).decode()}
+    for held, is_valid in ((data, True), ({"token": "b3RoZXI="}, False), (None, False), (data, True)):
+        await secrets.patch("s", {"data": held}, namespace="default")
+        assert await is_token_valid(api, token) == is_valid
     await secrets.delete("s", namespace="default")
-    await secrets.create(secret)
+    await secrets.create({**secret, "data": data})
     assert not await is_token_valid(api, token)
 
 
