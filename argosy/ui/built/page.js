@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: 33decd8f908fb6d443f686fcce9ad6b9a6a8f1203ce114b0d8e072cdbf068834 */
+/* Made by `make page`; do not edit. Sources: f943fa5ca5bd5181b6d3cb2955b9a4b6a290a97eeed8bd666528f81aa3e7833a */
 /* Includes Preact.
 
 The MIT License (MIT)

@@ -151,10 +151,9 @@ export class Charts {
   /** Adds a chart's legend, and returns the function that shows the values at a time in it, or none for null. */
   addLegend(figure, subject, variant, [times, ...columns]) {
     const caption = add(figure, "figcaption", "keys");
-    const heading = this.data.variants.length > 1 ? add(caption, "p", "variant") : null;
-    if (heading) add(heading, "b", "", variant.name);
+    if (this.data.variants.length > 1) add(caption, "b", "variant", variant.name);
     const values = subject.lines.map(({ label, colour }) => add(add(caption, "span", `key ${colour}`, label), "b"));
-    const clock = add(heading ?? caption, "span", "clock");
+    const clock = add(caption, "span", "clock");
     const formatRatio = (ratio) => (ratio >= this.data.maxSaturation ? ">" : "") + formatPercent(ratio);
     const format = subject.isRatio ? formatRatio : formatValue;
     // Fixed widths keep the legend from wrapping, which would move the chart away from the pointer.
