@@ -60,7 +60,9 @@ class BooleanType:
 
 @dataclass(frozen=True)
 class AnyType:
-    """A value of any type, which is validated elsewhere."""
+    """A value of any type. `convert` returns it in its final form or raises ValueError; the default keeps it."""
+
+    convert: Callable[[Any], Any] | None = None
 
     def name(self) -> str:
         """Describe the accepted values for the user, as "any"."""
@@ -209,7 +211,7 @@ def _convert(report: ValidationReport, kind: SchemaType, value: Any, path: Field
             raise ValueError(f"expected true or false, got {_describe_value(value)}")
         return value
     if isinstance(kind, AnyType):
-        return value
+        return value if kind.convert is None else kind.convert(value)
     return _number(kind, value) if isinstance(kind, NumberType) else _text(kind, value, report.document, path)
 
 

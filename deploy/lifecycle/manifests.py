@@ -71,7 +71,7 @@ def read(paths: Sequence[str]) -> list[Manifest]:
     found = []
     for file in _files(paths):
         for document in parse_documents(file, read_text(file)):
-            found += _objects(document)
+            found += extract_objects(document)
     rank = {kind: number for number, kind in enumerate(KINDS_APPLIED_FIRST)}
     return sorted(found, key=lambda item: rank.get(item.obj["kind"], len(KINDS_APPLIED_FIRST)))
 
@@ -104,8 +104,8 @@ def _reject_kustomization(file: str) -> None:
         )
 
 
-def _objects(document: Document) -> list[Manifest]:
-    """Return a document's objects, expanding a `List` into its items."""
+def extract_objects(document: Document) -> list[Manifest]:
+    """Return a document's objects, expanding a `List` into its items. Raises ManifestError."""
     data = document.data
     items = data["items"] if isinstance(data, dict) and isinstance(data.get("items"), list) else [data]
     result = []
