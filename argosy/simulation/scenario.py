@@ -65,6 +65,8 @@ class Workload(Struct, frozen=True, kw_only=True):
     """A limit on what one pod serves regardless of CPU, such as a fixed number of workers."""
     startup_s: float = 10.0
     """The time from a container's start until the application answers probes and requests."""
+    pod_setup_s: float = 1.0
+    """The time from a pod's binding until its first container starts, which covers the sandbox and image pulls."""
     memory_bytes: int = 64 << 20
     run_time_s: float | None = None
     """How long a pod runs before it succeeds. None means that it runs until it is stopped."""

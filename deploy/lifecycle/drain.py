@@ -76,8 +76,8 @@ async def _evict_and_check(api: Client, name: str) -> str:
     if await _ready_node(api, name) is None:
         return ""
     pods = (await api.pods.list(fields=f"spec.nodeName={name}")).items
-    going = [pod for pod in pods if not _is_exempt(pod)]
-    refusals = [await _evict(api, pod) for pod in going if not meta.is_deleting(pod)]
+    going = [pod for pod in pods if not is_exempt_from_drain(pod)]
+    refusals = [await evict_pod(api, pod) for pod in going if not meta.is_deleting(pod)]
     if refused := next(filter(None, refusals), ""):
         return refused
     if going:
@@ -92,12 +92,13 @@ async def _evict_and_check(api: Client, name: str) -> str:
     return await _balancer_addresses(api, name)
 
 
-def _is_exempt(pod: JsonObject) -> bool:
+def is_exempt_from_drain(pod: JsonObject) -> bool:
+    """Return whether a drain leaves the pod on its node, as it does with DaemonSet and static pods."""
     owner = meta.controller_of(pod)
     return meta.is_mirror(pod) or (owner is not None and owner.get("kind") == "DaemonSet")
 
 
-async def _evict(api: Client, pod: JsonObject) -> str:
+async def evict_pod(api: Client, pod: JsonObject) -> str:
     """Evict a pod. Return why the eviction was rejected, or an empty string."""
     eviction: JsonObject = {
         "apiVersion": "policy/v1",

@@ -1,0 +1,1 @@
+"""Carries out the timed events of a scenario, such as outages, upgrades and rollouts."""

@@ -1,0 +1,209 @@
+"""Computes how much of each workload's load its pods serve, and how much CPU they use for it.
+
+Load is a fluid that is spread evenly over a workload's endpoints. A pod serves its part unless that needs more than
+its CPU limit or its share of the node. A busy node's CPU is shared in proportion to the pods' requests, as the kernel
+does with cgroup weights. The pods are rows of numpy arrays, so that the cost hardly depends on their number.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+Floats = NDArray[np.float64]
+
+MIN_WEIGHT_CORES: Final = 2 / 1024
+"""The weight that the kubelet gives a pod without a CPU request."""
+TOLERANCE: Final = 1e-9
+"""Keeps rounding errors from counting as overload."""
+
+
+@dataclass(frozen=True, slots=True)
+class PodCpu:
+    """How one pod uses CPU."""
+
+    per_request_s: float
+    idle_cores: float
+    request_cores: float
+    limit_cores: float
+    """Infinite if the pod has no limit."""
+    max_rate_per_s: float
+    """What the pod can serve regardless of CPU. It may be infinite."""
+    returns_errors: bool = False
+
+
+@dataclass(frozen=True, slots=True)
+class PodActivity:
+    """What a pod's process is doing, and whether the pod gets traffic."""
+
+    is_running: bool = False
+    is_serving: bool = False
+    """Whether the application has finished starting. This implies `is_running`."""
+    is_ready: bool = False
+    is_terminating: bool = False
+
+
+@dataclass(frozen=True)
+class Flow:
+    """Where the load goes. Each list has one rate per workload, and the first six add up to the workload's load."""
+
+    served: list[float]
+    overflow: list[float]
+    """What reached a serving pod that had no capacity for it."""
+    no_endpoint: list[float]
+    to_dead: list[float]
+    to_starting: list[float]
+    errors: list[float]
+    capacity: list[float]
+    """What the workload's healthy endpoints could serve, given what the other workloads use."""
+    is_node_bound: list[bool]
+    """Whether a node gave one of the workload's pods less CPU than the pod wanted and its limit allows."""
+    pod_cores: Floats
+
+
+class PodTable:
+    """The pods that are bound to nodes. `add` returns a pod's row, which is reused after `remove`."""
+
+    def __init__(self, workloads: int) -> None:
+        self._workloads = workloads
+        self._free: list[int] = []
+        self._node_indexes: dict[str, int] = {}
+        self._node_cores = np.zeros(0)
+        self._integers = np.zeros((2, 0), np.intp)
+        self._floats = np.zeros((4, 0))
+        self._flags = np.zeros((5, 0), np.bool_)
+        self.cpu_s = np.zeros(0)
+        """The CPU time that each row has used."""
+        self._layout: _Layout | None = None
+        self._solved: tuple[list[float], Flow] | None = None
+
+    @property
+    def has_changed(self) -> bool:
+        """Whether a pod has changed since the last `solve`."""
+        return self._layout is None
+
+    def add(self, workload: int, node: str, node_cores: float, cpu: PodCpu) -> int:
+        """Add a pod that is not running yet, and return its row."""
+        if not self._free:
+            self._grow()
+        if node not in self._node_indexes:
+            self._node_indexes[node] = len(self._node_indexes)
+            self._node_cores = np.append(self._node_cores, node_cores)
+        row = self._free.pop()
+        self._integers[:, row] = workload, self._node_indexes[node]
+        self.set_cpu(row, cpu)
+        return row
+
+    def set_cpu(self, row: int, cpu: PodCpu) -> None:
+        """Change how a pod uses CPU, as a resize does."""
+        cost_s = max(cpu.per_request_s, TOLERANCE)
+        ceiling = min(cpu.limit_cores, cpu.idle_cores + cpu.max_rate_per_s * cost_s)
+        self._floats[:, row] = cost_s, cpu.idle_cores, max(cpu.request_cores, MIN_WEIGHT_CORES), ceiling
+        self._flags[4, row] = cpu.returns_errors
+        self._layout = None
+
+    def set_activity(self, row: int, activity: PodActivity) -> None:
+        """Change whether a pod runs, serves and gets traffic."""
+        self._flags[:4, row] = activity.is_running, activity.is_serving, activity.is_ready, activity.is_terminating
+        self._layout = None
+
+    def remove(self, row: int) -> None:
+        """Remove a pod."""
+        self.set_activity(row, PodActivity())
+        self._free.append(row)
+
+    def solve(self, rates: list[float]) -> Flow:
+        """Return where the load goes if each workload is offered its rate in `rates`."""
+        if self._layout is None:
+            self._layout = _Layout(self._workloads, self._node_cores, self._integers, self._floats, self._flags)
+        elif self._solved is not None and self._solved[0] == rates:
+            return self._solved[1]
+        self._solved = rates, self._layout.solve(np.array(rates, np.float64))
+        return self._solved[1]
+
+    def _grow(self) -> None:
+        size = len(self.cpu_s)
+        more = max(16, size // 2)
+        self._integers = np.pad(self._integers, ((0, 0), (0, more)))
+        self._floats = np.pad(self._floats, ((0, 0), (0, more)), constant_values=1.0)
+        self._flags = np.pad(self._flags, ((0, 0), (0, more)))
+        self.cpu_s = np.pad(self.cpu_s, (0, more))
+        self._free.extend(reversed(range(size, size + more)))
+
+
+class _Layout:
+    """The part of the computation that depends only on the pods, and so stays valid while the load changes."""
+
+    def __init__(
+        self, workloads: int, node_cores: Floats, integers: NDArray[np.intp], floats: Floats, flags: NDArray[np.bool_]
+    ) -> None:
+        self._workloads, self._node_cores = workloads, node_cores
+        self._workload, self._node = integers
+        self._cost_s, self._idle, self._weight, ceiling = floats
+        running, serving, ready, terminating, failing = flags
+        # As in kube-proxy, terminating pods that are still ready get traffic only if no other pod is ready.
+        has_others = self._by_workload(ready & ~terminating) > 0
+        listed = ready & ~(terminating & has_others[self._workload])
+        endpoints = self._by_workload(listed)
+        part = listed / np.maximum(endpoints, 1)[self._workload]
+        self._ceiling = np.where(running, ceiling, 0.0)
+        self._accepted_part = part * serving
+        self._healthy = listed & serving & ~failing
+        self._failing = failing * 1.0
+        self._no_endpoint = endpoints == 0
+        self._dead_part = self._by_workload(part * ~running)
+        self._starting_part = self._by_workload(part * (running & ~serving))
+        _, pair = np.unique(self._workload * len(node_cores) + self._node, return_inverse=True)
+        self._siblings = np.maximum(np.bincount(pair, self._healthy)[pair], 1)
+        weights = np.maximum(self._by_node(self._weight * running), MIN_WEIGHT_CORES)
+        self._guaranteed = (node_cores / weights)[self._node] * self._weight
+
+    def solve(self, rates: Floats) -> Flow:
+        accepted = rates[self._workload] * self._accepted_part
+        wanted = self._idle + accepted * self._cost_s
+        demand = np.minimum(wanted, self._ceiling)
+        used = self._share_nodes(demand)
+        done = np.where(used < wanted * (1 - TOLERANCE), self._rate_for(used), accepted)
+        failed = done * self._failing
+        spare = np.maximum(self._node_cores - self._by_node(used), 0.0)[self._node] / self._siblings
+        possible = np.minimum(np.maximum(used + spare, self._guaranteed), self._ceiling)
+        return Flow(
+            served=self._by_workload(done - failed).tolist(),
+            overflow=self._by_workload(accepted - done).tolist(),
+            no_endpoint=(rates * self._no_endpoint).tolist(),
+            to_dead=(rates * self._dead_part).tolist(),
+            to_starting=(rates * self._starting_part).tolist(),
+            errors=self._by_workload(failed).tolist(),
+            capacity=self._by_workload(self._rate_for(possible) * self._healthy).tolist(),
+            is_node_bound=(self._by_workload(used < demand) > 0).tolist(),
+            pod_cores=used,
+        )
+
+    def _share_nodes(self, demand: Floats) -> Floats:
+        """Return the cores that each pod gets: its demand, or on a busy node its weighted max-min fair share."""
+        is_busy = self._by_node(demand) > self._node_cores * (1 + TOLERANCE)
+        if not is_busy.any():
+            return demand
+        throttled = is_busy[self._node] & (demand > 0)
+        # Each round satisfies at least one more pod, and leaves what it does not need to the others.
+        while True:
+            left = self._node_cores - self._by_node(demand * ~throttled)
+            weights = np.maximum(self._by_node(self._weight * throttled), MIN_WEIGHT_CORES)
+            share = (left / weights)[self._node] * self._weight
+            satisfied = throttled & (demand <= share)
+            if not satisfied.any():
+                return np.where(throttled, share, demand)
+            throttled &= ~satisfied
+
+    def _rate_for(self, cores: Floats) -> Floats:
+        rates: Floats = np.maximum(cores - self._idle, 0.0) / self._cost_s
+        return rates
+
+    def _by_workload(self, values: Floats | NDArray[np.bool_]) -> Floats:
+        return np.bincount(self._workload, values, self._workloads).astype(np.float64, copy=False)
+
+    def _by_node(self, values: Floats) -> Floats:
+        return np.bincount(self._node, values, len(self._node_cores)).astype(np.float64, copy=False)

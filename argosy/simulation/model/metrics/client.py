@@ -1,0 +1,161 @@
+"""Serves the metrics that HPAs and KEDA read, with the delays that they have in a real cluster.
+
+As in metrics-server, pods are sampled periodically and CPU usage is the mean between the last two samples, so a new
+pod has no metrics until it has been sampled twice. Request rates are as old as the last sample too.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable
+
+import numpy as np
+
+from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, PodMetric
+from argosy.objects import meta, selectors
+from argosy.objects.types import JsonObject
+from argosy.simulation.model.journal import Journal
+from argosy.simulation.model.metrics.sources import MetricSource, NoSourceError, build_source, infer_quantity
+from argosy.simulation.model.pods import WorkloadIndex
+from argosy.simulation.model.traffic import Traffic
+from argosy.simulation.model.workload import PodState, WorkloadState
+from argosy.simulation.scenario import Scenario
+
+
+class ModelMetrics:
+    """The `MetricsClient` of a simulation. Every getter raises CalculationError if it has no value."""
+
+    def __init__(
+        self,
+        scenario: Scenario,
+        workloads: WorkloadIndex,
+        traffic: Traffic,
+        journal: Journal,
+        list_hpas: Callable[[], Iterable[JsonObject]],
+    ) -> None:
+        self._start_unix_s = scenario.start_unix_s
+        self._resolution_s = scenario.metrics_resolution_s
+        self._workloads = workloads
+        self._traffic = traffic
+        self._journal = journal
+        self._list_hpas = list_hpas
+        self._sampled_s = self._previous_s = traffic.now_s
+        self._cpu_s = np.zeros(0)
+        self._millicores: list[int] = []
+        self._selected: dict[tuple[str, str], list[WorkloadState]] = {}
+        self._sources: dict[tuple[str, str, str, str], MetricSource] = {}
+
+    def sample(self) -> None:
+        """Sample the CPU time of all pods, at the time up to which the traffic has been accounted for."""
+        self._previous_s, self._sampled_s = self._sampled_s, self._traffic.now_s
+        used_s = self._traffic.pods.cpu_s.copy()
+        used_s[: len(self._cpu_s)] -= self._cpu_s
+        self._cpu_s = self._traffic.pods.cpu_s.copy()
+        # An HPA rounds usage up to millicores, which must not turn a rounding error into one more.
+        millicores = used_s * (1000 / (self._sampled_s - self._previous_s))
+        self._millicores = np.ceil(millicores - 1e-4).astype(np.int64).tolist()
+        for workload in self._workloads:
+            workload.spikes.on_sample(self._sampled_s)
+
+    def read(self, source: MetricSource) -> float:
+        """Return the present value of a custom metric or trigger."""
+        if source.quantity == "queue":
+            self._traffic.advance()
+        else:
+            self._note_delay(source.workload, source.window_s)
+        return source.read(self._sampled_s)
+
+    async def get_resource_metric(
+        self, namespace: str, selector: str, resource: str, container: str
+    ) -> dict[str, PodMetric]:
+        """Return the CPU or memory usage by pod name. All of a pod's usage is that of its first container."""
+        result: dict[str, PodMetric] = {}
+        shared: dict[int, PodMetric] = {}
+        at_s, window_s = self._start_unix_s + self._sampled_s, self._sampled_s - self._previous_s
+        for state in self._list_sampled_pods(namespace, selector) if resource in ("cpu", "memory") else ():
+            assert state.row is not None
+            milli = self._millicores[state.row] if resource == "cpu" else state.version.model.memory_bytes * 1000
+            if container and container != state.pod["spec"]["containers"][0]["name"]:
+                milli = 0
+            if milli not in shared:
+                shared[milli] = PodMetric(milli, at_s, window_s)
+            result[state.pod["metadata"]["name"]] = shared[milli]
+        if not result:
+            raise CalculationError(
+                f"unable to get metrics for resource {resource}: no metrics returned from resource metrics API"
+            )
+        return result
+
+    async def get_pod_metric(self, namespace: str, selector: str, metric: str, labels: str) -> dict[str, PodMetric]:
+        """Return a custom metric by pod name, with the workload's total spread evenly over its ready pods."""
+        workloads = self._select(namespace, selector)
+        if not workloads:
+            raise CalculationError(f"unable to get metric {metric}: no metrics returned from custom metrics API")
+        source = self._get_source((namespace, "Pods", metric, selector), lambda: workloads[0])
+        each = round(self.read(source) * 1000 / max(source.workload.ready, 1))
+        at_s = self._start_unix_s + self._sampled_s
+        samples = {False: PodMetric(0, at_s, source.window_s), True: PodMetric(each, at_s, source.window_s)}
+        pods = self._list_sampled_pods(namespace, selector)
+        return {meta.name(state.pod): samples[state.is_counted_ready] for state in pods}
+
+    async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
+        """Return an object's metric in thousandths. It measures the workload whose HPA refers to it."""
+        return self._read_total(namespace, "object", metric, f"{name}/{labels}")
+
+    async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
+        """Return an external metric in thousandths. It measures the workload whose HPA refers to it."""
+        return self._read_total(namespace, "external", metric, f"/{labels}")
+
+    def _read_total(self, namespace: str, field: str, metric: str, scope: str) -> int:
+        def find_workload() -> WorkloadState | None:
+            targets = (
+                self._workloads.find_target(hpa)
+                for hpa in self._list_hpas()
+                for each in meta.spec(hpa).get("metrics") or ()
+                if meta.namespace(hpa) == namespace and field in each and _identify(each[field]) == (metric, scope)
+            )
+            return next((target for target in targets if target is not None and target.curve is not None), None)
+
+        return round(self.read(self._get_source((namespace, field, metric, scope), find_workload)) * 1000)
+
+    def _get_source(
+        self, key: tuple[str, str, str, str], find_workload: Callable[[], WorkloadState | None]
+    ) -> MetricSource:
+        if key not in self._sources:
+            metric = key[2]
+            try:
+                source = self._sources[key] = build_source(find_workload(), (metric,), infer_quantity(metric))
+            except NoSourceError as error:
+                raise CalculationError(f"the metric {metric} has no source: {error}") from None
+            label = source.workload.label
+            self._journal.assume(label, f"The metric {metric} is {source.describe()}.", f"workloads.{label}.metrics")
+        return self._sources[key]
+
+    def _list_sampled_pods(self, namespace: str, selector: str) -> list[PodState]:
+        pods: list[PodState] = []
+        previous_s = self._previous_s
+        for workload in self._select(namespace, selector):
+            self._note_delay(workload, self._resolution_s)
+            pods += [state for state in workload.pods.values() if state.started_s < previous_s]
+        return pods
+
+    def _select(self, namespace: str, selector: str) -> list[WorkloadState]:
+        """Return the workloads whose pods match a selector. The HPA itself ignores pods that are not its target's."""
+        if not self._selected.get((namespace, selector)):
+            parsed = selectors.parse(selector)
+            self._selected[namespace, selector] = [
+                workload
+                for workload in self._workloads
+                if workload.model.namespace == namespace
+                and any(parsed.matches(meta.labels(state.pod)) for state in workload.pods.values())
+            ]
+        return self._selected[namespace, selector]
+
+    def _note_delay(self, workload: WorkloadState, window_s: float) -> None:
+        workload.spikes.metric_delay_s = max(workload.spikes.metric_delay_s, window_s + self._resolution_s)
+
+
+def _identify(source: JsonObject) -> tuple[str, str]:
+    """Return the name of an HPA's Object or External metric, and its object's name and label selector."""
+    metric = source["metric"]
+    labels = str(selectors.from_label_selector(metric["selector"])) if metric.get("selector") else ""
+    return metric["name"], f"{(source.get('describedObject') or {}).get('name', '')}/{labels}"

@@ -1,0 +1,173 @@
+"""Follows the pods, and keeps the fluid model and each workload's counts in step with them.
+
+A pod gets traffic by the rule that makes it a ready endpoint in an EndpointSlice: its Ready condition is true and it
+is not terminating. Reading that from the pod also covers workloads whose Service is not among the manifests. What its
+process really does comes from the kubelet, so a dead pod gets traffic until the control plane notices.
+"""
+
+from __future__ import annotations
+
+import math
+from collections.abc import Iterator, Sequence
+
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+from argosy.simulation.core.settings import PodBehavior, ProcessState
+from argosy.simulation.model.fluid import PodActivity
+from argosy.simulation.model.nodes import NodeLedger
+from argosy.simulation.model.traffic import Traffic
+from argosy.simulation.model.versions import find_version
+from argosy.simulation.model.workload import PodState, Stage, WorkloadState
+from argosy.simulation.scenario import Event
+
+GENERATING_KINDS = {"ReplicaSet": ("Deployment",), "Job": ("CronJob", "ScaledJob")}
+"""For a kind, the kinds that create such objects and name them after themselves with a suffix."""
+
+
+class WorkloadIndex:
+    """Finds the workload to which an object belongs."""
+
+    def __init__(self, workloads: Sequence[WorkloadState]) -> None:
+        self._by_key = {(each.model.namespace, each.model.kind, each.model.name): each for each in workloads}
+
+    def __iter__(self) -> Iterator[WorkloadState]:
+        return iter(self._by_key.values())
+
+    def get(self, namespace: str, kind: str, name: str) -> WorkloadState | None:
+        """Return the workload that is this object, or None."""
+        return self._by_key.get((namespace, kind, name))
+
+    def find_owner(self, namespace: str, kind: str, name: str) -> WorkloadState | None:
+        """Return the workload that is this object or that created it, or None."""
+        owners = (self.get(namespace, each, name.rpartition("-")[0]) for each in GENERATING_KINDS.get(kind, ()))
+        return self.get(namespace, kind, name) or next(filter(None, owners), None)
+
+    def find_target(self, autoscaler: JsonObject) -> WorkloadState | None:
+        """Return the workload that an HPA, ScaledObject or ScaledJob scales, or None."""
+        target = meta.spec(autoscaler).get("scaleTargetRef") or {"kind": "ScaledJob", "name": meta.name(autoscaler)}
+        return self.get(meta.namespace(autoscaler), target.get("kind") or "Deployment", target["name"])
+
+
+class PodTracker:
+    """Receives the changes to pods and to their processes."""
+
+    def __init__(
+        self, workloads: WorkloadIndex, events: Sequence[Event], traffic: Traffic, nodes: NodeLedger
+    ) -> None:
+        self._workloads = workloads
+        self._events = events
+        self._traffic = traffic
+        self._nodes = nodes
+        self._pods: dict[str, PodState] = {}
+        self._by_node: dict[str, dict[str, PodState]] = {}
+
+    def get_behavior(self, pod: JsonObject) -> PodBehavior:
+        """Return how a pod's application behaves."""
+        state = self._find(pod)
+        return PodBehavior() if state is None else state.version.to_behavior()
+
+    def on_pod(self, old: JsonObject | None, new: JsonObject | None) -> None:
+        """Note that a pod was created, changed or deleted."""
+        if new is not None and (state := self._find(new)) is not None:
+            state.pod = new
+            if old is not None and self._traffic.now_s >= 0:
+                _count_incidents(state.workload, old, new)
+            self._update(state)
+        elif old is not None and (state := self._pods.pop(meta.uid(old), None)) is not None:
+            self._apply(state, PodActivity(), None, is_ready=False)
+            del state.workload.pods[meta.uid(old)]
+            if state.row is not None:
+                self._traffic.pods.remove(state.row)
+                del self._by_node[meta.spec(state.pod)["nodeName"]][meta.uid(old)]
+
+    def on_process(self, pod: JsonObject, process: ProcessState) -> None:
+        """Note that a pod's process has started, has begun to serve or has stopped."""
+        if (state := self._pods.get(meta.uid(pod))) is not None:
+            state.process = process
+            if process is not ProcessState.SERVING:
+                state.started_s = self._traffic.advance() if process is ProcessState.STARTING else math.inf
+            self._update(state)
+
+    def on_node_power(self, node: str) -> None:
+        """Note that a node's machine was lost, restored or deleted."""
+        for state in self._by_node.get(node, {}).values():
+            self._update(state)
+
+    def _find(self, pod: JsonObject) -> PodState | None:
+        uid = meta.uid(pod)
+        if uid not in self._pods:
+            owner = meta.controller_of(pod) or {"kind": "Pod", "name": meta.name(pod)}
+            workload = self._workloads.find_owner(meta.namespace(pod), owner["kind"], owner["name"])
+            if workload is None:
+                return None
+            version = find_version(pod, workload.model, self._events)
+            self._pods[uid] = workload.pods[uid] = PodState(pod, workload, version)
+        return self._pods[uid]
+
+    def _update(self, state: PodState) -> None:
+        pod, node = state.pod, meta.spec(state.pod).get("nodeName", "")
+        if node and state.row is None:
+            self._traffic.advance()
+            cpu, cores = state.version.to_cpu(pod), self._nodes.cores.get(node, 0.0)
+            state.row = self._traffic.pods.add(state.workload.index, node, cores, cpu)
+            self._by_node.setdefault(node, {})[meta.uid(pod)] = state
+        is_ready, is_terminating = conditions.is_true(pod, "Ready"), meta.is_deleting(pod)
+        is_serving = state.process is ProcessState.SERVING
+        # A consumer pulls from its queue as soon as it has started, whatever its readiness probe says.
+        gets_load = is_serving and state.version.failure != "never-ready" if state.workload.has_queue else is_ready
+        stage: Stage | None
+        if is_terminating or meta.status(pod).get("phase") in ("Succeeded", "Failed"):
+            stage = None
+        elif not node:
+            stage = "pending"
+        elif self._nodes.is_down(node):
+            stage = "stranded"
+        elif state.version.failure != "none":
+            stage = "failing"
+        else:
+            stage = "available" if is_serving and gets_load else "starting"
+        activity = PodActivity(state.process is not ProcessState.STOPPED, is_serving, gets_load, is_terminating)
+        self._apply(state, activity, stage, is_ready=is_ready and not is_terminating)
+
+    def _apply(self, state: PodState, activity: PodActivity, stage: Stage | None, *, is_ready: bool) -> None:
+        if (activity, stage, is_ready) == (state.activity, state.stage, state.is_counted_ready):
+            return
+        now_s = self._traffic.advance()
+        workload, supply = state.workload, state.workload.supply
+        if activity != state.activity and state.row is not None:
+            self._traffic.pods.set_activity(state.row, activity)
+        workload.ready += is_ready - state.is_counted_ready
+        if stage != state.stage:
+            for name, change in ((state.stage, -1), (stage, 1)):
+                if name is not None:
+                    setattr(supply, name, getattr(supply, name) + change)
+            state.stage_since_s = now_s
+            if not workload.has_replica_count:
+                supply.desired = supply.created
+            if state.stage is None and supply.created >= supply.desired:
+                supply.rejection = ""
+            if stage == "available":
+                workload.spikes.on_more_available(now_s, is_all=supply.available >= supply.desired)
+        state.activity, state.stage, state.is_counted_ready = activity, stage, is_ready
+        workload.record_pod_counts(now_s)
+
+
+def _count_incidents(workload: WorkloadState, old: JsonObject, new: JsonObject) -> None:
+    """Add the restarts, OOM kills and evictions between two versions of a pod to its workload's totals."""
+    workload.restarts += _count_restarts(new) - _count_restarts(old)
+    workload.oom_kills += get_oom_killed_run(new) not in ("", get_oom_killed_run(old))
+    workload.evictions += conditions.is_true(new, "DisruptionTarget") > conditions.is_true(old, "DisruptionTarget")
+
+
+def _count_restarts(pod: JsonObject) -> int:
+    return sum(each.get("restartCount", 0) for each in meta.status(pod).get("containerStatuses") or ())
+
+
+def get_oom_killed_run(pod: JsonObject) -> str:
+    """Return the container ID of the latest run that the pod's status shows as OOM-killed, or ""."""
+    for status in meta.status(pod).get("containerStatuses") or ():
+        for field in ("state", "lastState"):
+            ending = (status.get(field) or {}).get("terminated") or {}
+            if ending.get("reason") == "OOMKilled":
+                return str(ending.get("containerID"))
+    return ""

@@ -1,0 +1,109 @@
+"""Warns about lasting problems, such as pods that never get a node, which a chart shows only as a flat line."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.objects import durations, meta
+from argosy.simulation.model.journal import Journal
+from argosy.simulation.model.nodes import STUCK_AFTER_S, NodeLedger, get_scheduler_message
+from argosy.simulation.model.pods import WorkloadIndex, get_oom_killed_run
+from argosy.simulation.model.scaling import ScalingTracker
+from argosy.simulation.model.workload import PodState, WorkloadState
+from argosy.simulation.result import WorkloadResult
+
+NOT_READY_AFTER_S: Final = 300.0
+"""How long a pod may take to become ready, beyond its startup time, before that is a problem."""
+STEADY_FOR_S: Final = 120.0
+
+
+class ProblemFinder:
+    """Looks for problems in the state that the trackers keep."""
+
+    def __init__(
+        self, workloads: WorkloadIndex, scaling: ScalingTracker, nodes: NodeLedger, journal: Journal
+    ) -> None:
+        self._workloads = workloads
+        self._scaling = scaling
+        self._nodes = nodes
+        self._journal = journal
+
+    def check(self, now_s: float) -> None:
+        """Warn about the problems that exist now. Each is reported only the first time."""
+        for scaler in self._scaling.autoscalers.values():
+            if scaler.problem and scaler.is_failing(now_s):
+                self._journal.warn(scaler.title, "failing", f"It cannot scale: {_as_clause(scaler.problem)}.")
+            elif scaler.wants_more_than_max:
+                text = f"It needed more than its maximum of {scaler.max_replicas} replicas."
+                self._journal.warn(scaler.title, "maximum", text)
+        for workload in self._workloads:
+            supply = workload.supply
+            if supply.rejection:
+                text = f"The API server rejected new pods: {_as_clause(supply.rejection)}."
+                self._journal.warn(workload.label, "rejected", text)
+            if supply.available < supply.created:
+                for state in workload.pods.values():
+                    self._check_pod(state, now_s)
+
+    def check_steady_state(self, warm_up_s: float) -> None:
+        """Say at time 0 whether the warm-up reached a steady state."""
+        since_s = -min(STEADY_FOR_S, warm_up_s / 2)
+        unsteady = [workload.label for workload in self._workloads if self._has_changed(workload, since_s)]
+        if self._nodes.changed_s > since_s:
+            unsteady.append("the nodes")
+        ran = f"The cluster ran at the initial load for {durations.human_duration(warm_up_s)} before time 0"
+        if unsteady:
+            text = f"{ran}, but these were still changing: {', '.join(unsteady)}."
+            self._journal.warn("warm-up", "unsteady", text, "settings.warmUp")
+        else:
+            count = len(self._nodes.cores)
+            text = f"{ran}, and reached a steady state with {count} {'node' if count == 1 else 'nodes'}."
+            self._journal.assume("warm-up", text, "settings.warmUp")
+
+    def check_result(self, workload: WorkloadState, result: WorkloadResult) -> None:
+        """Warn about what a workload's final measurements show."""
+        if result.lost_rps.values and result.lost_rps.values[0] > 0:
+            self._journal.warn(workload.label, "initial", "It was already losing requests at time 0.")
+        if "target_not_reached" in result.lost:
+            text = "Its pods were overloaded while the autoscaler's metric stayed below the target. Lower the target."
+            self._journal.warn(workload.label, "target", text)
+        if workload.has_queue and workload.spikes.short_since_s is not None and workload.queue_length >= 1:
+            text = f"Its queue held {workload.queue_length:,.0f} messages at the end, and was still growing."
+            self._journal.warn(workload.label, "queue", text)
+
+    def _has_changed(self, workload: WorkloadState, since_s: float) -> bool:
+        # Jobs and the consumers of a queue come and go even in a steady state.
+        if workload.has_queue or not workload.has_replica_count:
+            return False
+        is_starting = any(pod.stage == "starting" and pod.stage_since_s > since_s for pod in workload.pods.values())
+        return is_starting or self._scaling.changed_s.get(workload.label, since_s) > since_s
+
+    def _check_pod(self, state: PodState, now_s: float) -> None:
+        workload, waited_s = state.workload, now_s - state.stage_since_s
+        if state.stage == "pending" and waited_s >= STUCK_AFTER_S:
+            reason = self._nodes.find_pending_reason(workload, now_s)
+            if reason in ("max_nodes", "unschedulable") or waited_s >= NOT_READY_AFTER_S + self._nodes.max_boot_s:
+                full = ", and the node groups were at their maximum size" if reason == "max_nodes" else ""
+                message = (
+                    get_scheduler_message(state.pod).partition(" preemption: ")[0] or "the scheduler ignores them"
+                )
+                self._journal.warn(workload.label, "pending", f"Pods found no node{full}: {_as_clause(message)}.")
+        elif state.stage not in ("starting", "failing"):
+            return
+        elif get_oom_killed_run(state.pod):
+            text = f"Pods were OOM-killed, because they use {state.version.model.memory_bytes >> 20} MiB."
+            self._journal.warn(workload.label, "not ready", text, f"workloads.{workload.label}.memory")
+        elif not state.is_counted_ready and waited_s >= NOT_READY_AFTER_S + state.version.model.startup_s:
+            self._journal.warn(workload.label, "not ready", f"Pods never became ready: {_explain_unready(state)}.")
+
+
+def _explain_unready(state: PodState) -> str:
+    if state.version.failure != "none":
+        return "they run the bad version"
+    if any(each.get("restartCount") for each in meta.status(state.pod).get("containerStatuses") or ()):
+        return f"a probe restarts them before their startup of {state.version.model.startup_s:g} s is over"
+    return "a readiness gate or probe does not pass"
+
+
+def _as_clause(message: str) -> str:
+    return message.strip().rstrip(".")

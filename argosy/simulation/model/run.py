@@ -1,0 +1,125 @@
+"""Runs one scenario with one seed: it starts a cluster, applies the objects, warms up, and measures from time 0."""
+
+from __future__ import annotations
+
+import asyncio
+import math
+from collections.abc import Callable
+from pathlib import Path
+from typing import Final
+
+from argosy.host import SeededRng
+from argosy.simulation.core import virtual
+from argosy.simulation.core.cluster import STARTUP_S, SimulatedCluster
+from argosy.simulation.core.settings import ClusterSettings
+from argosy.simulation.model.events.runner import EventRunner
+from argosy.simulation.model.manifests import FIRST_KINDS, create_objects, sort_manifests
+from argosy.simulation.model.model import Model
+from argosy.simulation.result import Result
+from argosy.simulation.scenario import Scenario
+
+SETTLE_S: Final = 2.0
+"""The time for controllers to act on namespaces and quotas, before the first pod is created."""
+MAX_JITTER_S: Final = 60.0
+"""The seed lengthens the warm-up by up to this much, which shifts every periodic loop relative to the load."""
+CONTROLLER_FLAGS: Final = (
+    "--controllers=*,-endpoints-controller,-endpointslice-controller,-endpointslice-mirroring-controller",
+)
+"""The model applies the rule for endpoints to the pods itself, so nothing would read what these controllers write."""
+
+
+def run_scenario(
+    scenario: Scenario, seed: int, progress: Callable[[float], None] | None = None, recording: Path | None = None
+) -> Result:
+    """Simulate a scenario and return its measurements. The same scenario and seed give the same result.
+
+    `progress` is called often with the simulated seconds since time 0. If `recording` is given, a recording for
+    `argosy ui` is written there. Raises ScenarioError if the API server rejects an object or an event.
+    """
+    return virtual.run(_simulate(scenario, seed, progress or (lambda _: None), recording))
+
+
+async def _simulate(
+    scenario: Scenario, seed: int, progress: Callable[[float], None], recording: Path | None
+) -> Result:
+    rng = SeededRng(f"model/{seed}")
+    zero_s = STARTUP_S + SETTLE_S + scenario.warm_up_s + round(rng.random() * MAX_JITTER_S, 3)
+    settings = ClusterSettings(
+        seed=seed,
+        start_unix_s=scenario.start_unix_s - zero_s,
+        node_groups=scenario.node_groups,
+        autoscaler_flags=scenario.autoscaler_flags,
+        controller_flags=CONTROLLER_FLAGS,
+        recording=str(recording or ""),
+    )
+    cluster = SimulatedCluster(settings)
+    model = Model(scenario, cluster, lambda: cluster.clock.monotonic() - zero_s)
+    async with cluster:
+        model.watch()
+        events = EventRunner(cluster, model)
+        sampler = _Sampler(model, events, progress, rng.random())
+        client, manifests = cluster.client("kubectl"), sort_manifests(scenario)
+        await create_objects(client, (each for each in manifests if each.kind in FIRST_KINDS))
+        await asyncio.sleep(SETTLE_S)
+        await create_objects(client, (each for each in manifests if each.kind not in (*FIRST_KINDS, "Job")))
+        # A Job would have finished before anything is measured.
+        jobs = [each for each in manifests if each.kind == "Job"]
+        await create_objects(client, jobs, dry_run=True)
+        await sampler.run_until(0.0)
+        model.problems.check_steady_state(scenario.warm_up_s)
+        events.start()
+        await create_objects(client, jobs)
+        await sampler.run_until(scenario.duration_s)
+        return _build_result(model, events, seed)
+
+
+class _Sampler:
+    """Lets time pass, and samples the metrics and looks for problems once in each period."""
+
+    def __init__(self, model: Model, events: EventRunner, progress: Callable[[float], None], phase: float) -> None:
+        self._model = model
+        self._events = events
+        self._progress = progress
+        self._period_s = model.scenario.metrics_resolution_s
+        self._phase = phase
+
+    async def run_until(self, end_s: float) -> None:
+        """Return at the time `end_s`. Raises ScenarioError if an event has failed."""
+        model = self._model
+        first = math.floor(model.clock() / self._period_s - self._phase) + 1
+        for count in range(first, math.ceil(end_s / self._period_s - self._phase)):
+            await self._pass_time((count + self._phase) * self._period_s)
+            model.metrics.sample()
+        await self._pass_time(end_s)
+
+    async def _pass_time(self, time_s: float) -> None:
+        model = self._model
+        await asyncio.sleep(time_s - model.clock())
+        if self._events.error is not None:
+            raise self._events.error
+        model.traffic.advance_to(time_s)
+        if time_s >= 0:
+            model.problems.check(time_s)
+        self._progress(max(time_s, 0.0))
+
+
+def _build_result(model: Model, events: EventRunner, seed: int) -> Result:
+    scenario, journal = model.scenario, model.journal
+    markers = events.finish()
+    workloads = []
+    for workload in model.workloads:
+        workloads.append(workload.finish())
+        model.problems.check_result(workload, workloads[-1])
+        if workload.model.kind == "Job":
+            journal.assume(workload.label, "The Job is created at time 0.")
+    return Result(
+        seed=seed,
+        duration_s=scenario.duration_s,
+        workloads=tuple(workloads),
+        node_groups=model.nodes.finish(scenario.duration_s),
+        events=markers,
+        timeline=journal.timeline(),
+        warnings=journal.warnings(),
+        assumptions=(*scenario.assumptions, *journal.assumptions()),
+        ignored=scenario.ignored,
+    )

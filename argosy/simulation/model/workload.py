@@ -1,0 +1,97 @@
+"""The state and measurements of one workload and its pods during a run."""
+
+from __future__ import annotations
+
+import math
+from collections import defaultdict
+from dataclasses import dataclass
+from typing import Final, Literal
+
+from argosy.objects.types import JsonObject
+from argosy.simulation.core.settings import ProcessState
+from argosy.simulation.model.bottleneck import Supply
+from argosy.simulation.model.fluid import PodActivity
+from argosy.simulation.model.load_curve import LoadCurve
+from argosy.simulation.model.series import SeriesRecorder
+from argosy.simulation.model.spikes import SpikeTracker
+from argosy.simulation.model.versions import Version
+from argosy.simulation.result import LOSS_REASONS, LossReason, WorkloadResult
+from argosy.simulation.scenario import Workload
+
+Stage = Literal["pending", "starting", "failing", "stranded", "available"]
+"""The field of `Supply` that counts a pod."""
+SERIES: Final = ("capacity_rps", "lost_rps", "queue_length", "desired_pods", "ready_pods", "pending_pods")
+
+
+@dataclass(slots=True)
+class PodState:
+    """What the model knows about one pod."""
+
+    pod: JsonObject
+    workload: WorkloadState
+    version: Version
+    row: int | None = None
+    """Its row in the `PodTable`, once it has a node."""
+    process: ProcessState = ProcessState.STOPPED
+    started_s: float = math.inf
+    """When its process last started. It is infinite while the process is stopped."""
+    activity: PodActivity = PodActivity()  # noqa: RUF009  # it is frozen
+    stage: Stage | None = None
+    """None if it is terminating or has finished."""
+    stage_since_s: float = 0.0
+    is_counted_ready: bool = False
+
+
+class WorkloadState:
+    """One workload during a run. Its totals count from time 0."""
+
+    def __init__(self, index: int, model: Workload, duration_s: float) -> None:
+        self.index = index
+        self.model = model
+        self.label = model.label or model.name
+        self.has_queue = model.serves == "queue"
+        self.curve = LoadCurve(model.load) if model.load else None
+        self.spikes = SpikeTracker(self.curve.find_spikes(duration_s) if self.curve else ())
+        self.supply = Supply()
+        self.has_replica_count = False
+        """Whether an object says how many pods are desired. If not, all pods that exist count as desired."""
+        self.pods: dict[str, PodState] = {}
+        """The pods by UID."""
+        self.ready = 0
+        self.queue_length = 0.0
+        self.served_rate = 0.0
+        self.requests = 0.0
+        self.lost: defaultdict[LossReason, float] = defaultdict(float)
+        """The lost requests, apart from those of overloaded pods, which `spikes` counts."""
+        self.restarts = self.oom_kills = self.evictions = 0
+        self.series = {name: SeriesRecorder(duration_s) for name in SERIES}
+        self._duration_s = duration_s
+
+    def record_pod_counts(self, now_s: float) -> None:
+        """Add the current numbers of pods to their series."""
+        self.series["desired_pods"].record(now_s, self.supply.desired)
+        self.series["ready_pods"].record(now_s, self.ready)
+        self.series["pending_pods"].record(now_s, self.supply.pending)
+
+    def finish(self) -> WorkloadResult:
+        """Return the measurements. This must be called only once, at the end of the run."""
+        spikes = self.spikes.finish()
+        lost = {reason: self.lost[reason] + self.spikes.lost[reason] for reason in LOSS_REASONS}
+        series = {name: recorder.to_series() for name, recorder in self.series.items() if name.endswith("_pods")}
+        if self.curve is not None:
+            series["load_rps"] = self.curve.to_series(self._duration_s)
+            for name in ("capacity_rps", "lost_rps", *(["queue_length"] if self.has_queue else [])):
+                series[name] = self.series[name].to_series()
+        return WorkloadResult(
+            kind=self.model.kind,
+            namespace=self.model.namespace,
+            name=self.model.name,
+            label=self.label,
+            requests=self.requests,
+            lost={reason: count for reason, count in lost.items() if count > 0},
+            restarts=self.restarts,
+            oom_kills=self.oom_kills,
+            evictions=self.evictions,
+            spikes=spikes,
+            **series,
+        )
