@@ -37,6 +37,7 @@ def format_go_time(seconds: float) -> str:
     return f"{text}000 +0000 UTC"
 
 
+@lru_cache(maxsize=8192)
 def parse_rfc3339(text: str) -> float:
     """Parse a metav1.Time or MicroTime into Unix seconds. Raises ValueError if it is invalid."""
     if _RFC3339.fullmatch(text) is None:

@@ -61,6 +61,7 @@ class ApiServer:
         default_grpc_user: User | None = None,
         http: PooledHttpClient | None = None,
         part: PartWriter | None = None,
+        polls: bool = True,
     ) -> None:
         """Assemble the server. Raises OSError or ValueError if the configuration or one of its files is invalid.
 
@@ -69,6 +70,7 @@ class ApiServer:
         - `default_grpc_user` is the user assumed for gRPC clients without a certificate or token. No flag sets it.
         - `http` is the client for webhooks and aggregated API servers.
         - `part` replaces `recording_part`, for callers that switch recording on and off without a socket.
+        - Without `polls`, the server neither probes its idle etcd watch nor manages APIServices, for the simulator.
         """
         self.config = config
         self._host = host
@@ -79,6 +81,7 @@ class ApiServer:
             listed = (*listed, *FAULT_KINDS)
         self.components = assembly.build_components(config, host, network, http or PooledHttpClient(), listed)
         self.pipeline = self.components.pipeline
+        self._polls = self.components.feeder.probes_idle_watch = polls
         self._stopping = asyncio.Event()
         self._grpc = GrpcApi(self.components, config, self._stopping, default_grpc_user)
         part = part or (PartWriter(config.recording_part) if config.recording_part else None)
@@ -147,7 +150,7 @@ class ApiServer:
                     self.components, self.config, self._host
                 )
                 tasks.append(background.spawn(self._endpoint_reconciler.run(), "kubernetes-service"))
-            if self.components.resources.storage_resource("apiregistration.k8s.io", "apiservices") is not None:
+            if self._polls and self.components.resources.storage_resource("apiregistration.k8s.io", "apiservices"):
                 manager = AggregationManager(
                     self.components.aggregation, self.pipeline, self.config, self._host.clock
                 )

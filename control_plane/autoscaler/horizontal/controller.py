@@ -8,22 +8,19 @@ from __future__ import annotations
 
 import asyncio
 from dataclasses import dataclass
-from typing import ClassVar, Final
+from typing import Final
 
 from argosy.base.errors import describe_error
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.horizontal.adoption import is_adopted
 from argosy.control_plane.autoscaler.horizontal.behavior import (
-    BehaviorDefaults,
     ScalingHistory,
     get_tolerances,
     normalize_replicas,
 )
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
     CalculationError,
-    ReadinessPeriods,
     ReplicaProposal,
     Tolerances,
     replicas_for_average,
@@ -31,12 +28,13 @@ from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
     replicas_for_value,
     replicas_for_value_per_pod,
 )
+from argosy.control_plane.autoscaler.horizontal.selections import PodSelections
 from argosy.control_plane.autoscaler.horizontal.status import HpaStatusBuilder, build_metric_status
-from argosy.control_plane.autoscaler.status_writer import MAX_ATTEMPTS, write_status
+from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
+from argosy.control_plane.autoscaler.status_writer import MAX_ATTEMPTS
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
-from argosy.controller import LABEL_INDEX, Context, Controller, by_labels
+from argosy.controller import Context
 from argosy.kinds.autoscaling.horizontal_pod_autoscaler import FIELD_BY_METRIC_TYPE
-from argosy.lookup.pod_lookup import select_pods
 from argosy.lookup.resource_names import HORIZONTAL_POD_AUTOSCALERS, PODS
 from argosy.objects import meta, quantity, selectors
 from argosy.objects.errors import ApiError
@@ -52,7 +50,7 @@ class ScaleTarget:
 
     resource: Resource
     scale: JsonObject
-    selector: selectors.Selector
+    selector: str
     pods: list[JsonObject]
 
     @property
@@ -77,7 +75,7 @@ class ScaleTarget:
             scale = await self.resource.get(meta.name(scale), namespace=meta.namespace(scale), subresource="scale")
 
 
-class HorizontalPodAutoscalerController(Controller[Config]):
+class HorizontalPodAutoscalerController(WorkloadScaler):
     """The controller that periodically sets a workload's replica count from the metrics in its
     HorizontalPodAutoscaler.
     """
@@ -85,30 +83,14 @@ class HorizontalPodAutoscalerController(Controller[Config]):
     name = "horizontal-pod-autoscaler"
     watches = (HORIZONTAL_POD_AUTOSCALERS, PODS)
     writes = (HORIZONTAL_POD_AUTOSCALERS,)
-    metrics_source: ClassVar[type[ApiMetricsClient]] = ApiMetricsClient
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
-        config = self.config
         self._autoscalers = self.informer(HORIZONTAL_POD_AUTOSCALERS)
-        self._pods = self.informer(PODS)
-        self._pods.add_index(LABEL_INDEX, by_labels)
-        self._metrics: MetricsClient = self.metrics_source(context.client, self.host.clock, config.metrics_max_age)
+        self._selections = PodSelections(self.informer(PODS))
+        self._writer = self.writer(HORIZONTAL_POD_AUTOSCALERS)
         self._histories: dict[str, ScalingHistory] = {}
-        self._selectors: dict[str, selectors.Selector] = {}
-        self._defaults = BehaviorDefaults(
-            config.horizontal_pod_autoscaler_downscale_stabilization, config.horizontal_pod_autoscaler_tolerance
-        )
-        self._readiness = ReadinessPeriods(
-            config.horizontal_pod_autoscaler_cpu_initialization_period,
-            config.horizontal_pod_autoscaler_initial_readiness_delay,
-        )
         self._autoscalers.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
-
-    @property
-    def metrics(self) -> MetricsClient:
-        """The source of metrics, which the simulator overrides."""
-        return self._metrics
 
     @property
     def workers(self) -> int:
@@ -122,7 +104,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
 
     def _on_delete(self, obj: JsonObject) -> None:
         self._histories.pop(meta.key(obj), None)
-        self._selectors.pop(meta.key(obj), None)
+        self._selections.forget(meta.key(obj))
 
     async def reconcile(self, key: str) -> float | None:
         """Scale an HPA's target and write the HPA's status. Return the seconds until the next sync, or None if the
@@ -137,7 +119,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         try:
             await self._scale(key, autoscaler, status)
         finally:
-            await write_status(self.writer(HORIZONTAL_POD_AUTOSCALERS), autoscaler, status.build())
+            await self.save_status(self._writer, autoscaler, status.build())
         return self.config.horizontal_pod_autoscaler_sync_period
 
     async def _scale(self, key: str, autoscaler: JsonObject, status: HpaStatusBuilder) -> None:
@@ -181,7 +163,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         space = meta.namespace(autoscaler)
         try:
             resource = await resolve_target_resource(self._client, reference)
-            scale = await resource.get(str(reference["name"]), namespace=space, subresource="scale")
+            scale = await self.read_scale(resource, str(reference["name"]), space)
         except (ApiError, TargetLookupError) as error:
             detail = error.message if isinstance(error, ApiError) else str(error)
             self.events.event(autoscaler, "Warning", "FailedGetScale", detail)
@@ -197,30 +179,18 @@ class HorizontalPodAutoscalerController(Controller[Config]):
             status.set_condition("ScalingActive", False, "InvalidSelector", message)
             return None
         try:
-            selector = selectors.parse(text)
+            selection = self._selections.select(key, text)
         except selectors.SelectorError as error:
             message = f"couldn't convert selector into a corresponding internal selector object: {error}"
             self.events.event(autoscaler, "Warning", "InvalidSelector", message)
             status.set_condition("ScalingActive", False, "InvalidSelector", message)
             return None
-        self._selectors[key] = selector
-        pods = select_pods(self._pods, space, selector)
-        rivals = self._overlapping_hpas(key, space, pods)
-        if rivals:
+        if rivals := selection.rivals:
             message = f"pods by selector {text} are controlled by multiple HPAs: {' '.join([key, *rivals])}"
             self.events.event(autoscaler, "Warning", "AmbiguousSelector", message)
             status.set_condition("ScalingActive", False, "AmbiguousSelector", message)
             return None
-        return ScaleTarget(resource, scale, selector, pods)
-
-    def _overlapping_hpas(self, key: str, namespace: str, pods: list[JsonObject]) -> list[str]:
-        """Return the keys of the other HPAs in the namespace that select any of these pods."""
-        prefix = f"{namespace}/"
-        return [
-            other
-            for other, selector in self._selectors.items()
-            if other != key and other.startswith(prefix) and any(selector.matches(meta.labels(pod)) for pod in pods)
-        ]
+        return ScaleTarget(resource, scale, selection.selector, selection.pods)
 
     async def _measure(
         self, autoscaler: JsonObject, target: ScaleTarget, status: HpaStatusBuilder
@@ -271,7 +241,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         `kind` is the metric's type, such as Pods or External, and `source` is the part of its spec for that type.
         Raises CalculationError if the count cannot be computed.
         """
-        space, selector, current = meta.namespace(autoscaler), str(target.selector), target.replicas
+        space, selector, current = meta.namespace(autoscaler), target.selector, target.replicas
         wanted = source["target"]
         now_s = self.host.clock.now()
         if kind in ("Resource", "ContainerResource"):
@@ -313,7 +283,7 @@ class HorizontalPodAutoscalerController(Controller[Config]):
         shown = f"{name} container resource" if container else f"{name} resource"
         percent = wanted.get("averageUtilization")
         try:
-            samples = await self.metrics.get_resource_metric(namespace, str(target.selector), name, container)
+            samples = await self.metrics.get_resource_metric(namespace, target.selector, name, container)
             if percent is None:
                 milli = quantity.parse_milli(wanted["averageValue"])
                 return (

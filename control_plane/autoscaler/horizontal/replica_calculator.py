@@ -8,7 +8,7 @@ from __future__ import annotations
 import math
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.effective_resources import effective_resources, has_pod_level_resources
@@ -64,17 +64,68 @@ class ReplicaProposal:
     """The current usage: the total if computed by `replicas_for_value`, otherwise per pod."""
     utilization_percent: int | None = None
     """The current usage as a percentage of the pods' requests."""
-    at_s: float = 0.0
 
 
 @dataclass
 class PodGroups:
     """The pods of an HPA's target, classified as ready, unready, missing a metric sample, or ignored."""
 
-    ready: int = 0
+    ready_milli: dict[str, int] = field(default_factory=dict)
+    """The usage of each ready pod, by name."""
     unready: list[str] = field(default_factory=list)
     missing: list[str] = field(default_factory=list)
     ignored: list[str] = field(default_factory=list)
+
+
+class _PodTimes(NamedTuple):
+    """When a pod started and when its Ready condition last changed, in Unix seconds."""
+
+    started_s: float
+    changed_s: float
+    is_unready: bool
+
+
+class TargetPods(list[JsonObject]):
+    """A list of pods that caches what the calculations parse from them, so it must not be modified.
+
+    Pass the same instance in every sync for as long as the pods are unchanged.
+    """
+
+    def __init__(self, pods: Sequence[JsonObject]) -> None:
+        super().__init__(pods)
+        self.ignored: list[str] = []
+        """The names of the pods that are being deleted or have failed."""
+        self.pending: list[str] = []
+        self.started: dict[str, _PodTimes | None] = {}
+        """The other pods by name. The value is None for a pod without a start time or Ready condition."""
+        self._requests: dict[tuple[str, str], dict[str, int]] = {}
+        for pod in pods:
+            phase = meta.status(pod).get("phase")
+            if meta.is_deleting(pod) or phase == "Failed":
+                self.ignored.append(meta.name(pod))
+            elif phase == "Pending":
+                self.pending.append(meta.name(pod))
+            else:
+                self.started[meta.name(pod)] = _parse_times(pod)
+
+    def requests(self, resource: str, container: str) -> dict[str, int]:
+        """Return each pod's request in thousandths, by name. Raises CalculationError if a pod lacks it."""
+        if (found := self._requests.get((resource, container))) is None:
+            found = {meta.name(pod): _request(pod, resource, container) for pod in self}
+            self._requests[resource, container] = found
+        return found
+
+
+def _as_target_pods(pods: Sequence[JsonObject]) -> TargetPods:
+    return pods if isinstance(pods, TargetPods) else TargetPods(pods)
+
+
+def _parse_times(pod: JsonObject) -> _PodTimes | None:
+    condition, started = conditions.get(pod, "Ready"), meta.status(pod).get("startTime")
+    if condition is None or not started:
+        return None
+    changed_s = parse_rfc3339(condition.get("lastTransitionTime") or started)
+    return _PodTimes(parse_rfc3339(started), changed_s, condition.get("status") == "False")
 
 
 def classify_pods(
@@ -85,30 +136,20 @@ def classify_pods(
     now_s: float,
 ) -> PodGroups:
     """Classify pods as ready, unready (pending or still starting), missing a sample, or ignored."""
-    result = PodGroups()
-    for pod in pods:
-        name = meta.name(pod)
-        phase = meta.status(pod).get("phase")
-        if meta.is_deleting(pod) or phase == "Failed":
-            result.ignored.append(name)
-        elif phase == "Pending":
-            result.unready.append(name)
-        elif name not in samples:
+    parsed = _as_target_pods(pods)
+    result = PodGroups({}, list(parsed.pending), [], list(parsed.ignored))
+    for name, times in parsed.started.items():
+        if (sample := samples.get(name)) is None:
             result.missing.append(name)
-        elif resource == "cpu" and _is_too_young(pod, samples[name], readiness, now_s):
+        elif resource == "cpu" and (times is None or _is_too_young(times, sample, readiness, now_s)):
             result.unready.append(name)
         else:
-            result.ready += 1
+            result.ready_milli[name] = sample.milli
     return result
 
 
-def _is_too_young(pod: JsonObject, sample: PodMetric, readiness: ReadinessPeriods, now_s: float) -> bool:
-    condition, started = conditions.get(pod, "Ready"), meta.status(pod).get("startTime")
-    if condition is None or not started:
-        return True
-    started_s = parse_rfc3339(started)
-    changed_s = parse_rfc3339(condition.get("lastTransitionTime") or started)
-    is_unready = condition.get("status") == "False"
+def _is_too_young(times: _PodTimes, sample: PodMetric, readiness: ReadinessPeriods, now_s: float) -> bool:
+    started_s, changed_s, is_unready = times
     if started_s + readiness.cpu_initialization_s > now_s:
         return is_unready or sample.at_s < changed_s + sample.window_s
     return is_unready and started_s + readiness.initial_delay_s > changed_s
@@ -129,10 +170,11 @@ def replicas_for_utilization(
 
     Raises CalculationError if there are no usable metric samples or a pod lacks the request.
     """
-    groups, counted = _group_pods(pods, samples, resource, readiness, now_s)
-    requests = {meta.name(pod): _request(pod, resource, container) for pod in pods}
-    usage = sum(sample.milli for sample in counted.values())
-    requested = sum(requests[name] for name in counted)
+    pods = _as_target_pods(pods)
+    groups = _group_pods(pods, samples, resource, readiness, now_s)
+    requests, counted = pods.requests(resource, container), groups.ready_milli
+    usage = sum(counted.values())
+    requested = sum(map(requests.__getitem__, counted))
     if requested == 0:
         raise CalculationError("no metrics returned matched known pods")
     used_percent = usage * 100 // requested
@@ -140,12 +182,11 @@ def replicas_for_utilization(
     replicas = _decide(
         current,
         groups,
-        {name: sample.milli for name, sample in counted.items()},
         filled,
         tolerances,
-        lambda milli: sum(milli.values()) * 100 // max(1, sum(requests[name] for name in milli)) / percent,
+        lambda milli: sum(milli.values()) * 100 // max(1, sum(map(requests.__getitem__, milli))) / percent,
     )
-    return ReplicaProposal(replicas, usage // len(counted), used_percent, _when(counted))
+    return ReplicaProposal(replicas, usage // len(counted), used_percent)
 
 
 def replicas_for_average(
@@ -163,13 +204,13 @@ def replicas_for_average(
     `resource` is a resource name such as `cpu`, or empty for a custom metric. Raises CalculationError if there are no
     usable metric samples.
     """
-    groups, counted = _group_pods(pods, samples, resource, readiness, now_s)
+    groups = _group_pods(pods, samples, resource, readiness, now_s)
     filled = dict.fromkeys(groups.missing, target_milli)
-    usage = {name: sample.milli for name, sample in counted.items()}
+    usage = groups.ready_milli
     replicas = _decide(
-        current, groups, usage, filled, tolerances, lambda milli: sum(milli.values()) // len(milli) / target_milli
+        current, groups, filled, tolerances, lambda milli: sum(milli.values()) // len(milli) / target_milli
     )
-    return ReplicaProposal(replicas, sum(usage.values()) // len(usage), None, _when(counted))
+    return ReplicaProposal(replicas, sum(usage.values()) // len(usage))
 
 
 def replicas_for_value(
@@ -211,36 +252,33 @@ def _group_pods(
     resource: str,
     readiness: ReadinessPeriods,
     now_s: float,
-) -> tuple[PodGroups, dict[str, PodMetric]]:
+) -> PodGroups:
     if not pods:
         raise CalculationError(NO_PODS_MESSAGE)
     groups = classify_pods(pods, samples, resource, readiness, now_s)
-    left_out = {*groups.ignored, *groups.unready}
-    names = {meta.name(pod) for pod in pods}
-    counted = {name: sample for name, sample in samples.items() if name in names and name not in left_out}
-    if not counted:
+    if not groups.ready_milli:
         raise CalculationError("did not receive metrics for targeted pods (pods might be unready)")
-    return groups, counted
+    return groups
 
 
 def _decide(
     current: int,
     groups: PodGroups,
-    usage: dict[str, int],
     filled: Mapping[str, int],
     tolerances: Tolerances,
     ratio_of: Callable[[Mapping[str, int]], float],
 ) -> int:
-    """Return the replica count that the pods' `usage` calls for. `ratio_of` computes the ratio of usage to target.
+    """Return the replica count that the pods' usage calls for. `ratio_of` computes the ratio of usage to target.
 
     On scale-down, pods without a metric sample are assumed to use the amounts in `filled`. On scale-up, they and the
     unready pods are assumed to use nothing. If these assumptions reverse the direction of scaling, `current` is
     returned.
     """
+    usage = groups.ready_milli
     ratio = ratio_of(usage)
     fill_unready = bool(groups.unready) and ratio > 1.0
     if not fill_unready and not groups.missing:
-        return current if tolerances.is_within(ratio) else math.ceil(ratio * groups.ready)
+        return current if tolerances.is_within(ratio) else math.ceil(ratio * len(usage))
     if groups.missing:
         usage = {**usage, **(filled if ratio < 1.0 else dict.fromkeys(groups.missing, 0) if ratio > 1.0 else {})}
     if fill_unready:
@@ -252,10 +290,6 @@ def _decide(
     if (with_all < 1.0 and replicas > current) or (with_all > 1.0 and replicas < current):
         return current
     return replicas
-
-
-def _when(samples: Mapping[str, PodMetric]) -> float:
-    return max((sample.at_s for sample in samples.values()), default=0.0)
 
 
 def _request(pod: JsonObject, resource: str, container: str) -> int:

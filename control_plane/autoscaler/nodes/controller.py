@@ -8,6 +8,7 @@ group, the affected groups are not touched and the status ConfigMap says why. Up
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Iterable, Sequence
 from typing import ClassVar, Final
 
@@ -104,7 +105,7 @@ class NodeAutoscaler(Controller[Config]):
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
         self.registry = ClusterStateRegistry(self.config)
-        self._provider: NodeProvider = self.provider or open_provider(self.config, self.host)
+        self._provider: NodeProvider = self.open_provider()
         self._pods = self.informer(PODS)
         self._nodes = self.informer(NODES)
         self._pods.add_index(NODE_INDEX, by_node)
@@ -122,7 +123,15 @@ class NodeAutoscaler(Controller[Config]):
         self._scale_down = ScaleDownActuator(self, self._provider)
         self._problems: dict[str, str] = {}
         """The last problem reported for each group ("" for the whole cluster), so that it is reported only once."""
+        self._pod_infos: dict[str, PodInfo] = {}
+        """The parsed pods of the last simulation by UID, which the next one reuses unless they have changed."""
+        self.next_deadline_s = 0.0
+        """Until this time, another scan would do nothing unless an object or a node group changes."""
         self._log_object = config_map_reference(self.config.status_config_map_name)
+
+    def open_provider(self) -> NodeProvider:
+        """Return the provider of node groups. The simulator overrides this."""
+        return self.provider or open_provider(self.config, self.host)
 
     async def reconcile(self, key: str) -> float | None:
         """Do nothing, because the node autoscaler works in periodic scans and not on individual objects."""
@@ -154,7 +163,7 @@ class NodeAutoscaler(Controller[Config]):
         Each step runs only if the previous one had nothing to do: an unhealthy cluster stops everything, failed
         instances are deleted before new ones are requested, and a scan that scales up does not scale down.
         """
-        now_s = self.host.clock.now()
+        now_s = self.next_deadline_s = self.host.clock.now()
         report = ScanReport(nodes=list(self._nodes.list()))
         try:
             snapshot = await read_provider_snapshot(self._provider)
@@ -203,11 +212,37 @@ class NodeAutoscaler(Controller[Config]):
         self._scale_down.pause_scale_down(grown, now_s + self.config.scale_down_delay_after_add)
         if grown or any(state.upcoming_count for state in report.group_states.values()):
             report.scale_up_status = "InProgress"
+        deadlines_s = self._deadlines_s(cluster)
         if not grown and self.config.scale_down_enabled:
             verdict = await self._scale_down.run_scale_down(cluster)
             report.unremovable_reasons = verdict.unremovable
             for item in verdict.unneeded.values():
                 report.scale_down_candidates.setdefault(item.group, []).append(item.name)
+            deadlines_s += verdict.deadlines_s
+        if not grown:
+            self.next_deadline_s = min(deadlines_s, default=math.inf)
+
+    def _deadlines_s(self, cluster: ClusterSnapshot) -> list[float]:
+        """Return the times at which a timeout, a backoff or the age of a pod may change what a scan does."""
+        now_s, config = cluster.now_s, self.config
+        if self.registry.requests or any(
+            state.group.target_size != len(state.ready) or self.registry.backoff.get_active(name, now_s)
+            for name, state in cluster.group_states.items()
+        ):
+            return [now_s]
+        times_s = [
+            *(creation_time_s(node, now_s) + config.max_node_startup_time for node in cluster.nodes),
+            *(
+                creation_time_s(pod, now_s) + config.blocking_system_pod_distruption_timeout
+                for pod in self._pods.list("kube-system")
+            ),
+            *(
+                creation_time_s(pod, now_s)
+                + max(config.new_pod_scale_up_delay, scale_up.scale_up_delay_s(pod) or 0.0)
+                for pod in self._pods.by_index(UNSCHEDULABLE_INDEX, "")
+            ),
+        ]
+        return [at_s for at_s in times_s if at_s > now_s]
 
     # ---- what is wrong
 
@@ -300,11 +335,13 @@ class NodeAutoscaler(Controller[Config]):
         return scale_up.select_scale_up_pods(waiting, now_s, born, self.config)
 
     def _simulation(self, nodes: Sequence[JsonObject]) -> ClusterSimulation:
-        placed = [
-            (PodInfo.from_pod(pod), str(meta.spec(pod)["nodeName"]))
-            for pod in self._pods.list()
-            if meta.spec(pod).get("nodeName") and not drain.is_finished(pod)
-        ]
+        known, self._pod_infos = self._pod_infos, {}
+        for pod in self._pods.list():
+            if meta.spec(pod).get("nodeName") and not drain.is_finished(pod):
+                info = known.get(meta.uid(pod))
+                info = info if info is not None and info.pod is pod else PodInfo.from_pod(pod)
+                self._pod_infos[info.uid] = info
+        placed = [(info, info.node_name) for info in self._pod_infos.values()]
         spaces = {meta.name(space): meta.labels(space) for space in self.informer(NAMESPACES).list()}
         return ClusterSimulation(filter(is_node_ready, nodes), placed, spaces, self._profile)
 

@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 from collections import OrderedDict
-from typing import Final
+from typing import ClassVar, Final
 
 from argosy import logs
 from argosy.client import Resource
@@ -51,6 +51,8 @@ class GarbageCollector(Controller):
     """The resources watched from the start: none, because `_discover` adds a metadata informer for each resource."""
     writes = ()
     """The resources declared as written: none, because the collector discovers them at run time."""
+    discovery_interval_s: ClassVar[float | None] = DISCOVERY_INTERVAL_S
+    """How often discovery is repeated although no CRD or APIService has changed. None means never."""
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
@@ -106,7 +108,7 @@ class GarbageCollector(Controller):
         while True:
             try:
                 await asyncio.wait_for(
-                    self._changed.wait(), delay_s if self._discovery_incomplete else DISCOVERY_INTERVAL_S
+                    self._changed.wait(), delay_s if self._discovery_incomplete else self.discovery_interval_s
                 )
                 delay_s = DISCOVERY_RETRY_S
             except TimeoutError:

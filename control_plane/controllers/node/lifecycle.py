@@ -82,12 +82,20 @@ class NodeLifecycleController(Controller):
 
     # Detecting unreachable nodes.
 
+    def lease_of(self, node: str) -> JsonObject | None:
+        """Return the Lease that the named node renews as its heartbeat. The simulator overrides this."""
+        return self._leases.get(f"{LEASE_NAMESPACE}/{node}")
+
     async def _monitor(self) -> None:
+        checked_version = None
         while True:
-            self._update_disruption_state()
+            if checked_version != self._nodes.resource_version:
+                checked_version = self._nodes.resource_version
+                self._update_disruption_state()
             for node in self._nodes.list():
-                lease = self._leases.get(f"{LEASE_NAMESPACE}/{meta.name(node)}")
-                if self._heartbeats.is_unreachable(node, lease) and not meta.is_deleting(node):
+                if self._heartbeats.is_unreachable(node, self.lease_of(meta.name(node))) and not meta.is_deleting(
+                    node
+                ):
                     await self._mark_unreachable(node)
             await asyncio.sleep(self.config.node_monitor_period)
 

@@ -96,6 +96,9 @@ class CacheFeeder:
     Built-in caches are added before `run`, and those of CRDs while it runs.
     """
 
+    probes_idle_watch = True
+    """Whether to check that an idle etcd watch is alive, which is needless if etcd runs in this process."""
+
     def __init__(self, store: EtcdStorage) -> None:
         self._store = store
         self._caches: dict[str, ResourceCache] = {}
@@ -426,6 +429,8 @@ class CacheFeeder:
         )
         self._requests = requests
         keepalive = WatchKeepalive(lambda: requests.put(PROGRESS_REQUEST), self._abandon_watch)
+        if not self.probes_idle_watch:
+            keepalive.stop()
         try:
             async with contextlib.aclosing(self._store.client.watch(requests)) as responses:  # type: ignore[type-var]
                 async for response in responses:

@@ -41,12 +41,12 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
     ReplicaDemand,
     RunningReplicas,
 )
-from argosy.control_plane.autoscaler.horizontal.behavior import BehaviorDefaults, ScalingHistory, get_tolerances
-from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError, ReadinessPeriods
+from argosy.control_plane.autoscaler.horizontal.behavior import ScalingHistory, get_tolerances
+from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
+from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
-from argosy.controller import LABEL_INDEX, Context, Controller, ResourceName, by_labels
+from argosy.controller import LABEL_INDEX, Context, ResourceName, by_labels
 from argosy.lookup.pod_lookup import select_pods
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.lookup.service_lookup import ServiceLookup
@@ -79,7 +79,7 @@ class ScaleTarget:
         return str(meta.status(self.scale).get("selector") or "")
 
 
-class ScaledObjectController(Controller[Config]):
+class ScaledObjectController(WorkloadScaler):
     """The controller that scales a workload according to the triggers of its ScaledObject (scaling.argosy.io)."""
 
     name = "event-driven-scaler"
@@ -88,7 +88,6 @@ class ScaledObjectController(Controller[Config]):
     writes: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS,)
     http: ClassVar[HttpClient] = StreamHttpClient()
     network: ClassVar[Network] = Http2Network()
-    metrics_source: ClassVar[type[ApiMetricsClient]] = ApiMetricsClient
     is_keda: ClassVar[bool] = False
     event_reason_prefix: ClassVar[str] = ""
     """The prefix of event reasons."""
@@ -96,29 +95,15 @@ class ScaledObjectController(Controller[Config]):
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
-        config = self.config
         self._objects = self.informer(self.objects)
         self._pods = self.informer(PODS)
         self._pods.add_index(LABEL_INDEX, by_labels)
         self._objects.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
         self._histories: dict[str, ScalingHistory] = {}
-        self._defaults = BehaviorDefaults(
-            config.horizontal_pod_autoscaler_downscale_stabilization, config.horizontal_pod_autoscaler_tolerance
-        )
-        self._metrics = self.metrics_source(context.client, self.host.clock, config.metrics_max_age)
-        self._readiness = ReadinessPeriods(
-            config.horizontal_pod_autoscaler_cpu_initialization_period,
-            config.horizontal_pod_autoscaler_initial_readiness_delay,
-        )
         services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
         self.poller = TriggerPoller(
             self.make_credential_resolver(), self.http, self.network, services, self.host.clock, self.queue.add_after
         )
-
-    @property
-    def metrics(self) -> MetricsClient:
-        """The source of metrics, which the simulator overrides."""
-        return self._metrics
 
     @property
     def workers(self) -> int:
@@ -175,16 +160,20 @@ class ScaledObjectController(Controller[Config]):
             return scaled.polling_s
         # In Argosy's own group a fallback does not count as activity, so no cooldown follows it.
         active = decision.active if self.is_keda else any(each.demand and each.demand.active for each in poll.results)
-        last = rfc3339(self.host.clock.now()) if active else str(meta.status(item).get("lastActiveTime") or "")
+        last = rfc3339(self.host.clock.now()) if active else self.last_active_time(item)
         if poll.format_errors():
             self.events.event(item, "Warning", self.failed_reason, poll.format_errors())
         now = rfc3339(self.host.clock.now())
-        await write_status(
+        await self.save_status(
             self.writer(self.objects),
             item,
             build_status(item, scaled, poll, decision, target.replicas, now, last),
         )
         return self.next_poll_delay_s(scaled, decision.replicas)
+
+    def last_active_time(self, item: JsonObject) -> str:
+        """Return when one of the ScaledObject's triggers was last active, or "" if none ever was."""
+        return str(meta.status(item).get("lastActiveTime") or "")
 
     def next_poll_delay_s(self, scaled: ScaledObject, replicas: int) -> float:
         """Return the seconds until the ScaledObject's triggers are polled again, which is its polling interval."""
@@ -196,9 +185,7 @@ class ScaledObjectController(Controller[Config]):
         """
         resource, name = await resolve_target_resource(self._client, scaled.target), str(scaled.target["name"])
         try:
-            return ScaleTarget(
-                resource, await resource.get(name, namespace=meta.namespace(item), subresource="scale")
-            )
+            return ScaleTarget(resource, await self.read_scale(resource, name, meta.namespace(item)))
         except ApiError as error:
             raise TargetLookupError(error.message) from None
 
@@ -258,8 +245,8 @@ class ScaledObjectController(Controller[Config]):
     def _decide(
         self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget, poll: PollResult
     ) -> ScalingDecision:
-        status, limits, now_s = meta.status(item), scaled.limits, self.host.clock.now()
-        last, created = status.get("lastActiveTime"), meta.metadata(item).get("creationTimestamp")
+        limits, now_s = scaled.limits, self.host.clock.now()
+        last, created = self.last_active_time(item), meta.metadata(item).get("creationTimestamp")
         resting_s = compute_idle_s(
             now_s, parse_rfc3339(last) if last else None, parse_rfc3339(created) if created else now_s, limits
         )

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections.abc import Iterable, Sequence
 from typing import Final
 
@@ -129,20 +130,25 @@ class ScaleDownActuator:
             for batch in self._unneeded.select_for_removal(plan, states, going, totals, cluster.now_s):
                 self._remove(batch)
         await self._update_soft_taints(plan, cluster)
+        waits = [
+            self._unneeded.due_s(item, cluster.group_states[item.group].settings) for item in plan.unneeded.values()
+        ]
+        plan.deadlines_s = (
+            [cluster.now_s] if self._removing else [at for at in (*waits, *paused.values()) if at > cluster.now_s]
+        )
         return plan
 
     def _find_unneeded(self, cluster: ClusterSnapshot) -> ScaleDownPlan:
-        simulation = cluster.new_simulation()
-        # Pods that are about to be scheduled need room, and keep their node, just as running pods do.
-        find_unplaced_pods(cluster.pending_pods, simulation)
-        waiting = {info.uid for info in cluster.pending_pods}
+        get_simulation = functools.cache(cluster.new_simulation)
         names = [meta.name(node) for state in cluster.group_states.values() for node in state.registered_nodes]
-        pods_on = {
-            name: [*self._pods_on(name), *(info.pod for info in simulation.pods_on(name) if info.uid in waiting)]
-            for name in names
-        }
+        pods_on = {name: list(self._pods_on(name)) for name in names}
+        if waiting := {info.uid for info in cluster.pending_pods}:
+            # Pods that are about to be scheduled need room, and keep their node, just as running pods do.
+            find_unplaced_pods(cluster.pending_pods, get_simulation())
+            for name, pods in pods_on.items():
+                pods += [info.pod for info in get_simulation().pods_on(name) if info.uid in waiting]
         return scale_down.find_unneeded_nodes(
-            cluster.group_states, pods_on, self._budgets(), simulation, self._settings, cluster.now_s
+            cluster.group_states, pods_on, self._budgets(), get_simulation, self._settings, cluster.now_s
         )
 
     def _pods_on(self, node: str) -> Sequence[JsonObject]:

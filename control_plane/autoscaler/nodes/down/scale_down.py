@@ -8,7 +8,7 @@ eligibility, unneeded.
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -50,6 +50,8 @@ class ScaleDownPlan:
     unneeded: dict[str, UnneededNode] = field(default_factory=dict)
     unremovable: dict[str, str] = field(default_factory=dict)
     """The reason why each other node in a node group cannot be removed, by node name."""
+    deadlines_s: list[float] = field(default_factory=list)
+    """The times at which a wait ends, so that a node may be removed even if nothing else changes."""
 
 
 def compute_utilization(node: JsonObject, pods: Iterable[JsonObject], settings: NodeAutoscalerConfig) -> float:
@@ -77,13 +79,14 @@ def find_unneeded_nodes(
     states: Mapping[str, GroupState],
     pods_on: Mapping[str, Sequence[JsonObject]],
     pdbs: PdbTracker,
-    simulation: ClusterSimulation,
+    get_simulation: Callable[[], ClusterSimulation],
     settings: NodeAutoscalerConfig,
     now_s: float,
 ) -> ScaleDownPlan:
     """Sort the groups' nodes into unneeded and unremovable.
 
-    `simulation` must contain only nodes that can accept pods. It is modified, and so is `pdbs`.
+    `get_simulation` is called only if a node is a candidate, and must always return the same simulation of the nodes
+    that can accept pods. That simulation is modified, and so is `pdbs`.
     """
     plan = ScaleDownPlan()
     candidates: list[UnneededNode] = []
@@ -121,7 +124,7 @@ def find_unneeded_nodes(
             if fresh.blocking is not None:
                 plan.unremovable[item.name] = f"{fresh.blocking.reason.value}: {meta.key(fresh.blocking.pod)}"
                 continue
-            left = _try_removal(item, simulation, names, destinations)
+            left = _try_removal(item, get_simulation(), names, destinations)
             if left:
                 plan.unremovable[item.name] = f"pod {left} fits on no other node"
                 continue
@@ -198,6 +201,11 @@ class UnneededTracker:
         """Start a timer for each newly unneeded node, and drop the timers of nodes that are not in `unneeded`."""
         self.unneeded_since_s = {name: self.unneeded_since_s.get(name, now_s) for name in unneeded}
 
+    def due_s(self, item: UnneededNode, settings: NodeAutoscalerConfig) -> float:
+        """Return the time at which an unneeded node has waited long enough to be removed."""
+        wait_s = settings.scale_down_unneeded_time if is_node_ready(item.node) else settings.scale_down_unready_time
+        return self.unneeded_since_s[item.name] + wait_s
+
     def select_for_removal(
         self,
         plan: ScaleDownPlan,
@@ -242,13 +250,7 @@ class UnneededTracker:
         batches: dict[tuple[str, str], list[UnneededNode]] = {}
         for item in plan.unneeded.values():
             state = states.get(item.group)
-            if state is None:
-                continue
-            settings = state.settings
-            wait_s = (
-                settings.scale_down_unneeded_time if is_node_ready(item.node) else settings.scale_down_unready_time
-            )
-            if now_s - self.unneeded_since_s[item.name] < wait_s:
+            if state is None or now_s < self.due_s(item, state.settings):
                 continue
             if item.drain_plan.pods_to_await:
                 plan.unremovable[item.name] = f"it waits for {meta.key(item.drain_plan.pods_to_await[0])} to complete"

@@ -23,7 +23,9 @@ def evaluate_scale_down(
     ]
     simulation = ClusterSimulation(nodes, placed)
     pods_on = {name: [info.pod for info, there in placed if there == name] for name in pods}
-    return scale_down.find_unneeded_nodes({"small": state}, pods_on, PdbTracker(budgets), simulation, SETTINGS, NOW)
+    return scale_down.find_unneeded_nodes(
+        {"small": state}, pods_on, PdbTracker(budgets), lambda: simulation, SETTINGS, NOW
+    )
 
 
 def test_utilization_is_the_larger_of_cpu_and_memory() -> None:

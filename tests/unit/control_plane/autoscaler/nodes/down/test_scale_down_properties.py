@@ -44,9 +44,8 @@ def test_pods_of_removed_nodes_fit_on_the_remaining_nodes(use: list[list[str]], 
     options = NodeAutoscalerConfig(scale_down_unneeded_time=0, max_drain_parallelism=3)
     state = GroupState(group("g", min(least, len(nodes)), 9, len(nodes)), settings=options, ready=nodes)
     waiting = UnneededTracker(options)
-    verdict = scale_down.find_unneeded_nodes(
-        {"g": state}, pods_on, PdbTracker([]), ClusterSimulation(nodes, placed), options, 0.0
-    )
+    simulation = ClusterSimulation(nodes, placed)
+    verdict = scale_down.find_unneeded_nodes({"g": state}, pods_on, PdbTracker([]), lambda: simulation, options, 0.0)
     waiting.update(verdict.unneeded, 0.0)
     batches = waiting.select_for_removal(
         verdict,
