@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+from dataclasses import dataclass
+
+from argosy.client import Resource
+from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController
@@ -17,13 +21,16 @@ from argosy.control_plane.autoscaler.event_driven.triggers.registry import (
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import MetricTarget, TriggerReadError
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.horizontal.metrics_client import MetricsClient
+from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
 from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
-from argosy.controller import Context, Controller
+from argosy.control_plane.autoscaler.nodes.provider import NodeProvider
+from argosy.controller import Context, Controller, Loop
 from argosy.host import Clock
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
-from argosy.simulation.core.nodes import NodePool, SimulatedCloud
-from argosy.simulation.core.settings import Hooks
+from argosy.simulation.core.cloud import SimulatedCloud
+from argosy.simulation.core.nodes import NodePool
+from argosy.simulation.core.settings import Hooks, Shortcut
 
 
 class SimulatedPoller(TriggerPoller):
@@ -66,35 +73,133 @@ class SimulatedPoller(TriggerPoller):
             return TriggerReadings(None, problem=str(error))
 
 
-def build_autoscalers(hooks: Hooks, clock: Clock, pool: NodePool) -> list[type[Controller[Config]]]:
-    """Return the autoscaler controllers of one simulated cluster."""
+@dataclass(frozen=True, kw_only=True)
+class SimulatedConfig(Config):
+    """The autoscalers' flags, together with the parts of the simulation that they use."""
 
-    class SimulatedHpa(HorizontalPodAutoscalerController):
-        @property
-        def metrics(self) -> MetricsClient:
-            return hooks.metrics or super().metrics
+    hooks: Hooks
+    shortcuts: Shortcut
+    pool: NodePool
+    resources: ResourceRegistry
 
-    class SimulatedScaler(ScaledObjectController):
-        def __init__(self, context: Context[Config]) -> None:
-            super().__init__(context)
-            self.poller = SimulatedPoller(hooks, clock)
 
-        @property
-        def metrics(self) -> MetricsClient:
-            return hooks.metrics or super().metrics
+class _SimulatedScaler(WorkloadScaler):
+    """Gives a scaler the simulation's metrics and its shortcut for reading replica counts."""
 
-    class SimulatedKeda(SimulatedScaler, KedaController):
-        pass
+    config: SimulatedConfig
 
-    class SimulatedScaledJobs(ScaledJobController):
-        def __init__(self, context: Context[Config]) -> None:
-            super().__init__(context)
-            self.poller = SimulatedPoller(hooks, clock)
+    def __init__(self, context: Context[Config]) -> None:
+        super().__init__(context)
+        self._reads_cache = Shortcut.SCALE_REQUESTS in self.config.shortcuts
+        self._skips_refreshes = Shortcut.STATUS_REFRESHES in self.config.shortcuts
+        self._scales: dict[tuple[str, str], JsonObject] = {}
+        """The last Scale of each workload, by its resource and key."""
 
-    class SimulatedNodeAutoscaler(NodeAutoscaler):
-        provider = SimulatedCloud(pool)
+    @property
+    def metrics(self) -> MetricsClient:
+        return self.config.hooks.metrics or super().metrics
 
-    kinds: list[type[Controller[Config]]] = [SimulatedHpa, SimulatedScaler, SimulatedKeda, SimulatedScaledJobs]
-    if any(group.min_size < group.max_size for group in pool.groups.values()):
-        kinds.append(SimulatedNodeAutoscaler)
-    return kinds
+    async def read_scale(self, resource: Resource, name: str, namespace: str) -> JsonObject:
+        key = f"{namespace}/{name}"
+        served = self.config.resources.get(resource.group, resource.version, resource.plural)
+        entry = served.cache.get(key) if served is not None and self._reads_cache else None
+        known = self._scales.pop((resource.plural, key), None)
+        if entry is None or known is None or meta.resource_version(known) != meta.resource_version(entry.obj):
+            known = await super().read_scale(resource, name, namespace)
+        self._scales[resource.plural, key] = known
+        return known
+
+
+class SimulatedHpaController(_SimulatedScaler, HorizontalPodAutoscalerController):
+    """The HPA controller of a simulated cluster."""
+
+    async def save_status(self, resource: Resource, obj: JsonObject, status: JsonObject) -> None:
+        """Write the HPA's status, unless only its metrics have changed and that shortcut is on."""
+        old = meta.status(obj)
+        if not self._skips_refreshes or {**status, "currentMetrics": old.get("currentMetrics")} != old:
+            await super().save_status(resource, obj, status)
+
+
+class SimulatedScaledObjectController(_SimulatedScaler, ScaledObjectController):
+    """The controller for Argosy's ScaledObjects in a simulated cluster."""
+
+    def __init__(self, context: Context[Config]) -> None:
+        super().__init__(context)
+        self.poller = SimulatedPoller(self.config.hooks, self.host.clock)
+        self._last_active: dict[str, str] = {}
+        """The values of `status.lastActiveTime` that were not written, by UID."""
+        self.informer(self.objects).add_handler(deleted=self._forget_last_active)
+
+    def last_active_time(self, item: JsonObject) -> str:
+        """Return when a trigger was last active, even if that was not written to the status."""
+        return self._last_active.get(meta.uid(item)) or super().last_active_time(item)
+
+    async def save_status(self, resource: Resource, obj: JsonObject, status: JsonObject) -> None:
+        """Write the status, unless only the time of the last activity has changed and that shortcut is on."""
+        if self._skips_refreshes and "lastActiveTime" in status:
+            self._last_active[meta.uid(obj)] = status["lastActiveTime"]
+            if status == {**meta.status(obj), "lastActiveTime": status["lastActiveTime"]}:
+                return
+        await super().save_status(resource, obj, status)
+
+    def _forget_last_active(self, item: JsonObject) -> None:
+        self._last_active.pop(meta.uid(item), None)
+
+
+class SimulatedKedaController(SimulatedScaledObjectController, KedaController):
+    """The controller for KEDA's ScaledObjects in a simulated cluster."""
+
+    def loops(self) -> tuple[Loop, ...]:
+        """Return no background tasks if resyncs are left out, because the others only serve real triggers."""
+        return () if Shortcut.RESYNCS in self.config.shortcuts else super().loops()
+
+
+class SimulatedScaledJobController(ScaledJobController):
+    """The controller for KEDA's ScaledJobs in a simulated cluster."""
+
+    config: SimulatedConfig
+
+    def __init__(self, context: Context[Config]) -> None:
+        super().__init__(context)
+        self.poller = SimulatedPoller(self.config.hooks, self.host.clock)
+
+
+class SimulatedNodeAutoscaler(NodeAutoscaler):
+    """The node autoscaler of a simulated cluster."""
+
+    config: SimulatedConfig
+
+    def __init__(self, context: Context[Config]) -> None:
+        super().__init__(context)
+        self._scanned_version: int | None = None
+        """The version of the node pool at the start of the last scan, or None if an object has changed since."""
+        for resource in self.watches:
+            self.informer(resource).add_handler(
+                added=self._on_change, updated=self._on_change, deleted=self._on_change
+            )
+
+    def open_provider(self) -> NodeProvider:
+        """Return the provider of simulated machines."""
+        return SimulatedCloud(self.config.pool)
+
+    async def scan(self) -> None:
+        """Run one scan, unless it would repeat the last one and that shortcut is on."""
+        is_idle = self._scanned_version == self.config.pool.version and self.host.clock.now() < self.next_deadline_s
+        if not is_idle or Shortcut.IDLE_SCANS not in self.config.shortcuts:
+            self._scanned_version = self.config.pool.version
+            await super().scan()
+
+    def _on_change(self, *_: JsonObject) -> None:
+        self._scanned_version = None
+
+
+def select_autoscalers(pool: NodePool) -> list[type[Controller[Config]]]:
+    """Return the autoscaler controllers of a simulated cluster. They need a `SimulatedConfig`."""
+    is_elastic = any(group.min_size < group.max_size for group in pool.groups.values())
+    return [
+        SimulatedHpaController,
+        SimulatedScaledObjectController,
+        SimulatedKedaController,
+        SimulatedScaledJobController,
+        *((SimulatedNodeAutoscaler,) if is_elastic else ()),
+    ]

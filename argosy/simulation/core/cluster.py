@@ -12,6 +12,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import gc
+import itertools
 import tempfile
 from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
@@ -20,13 +22,11 @@ from typing import Any, Final, TypeVar
 from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
-from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.autoscaler.config import Config as AutoscalerConfig
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
 from argosy.control_plane.autoscaler.event_driven.keda_crds import KEDA_CRDS
 from argosy.control_plane.autoscaler.registration.crd_installer import install_crds
 from argosy.control_plane.controllers.config import Config as ControllersConfig
-from argosy.control_plane.controllers.manager import select_controllers
 from argosy.control_plane.scheduler.config import Config as SchedulerConfig
 from argosy.control_plane.scheduler.scheduler import Scheduler
 from argosy.controller import Context, ResourceName, run_controllers
@@ -37,15 +37,18 @@ from argosy.informer import Informer
 from argosy.lookup.resource_names import PODS
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import volumes
-from argosy.simulation.core.autoscalers import build_autoscalers
+from argosy.simulation.core.autoscalers import SimulatedConfig, select_autoscalers
+from argosy.simulation.core.controllers import select_simulated_controllers
 from argosy.simulation.core.disk import SimDisk
 from argosy.simulation.core.failures import SimulationError, reporting_failures
+from argosy.simulation.core.network import DirectNetwork
 from argosy.simulation.core.nodes import NodePool
 from argosy.simulation.core.recording import SimulationRecording
-from argosy.simulation.core.settings import ClusterSettings, Hooks
+from argosy.simulation.core.settings import ClusterSettings, Hooks, Shortcut
+from argosy.simulation.core.shared_watches import ADMIN, SharedWatchClient
 from argosy.simulation.core.virtual import VirtualClock
 from argosy.tasks import background
-from argosy.wire.memory import MemoryNetwork
+from argosy.wire.rpc import Methods
 
 C = TypeVar("C")
 
@@ -53,7 +56,6 @@ STARTUP_S: Final = 30.0
 """The virtual time that a cluster takes to start. Components start at random moments within it."""
 _API_ADDRESS: Final = "api:6444"
 _ETCD_ADDRESS: Final = "api:2379"
-_ADMIN: Final = User("kubernetes-admin", ("system:masters",))
 
 
 class SimulatedCluster:
@@ -69,16 +71,18 @@ class SimulatedCluster:
         self.hooks = hooks or Hooks()
         self.clock = VirtualClock(asyncio.get_running_loop(), settings.start_unix_s)
         self.recording: SimulationRecording | None = None
-        self._autoscaler_config = _parse_flags(AutoscalerConfig, settings.autoscaler_flags)
+        defaults = ["--balance-similar-node-groups=true"]
+        if Shortcut.IDLE_SCANS in settings.shortcuts:
+            defaults.append("--write-status-configmap=false")
+        self._autoscaler_config = _parse_flags(AutoscalerConfig, [*defaults, *settings.autoscaler_flags])
         self._autoscaler_config.validate()
         self._controllers_config = _parse_flags(ControllersConfig, settings.controller_flags)
         self._controllers_config.validate()
-        self._network = MemoryNetwork(self.host("network").rng, latency_s=0.0005, jitter_s=0.001)
-        self._context = Context(None, self.host("nodes"), self.client("kubelet"), lean=True)
-        self.nodes = NodePool(
-            settings.node_groups, self._context.client, self._context.host, self.hooks, self.informer(PODS)
-        )
         self._closing = contextlib.AsyncExitStack()
+        self._servers: dict[str, Methods] = {}
+        self._server = self._build_api_server()
+        self._context = Context(None, self.host("nodes"), self._component_client("kubelet"), lean=True)
+        self.nodes = NodePool(settings, self._context.client, self._context.host, self.hooks, self.informer(PODS))
         self._owner: asyncio.Task[Any] | None = None
         self._failure: SimulationError | None = None
 
@@ -86,9 +90,13 @@ class SimulatedCluster:
         """Return a `Host` with the cluster's clock, and random numbers that depend on the seed and `name`."""
         return Host(self.clock, SeededRng(f"{name}/{self.settings.seed}"), SimDisk())
 
-    def client(self, field_manager: str = "argosy") -> Client:
-        """Return a new SDK client with administrator rights. It need not be closed."""
-        return Client(self._network.host(field_manager), [_API_ADDRESS], field_manager=field_manager)
+    def client(self, field_manager: str = "argosy", *, delay_s: Callable[[], float] | None = None) -> Client:
+        """Return a new SDK client with administrator rights. It need not be closed.
+
+        `delay_s` returns the travel time of each request and watch message, in place of the cluster's latency.
+        """
+        network = DirectNetwork(delay_s, self._servers) if delay_s else self._network(field_manager)
+        return Client(network, [_API_ADDRESS], field_manager=field_manager)
 
     def informer(self, resource: ResourceName) -> Informer:
         """Return the shared cache of a resource. One that is first requested after startup syncs a moment later."""
@@ -127,7 +135,7 @@ class SimulatedCluster:
             raise self._failure
 
     def _fail(self, description: str, error: BaseException | None) -> None:
-        if self._failure is not None:
+        if self._failure is not None or (error is not None and self.hooks.is_expected(error)):
             return
         seed, now_s = self.settings.seed, self.clock.monotonic()
         self._failure = SimulationError(f"the simulation with seed {seed} failed after {now_s:.3f} s: {description}")
@@ -137,7 +145,8 @@ class SimulatedCluster:
 
     async def _start(self) -> None:
         ready_s = self.clock.monotonic() + STARTUP_S
-        await self._start_api_server()
+        self.spawn(self._server.run(), "API server")
+        await self._server.ready.wait()
         client = self.client()
         await client.storageclasses.create(volumes.build_storage_class(volumes.DEFAULT_CLASS))
         await install_crds(client, (SCALED_OBJECT_CRD, *KEDA_CRDS))
@@ -146,55 +155,85 @@ class SimulatedCluster:
         for group in self.settings.node_groups:
             for _ in range(group.initial_size):
                 self.nodes.add_node(group.name, boot_s=0.0)
-        for run in (self._run_controllers, self._run_scheduler, self._run_autoscalers):
+        for run in (self._run_controllers, self._run_scheduler, self._run_autoscalers, _collect_garbage):
             self.spawn(run(), run.__name__)
         await asyncio.sleep(ready_s - self.clock.monotonic())
 
-    async def _start_api_server(self) -> None:
-        host, network = self.host("api"), self._network.host("api")
+    def _network(self, name: str) -> DirectNetwork:
+        random, latency_s = self.host(f"network/{name}").rng.random, self.settings.latency_s
+        return DirectNetwork(lambda: random() * latency_s, self._servers)
+
+    def _component_client(self, name: str) -> Client:
+        if Shortcut.WATCH_ENCODING not in self.settings.shortcuts:
+            return self.client(name)
+        return SharedWatchClient(self._network(name), _API_ADDRESS, self._server.pipeline, name)
+
+    def _build_api_server(self) -> ApiServer:
+        host, settings = self.host("api"), self.settings
         etcd = InProcessEtcd(host)
-        await network.serve(_ETCD_ADDRESS, etcd.methods())
+        self._servers[_ETCD_ADDRESS] = etcd.methods()
         self._closing.callback(etcd.close)
-        if self.settings.recording:
+        if settings.recording:
             directory = self._closing.enter_context(tempfile.TemporaryDirectory(prefix="argosy-simulation-"))
-            recording = SimulationRecording(directory, f"seed {self.settings.seed}", self.settings.start_unix_s)
-            self._closing.callback(lambda: recording.save(self.settings.recording, self.clock.monotonic()))
-            self.recording = recording
+            recording = self.recording = SimulationRecording(
+                directory, f"seed {settings.seed}", settings.start_unix_s
+            )
+            self._closing.callback(lambda: recording.save(settings.recording, self.clock.monotonic()))
         config = ApiConfig(
             etcd_servers=(_ETCD_ADDRESS,),
             etcd_follow_members=False,
             listen_grpc=(_API_ADDRESS,),
             local_path_storage=False,
         )
-        part = self.recording.part("api") if self.recording else None
-        server = ApiServer(config, host, network, default_grpc_user=_ADMIN, part=part)
-        self.spawn(server.run(), "API server")
-        await server.ready.wait()
+        return ApiServer(
+            config,
+            host,
+            DirectNetwork(lambda: 0.0, self._servers),
+            default_grpc_user=ADMIN,
+            http=self.hooks.http,
+            part=self.recording.part("api") if self.recording else None,
+            polls=Shortcut.RESYNCS not in settings.shortcuts,
+        )
 
     async def _start_at_random_moment(self, name: str) -> tuple[Host, Client]:
         """Return a component's host and client after a random delay, so that seeds vary the phases of its loops."""
         host = self.host(name)
         await asyncio.sleep(host.rng.random() * 20.0)
-        return host, self.client(name)
+        return host, self._component_client(name)
 
     async def _run_controllers(self) -> None:
         config = self._controllers_config
         config = replace(config, load_balancer_pool=config.load_balancer_pool or ("198.18.0.0/16",))
         context = Context(config, *await self._start_at_random_moment("kube-controller-manager"), lean=True)
-        await run_controllers(context, select_controllers(config.controllers))
+        await run_controllers(context, select_simulated_controllers(config, self.settings.shortcuts, self.nodes))
 
     async def _run_scheduler(self) -> None:
         config = SchedulerConfig((_API_ADDRESS,), leader_elect=False)
         await Scheduler(config, *await self._start_at_random_moment("kube-scheduler")).run()
 
     async def _run_autoscalers(self) -> None:
-        context = Context(self._autoscaler_config, *await self._start_at_random_moment("autoscaler"), lean=True)
-        await run_controllers(context, build_autoscalers(self.hooks, self.clock, self.nodes))
+        shortcuts, resources = self.settings.shortcuts, self._server.components.resources
+        config: AutoscalerConfig = SimulatedConfig(
+            **vars(self._autoscaler_config),
+            hooks=self.hooks,
+            shortcuts=shortcuts,
+            pool=self.nodes,
+            resources=resources,
+        )
+        context = Context(config, *await self._start_at_random_moment("autoscaler"), lean=True)
+        await run_controllers(context, select_autoscalers(self.nodes))
 
 
 def _parse_flags(config: type[C], arguments: Sequence[str]) -> C:
     values = flags.parse_partial(config, [f"--api-servers={_API_ADDRESS}", *arguments])
     return config(**values)
+
+
+async def _collect_garbage() -> None:
+    """Free reference cycles at fixed virtual times, because automatic collection is off on the virtual loop."""
+    for hour in itertools.count(1):
+        await asyncio.sleep(3600)
+        gc.collect(1 if hour % 12 else 2)
 
 
 async def _cancel(task: asyncio.Task[Any]) -> None:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import asyncio
 import itertools
+import math
 from collections import Counter
-from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -19,7 +19,7 @@ from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import node_objects
 from argosy.simulation.core.kubelet import SimulatedKubelet, generate_pod_ips, ignoring_deleted
-from argosy.simulation.core.settings import Hooks, MachineChange
+from argosy.simulation.core.settings import ClusterSettings, Hooks, MachineChange, Shortcut
 from argosy.simulation.scenario import NodeGroup
 from argosy.tasks import background
 
@@ -39,15 +39,28 @@ class Machine:
     """None while the machine is booting or has no power."""
     task: asyncio.Task[None] | None = None
     """The task that boots the machine and then sends its heartbeats. None while it has no power."""
+    first_heartbeat_s: float = math.inf
+    """The time of the first heartbeat since the machine last got power."""
+    heartbeats: int = 0
+    """The number of heartbeats that the machine sent before it last lost power."""
+
+    def count_heartbeats(self, now_s: float) -> int:
+        """Return the number of heartbeats that the machine has sent until `now_s`."""
+        if now_s < self.first_heartbeat_s:
+            return self.heartbeats
+        return self.heartbeats + 1 + int((now_s - self.first_heartbeat_s) / HEARTBEAT_S)
 
 
 class NodePool:
     """All machines of a simulated cluster. Each group spreads its machines evenly over its available zones."""
 
-    def __init__(self, groups: Sequence[NodeGroup], client: Client, host: Host, hooks: Hooks, pods: Informer) -> None:
-        self.groups = {group.name: group for group in groups}
+    def __init__(self, settings: ClusterSettings, client: Client, host: Host, hooks: Hooks, pods: Informer) -> None:
+        self.groups = {group.name: group for group in settings.node_groups}
         self.machines: dict[str, Machine] = {}
         """The machines by node name, in order of creation. Do not modify them."""
+        self.version = 0
+        """A number that grows whenever a machine or the availability of a zone changes."""
+        self._writes_leases = Shortcut.HEARTBEATS not in settings.shortcuts
         self._client = client
         self._host = host
         self._hooks = hooks
@@ -64,7 +77,7 @@ class NodePool:
         Raises ProviderError if no zone is given and all zones of the group are unavailable.
         """
         spec = self.groups[group]
-        zone = zone or self.next_zone(spec)
+        zone = zone or self.next_zone(spec, self.count_by_zone(spec))
         if not zone:
             raise provider.ProviderError(f"no zone of node group {group} is available", "ZONE_UNAVAILABLE")
         number = next(self._numbers)
@@ -82,6 +95,8 @@ class NodePool:
         if machine.kubelet is not None:
             machine.kubelet.power_off()
         machine.task = machine.kubelet = None
+        machine.heartbeats = machine.count_heartbeats(self._host.clock.monotonic())
+        machine.first_heartbeat_s = math.inf
 
     def restore_node(self, name: str, *, boot_s: float = 0.0) -> None:
         """Restore a lost machine's power. After `boot_s`, it reports that it is ready and restarts its pods."""
@@ -100,10 +115,14 @@ class NodePool:
     def set_zone_available(self, zone: str, is_available: bool) -> None:
         """Allow or forbid new machines in a zone. Existing machines are not affected."""
         (self._unavailable_zones.discard if is_available else self._unavailable_zones.add)(zone)
+        self.version += 1
 
-    def next_zone(self, group: NodeGroup) -> str:
-        """Return the available zone in which the group has the fewest machines, or "" if none is available."""
-        counts = Counter(machine.zone for machine in self.machines.values() if machine.group is group)
+    def count_by_zone(self, group: NodeGroup) -> Counter[str]:
+        """Return the number of the group's machines in each zone."""
+        return Counter(machine.zone for machine in self.machines.values() if machine.group is group)
+
+    def next_zone(self, group: NodeGroup, counts: Counter[str]) -> str:
+        """Return the group's available zone with the lowest count, or "" if none is available."""
         zones = [zone for zone in group.zones if zone not in self._unavailable_zones]
         return min(zones, key=counts.__getitem__, default="")
 
@@ -113,6 +132,7 @@ class NodePool:
             self.lose_node(name)
 
     def _notify(self, machine: Machine, change: MachineChange) -> None:
+        self.version += 1
         self._hooks.machine_changed(machine.name, machine.group.name, machine.zone, change)
 
     def _kubelet_of(self, pod: JsonObject) -> SimulatedKubelet | None:
@@ -141,8 +161,10 @@ class NodePool:
         machine.kubelet = SimulatedKubelet(node, self._client, clock, self._hooks, self._pod_ips)
         for pod in self._pods.by_index(NODE_INDEX, machine.name):
             machine.kubelet.update_pod(pod)
-        await asyncio.sleep(self._host.rng.random() * HEARTBEAT_S)
-        while True:
+        phase_s = self._host.rng.random() * HEARTBEAT_S
+        machine.first_heartbeat_s = clock.monotonic() + phase_s
+        await asyncio.sleep(phase_s)
+        while self._writes_leases:
             await self._client.leases.apply(node_objects.build_lease(machine.name, clock.now()))
             await asyncio.sleep(HEARTBEAT_S)
 
@@ -153,53 +175,3 @@ class NodePool:
             if error.code != 409:
                 raise
             await self._client.nodes.patch(meta.name(node), {"status": node["status"]}, subresource="status")
-
-
-class SimulatedCloud:
-    """The `NodeProvider` through which the real node autoscaler resizes the groups of a `NodePool`."""
-
-    def __init__(self, pool: NodePool) -> None:
-        self._pool = pool
-
-    async def refresh(self) -> None:
-        """Do nothing, because the pool is always current."""
-
-    async def list_groups(self) -> Sequence[provider.NodeGroup]:
-        """Return the groups whose minimum size is below their maximum."""
-        sizes = Counter(machine.group.name for machine in self._pool.machines.values())
-        return [
-            provider.NodeGroup(name, group.min_size, group.max_size, sizes[name], self._build_template(group))
-            for name, group in self._pool.groups.items()
-            if group.min_size < group.max_size
-        ]
-
-    async def list_instances(self, group: str) -> Sequence[provider.Instance]:
-        """Return the machines of a group."""
-        states = provider.InstanceState
-        return [
-            provider.Instance(
-                name, states.RUNNING if machine.is_registered else states.CREATING, node_objects.provider_id(name)
-            )
-            for name, machine in self._pool.machines.items()
-            if machine.group.name == group
-        ]
-
-    async def increase_size(self, group: str, count: int) -> None:
-        """Request `count` machines. Raises ProviderError if no zone of the group is available."""
-        for _ in range(count):
-            self._pool.add_node(group)
-
-    async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
-        """Delete machines and their Node objects."""
-        for name in names:
-            await self._pool.delete_node(name)
-
-    async def decrease_target_size(self, group: str, count: int) -> None:
-        """Do nothing, because every requested machine exists at once."""
-
-    async def close(self) -> None:
-        """Do nothing, because the pool outlives the autoscaler."""
-
-    def _build_template(self, group: NodeGroup) -> JsonObject:
-        zone = self._pool.next_zone(group) or group.zones[0]
-        return node_objects.build_node(group, f"{group.name}-template", 0, zone, 0.0)

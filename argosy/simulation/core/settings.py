@@ -3,16 +3,37 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass
-from enum import Enum
+from dataclasses import dataclass, field
+from enum import Enum, Flag, auto
 from typing import Final
 
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import MetricReading, TriggerReadError
 from argosy.control_plane.autoscaler.horizontal.metrics_client import MetricsClient
 from argosy.objects.types import JsonObject
+from argosy.simulation.core.network import UnreachableHttpClient
 from argosy.simulation.scenario import DEFAULT_START_UNIX_S, NodeGroup
+from argosy.wire.http_pool import PooledHttpClient
 
 DEFAULT_NODE_GROUP: Final = NodeGroup(name="default", initial_size=3, min_size=3, max_size=3)
+
+
+class Shortcut(Flag):
+    """Work that a simulation leaves out because it cannot change a decision. Tests check that for each one."""
+
+    NONE = 0
+    HEARTBEATS = auto()
+    """Nodes write no Leases. The node lifecycle controller computes when each would last have been renewed."""
+    IDLE_SCANS = auto()
+    """The node autoscaler writes no status, and skips scans while nothing has changed and none of its waits ends."""
+    SCALE_REQUESTS = auto()
+    """HPAs and ScaledObjects request a workload's replica count again only after the workload has changed."""
+    STATUS_REFRESHES = auto()
+    """A status is not written if only an HPA's `currentMetrics` or a ScaledObject's `lastActiveTime` has changed."""
+    RESYNCS = auto()
+    """Nothing polls for new API groups, deleted CRDs or a lost etcd connection, and APIServices are not managed."""
+    WATCH_ENCODING = auto()
+    """The components' watches share the API server's decoded objects, and have no bookmarks or timeouts."""
+    ALL = HEARTBEATS | IDLE_SCANS | SCALE_REQUESTS | STATUS_REFRESHES | RESYNCS | WATCH_ENCODING
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -29,6 +50,9 @@ class ClusterSettings:
     """Flags of the controller manager, such as `--node-monitor-grace-period=40`."""
     recording: str = ""
     """The file to which a recording is written when the cluster stops. If empty, nothing is recorded."""
+    latency_s: float = 0.002
+    """The longest time that a message to or from the API server takes. The seed chooses each message's delay."""
+    shortcuts: Shortcut = Shortcut.ALL
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -80,6 +104,10 @@ def _no_trigger_source(_scaled: JsonObject, trigger: JsonObject) -> Sequence[Met
     raise TriggerReadError(f"the simulation has no values for triggers of type {trigger.get('type')}")
 
 
+def _never(_error: BaseException) -> bool:
+    return False
+
+
 def _ignore(*_: object) -> None:
     """Do nothing."""
 
@@ -103,3 +131,7 @@ class Hooks:
     """Called with a ScaledObject or ScaledJob and a trigger of any type except cron, cpu and memory. It returns at
     least one reading, or raises TriggerReadError or InvalidTriggerError.
     """
+    is_expected: Callable[[BaseException], bool] = _never
+    """Called with each exception that is logged. The simulation fails unless this returns True."""
+    http: PooledHttpClient = field(default_factory=UnreachableHttpClient)
+    """The client with which the API server calls webhooks. Unlike the others, it cannot be replaced later."""
