@@ -91,6 +91,9 @@ class Config:
     recording_part: str = option(
         "", "DIRECTORY/NAME that this server writes to while the recording in DIRECTORY is on"
     )
+    component_log_dir: str = option(
+        "", "directory of the logs that `kubectl logs` shows for the control plane's pods"
+    )
     fault_injection: bool = option(False, "serve chaos.argosy.dev, whose objects inject faults, for tests")
     event_ttl_s: float = option(3600.0, "seconds to keep Events")
     max_requests_inflight: int = option(

@@ -1,4 +1,4 @@
-"""Renews a Lease while the DNS server runs. It is not a pod, so nothing else in the API shows whether it is up.
+"""Renews a Lease while the DNS server runs. Unlike its pod, that shows whether it can reach the API.
 
 Every DNS server of a cluster renews the same Lease, which therefore expires only when none is left.
 """

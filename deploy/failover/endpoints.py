@@ -1,6 +1,6 @@
 """Keeps the endpoints of `kubernetes`, `kube-dns` and the metrics Service pointed at live control planes.
 
-These backends are not pods, so no kubelet reports on them. Each control plane probes the others, and the first live
+These backends run on no node, so no kubelet reports on them. Each control plane probes the others, and the first live
 one writes the result. With no election, a dead machine is removed as soon as etcd has a leader again, before
 resolvers retry. A partitioned machine considers itself first, but has no quorum to write with.
 """
@@ -13,6 +13,7 @@ from typing import Final
 from argosy import logs
 from argosy.client import Client
 from argosy.deploy.failover.config import Config
+from argosy.deploy.failover.lost_pods import mark_lost_pods
 from argosy.deploy.failover.probes import ControlPlaneProber, LiveBackends
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec import addon_objects
@@ -21,6 +22,7 @@ from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PO
 from argosy.host import Clock
 from argosy.objects import endpoint_slice, meta
 from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 RESYNC_PERIOD_S: Final = 10.0
@@ -39,7 +41,7 @@ class EndpointReconciler:
         self._probes = probes
 
     async def run(self) -> None:
-        """Write the Services' endpoints after probes change, until cancelled.
+        """Write the Services' endpoints and mark lost machines' pods after probes change, until cancelled.
 
         To avoid conflicting writes, only the machine that comes first in the list of live control planes writes.
         """
@@ -53,6 +55,8 @@ class EndpointReconciler:
                 try:
                     async with asyncio.timeout(WRITE_TIMEOUT_S):
                         await asyncio.gather(*map(self._write, self._objects(found)))
+                        now = rfc3339(self._clock.now())
+                        await mark_lost_pods(self._client, self._probes.probed_addresses, found.api, now)
                 except (ApiError, TimeoutError) as error:
                     log.warning("cannot update endpoints; will retry", error=error)
                     written = None

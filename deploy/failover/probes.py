@@ -66,6 +66,11 @@ class ControlPlaneProber:
         """
         return address in self._probed and address not in self.live_backends.api
 
+    @property
+    def probed_addresses(self) -> Sequence[str]:
+        """The addresses of all control planes in the last round of probes, whether or not they are up."""
+        return self._probed
+
     async def wait_for_result(self) -> LiveBackends:
         """Wait for the next round of probes and return the backends that are up. Supports only one caller."""
         await self._new_result.wait()

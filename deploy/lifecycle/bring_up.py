@@ -390,7 +390,7 @@ def _ports(obj: JsonObject) -> list[JsonObject]:
 
 
 def build_dns_objects(dns: DnsLocation, address: str, servers: Sequence[str] = ()) -> list[ResourceObject]:
-    """Return the `kube-dns` Service, Endpoints and EndpointSlice. There is no selector, as no pod serves DNS.
+    """Return the `kube-dns` Service, Endpoints and EndpointSlice. There is no selector, as DNS runs on no node.
 
     `servers` lists the addresses of all DNS servers if there are several.
     """

@@ -163,15 +163,20 @@ def _is_healthy(layout: Layout) -> bool:
 
 
 def wait_until_healthy(layout: Layout) -> None:
-    """Wait until all of the cluster's supervised processes are healthy. Raises LaunchError on timeout.
+    """Wait until all of the cluster's supervised processes are healthy, and their pods in kube-system say so.
 
-    Return at once if `argosy chaos` has injected faults, because processes may then be down on purpose.
+    Return at once if `argosy chaos` has injected faults, because processes may then be down on purpose. Raises
+    LaunchError on timeout.
     """
+    if os.path.isdir(layout.chaos_dir):
+        return
     limit_s = time_limits.step_timeout_s(HEALTHY_TIMEOUT_S)
-    if not os.path.isdir(layout.chaos_dir) and not wait_until(lambda: _is_healthy(layout), limit_s, SLOW_POLL_S):
+    if not wait_until(lambda: _is_healthy(layout), limit_s, SLOW_POLL_S):
         raise LaunchError(
             f"not every process is healthy; run `argosy status{cluster_name_flag(layout.name)}` to see which"
         )
+    with contextlib.suppress(control_socket.ControlError):  # The supervisor of an earlier release has no such pods.
+        control_socket.call(layout, "publish", timeout_s=limit_s)
 
 
 def format_log_tail(path: str, lines: int = 5) -> str:

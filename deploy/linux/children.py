@@ -94,6 +94,15 @@ def read_start_ticks(pid: int) -> int:
     return 0 if fields[_STATE_FIELD] in (b"Z", b"X") else int(fields[_START_FIELD])
 
 
+def is_stopped(pid: int) -> bool:
+    """Return whether a signal such as SIGSTOP has stopped a process."""
+    try:
+        with open(f"/proc/{pid}/stat", "rb") as file:
+            return file.read().rpartition(b")")[2].split()[_STATE_FIELD] == b"T"
+    except OSError:
+        return False
+
+
 def read_parent_pid(pid: int) -> int:
     """Return a process's parent PID, or 0 if it is not running."""
     try:

@@ -108,6 +108,18 @@ class RouteTable:
         return list(self._desired)
 
 
+def connect_as_admin(layout: Layout, config: ClusterConfig) -> Client:
+    """Return the supervisor's client for this machine's API servers, which the caller must close. Raises OSError."""
+    from argosy.client import Client
+    from argosy.wire.http2.network import Http2Network
+    from argosy.wire.rpc import Tls
+
+    pki = layout.pki_dir
+    tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
+    addresses = [f"unix:{path}" for path in layout.api_sockets(config.apiservers)]
+    return Client(Http2Network(), addresses, tls, field_manager="argosy-supervisor")
+
+
 class PodRouteReconciler:
     """Keeps a network's pod routes up to date while `run` runs."""
 
@@ -141,13 +153,7 @@ class PodRouteReconciler:
     async def _keep_routes(self) -> None:
         while not self._has_api():  # noqa: ASYNC110  # another process makes the file
             await asyncio.sleep(SOCKET_POLL_S)
-        from argosy.client import Client
-        from argosy.wire.http2.network import Http2Network
-        from argosy.wire.rpc import Tls
-
-        pki = self._layout.pki_dir
-        tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
-        client = Client(Http2Network(), [f"unix:{path}" for path in self._sockets], tls)
+        client = connect_as_admin(self._layout, self._config)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(_retry_forever(self.watch_nodes, client))

@@ -224,7 +224,7 @@ def _api_server(
             *("--proxy-client-certificate", f"{pki}/front-proxy-client.crt"),
             *("--proxy-client-key", f"{pki}/front-proxy-client.key"),
             *("--requestheader-client-ca", f"{pki}/front-proxy-ca.crt"),
-            *("--recording-part", f"{layout.recording_dir}/{name}"),
+            *("--recording-part", f"{layout.recording_dir}/{name}", "--component-log-dir", layout.log_dir),
             *(["--fault-injection"] if config.is_on_lan or config.api_only else []),
             *("--service-account-key", f"{pki}/sa.key", "--service-cidr", config.service_cidr),
             *("--node-port-range", NODE_PORT_RANGE, *_log(layout, name), *_extra_flags(config, "apiserver", name)),

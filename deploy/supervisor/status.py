@@ -70,7 +70,7 @@ async def collect_status(supervisor: Supervisor, memory: bool = True) -> dict[st
     for name, unit in units:
         spec = supervisor.process_specs.get(name)
         probe = spec.probe if spec is not None else None
-        probes.append(_problem(spec.namespace if spec else "", probe, unit.pid))
+        probes.append(check_process(spec.namespace if spec else "", probe, unit.pid))
     problems = await asyncio.gather(*probes)
     later = {*supervisor.process_specs, *(item.name for item in supervisor.config.nodes)} - {
         name for name, _ in units
@@ -107,7 +107,7 @@ async def collect_startup_status(supervisor: Supervisor) -> dict[str, Any]:
         if name not in down:
             spec = supervisor.process_specs.get(name)
             namespace, probe = (spec.namespace, spec.probe) if spec else ("", None)
-            problem = await _problem(namespace, probe, unit.pid, time_limits.attempt_timeout_s(PROBE_TIMEOUT_S))
+            problem = await check_process(namespace, probe, unit.pid, time_limits.attempt_timeout_s(PROBE_TIMEOUT_S))
             lines.append(_line(name, unit.pid, unit.state.value, problem, unit.restarts, unit.last_exit))
     return {"processes": [asdict(line) for line in lines], "nodes": [asdict(item) for item in config.nodes]}
 
@@ -126,7 +126,7 @@ async def _node_service_reports(supervisor: Supervisor, item: NodeConfig, pid: i
         elif host_pid and name == "agent":
             here = supervisor.topology.nodes[item.name]
             probe = TlsProbe(here.ip, KUBELET_PORT, *_identity(supervisor, item))
-            problem = await _problem(here.namespace, probe, host_pid)
+            problem = await check_process(here.namespace, probe, host_pid)
         state = UnitState.RUNNING if host_pid else UnitState.WAITING
         line = _line(f"{item.name}/{name}", host_pid, state.value, problem, service["restarts"], service["exit"])
         result.append(line)
@@ -185,7 +185,7 @@ def read_cpu_and_uptime(pid: int) -> tuple[float, float]:
     return round(cpu_s, 2), round(up_s, 2)
 
 
-async def _problem(namespace: str, probe: TlsProbe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:
+async def check_process(namespace: str, probe: TlsProbe | None, pid: int, timeout_s: float = PROBE_TIMEOUT_S) -> str:
     """Return a process's health problem, or an empty string if it is healthy."""
     if not pid:
         return UNHEALTHY

@@ -51,6 +51,7 @@ from argosy.host import real_host
 from argosy.tasks import background
 
 if TYPE_CHECKING:
+    from argosy.deploy.supervisor.components.publisher import ComponentPublisher
     from argosy.deploy.supervisor.node_groups import LocalNodeGroups
 
 STOP_TIMEOUT_S: Final = 5.0
@@ -114,6 +115,7 @@ class Supervisor:
         self._images = ImageSync(layout)
         self._recorder = Recorder(layout, self.units, lambda: self.config)
         self._registries: RegistryGateway | None = None
+        self._components: ComponentPublisher | None = None
 
     async def run(self) -> None:
         """Run the cluster until stopped. Raises AlreadyRunning, CommandError or OSError."""
@@ -133,6 +135,7 @@ class Supervisor:
                 "reload": self._reload,
                 "stop": self._stop,
                 "ping": self._ping,
+                "publish": self._publish,
             },
         )
         # It runs to the very end, because the recording includes the processes' exits.
@@ -160,10 +163,7 @@ class Supervisor:
                 isolation = ClusterIsolation(self.layout, self.config.lan, ipv6=IPV6 in self.config.ip_families)
                 tasks.append(background.spawn_restarting(isolation.run, "cluster isolation"))
             if self.config.has_control_plane:
-                from argosy.deploy.network.routes import PodRouteReconciler
-
-                routes = functools.partial(PodRouteReconciler, self.layout, self.network, self.config)
-                tasks.append(background.spawn_restarting(lambda: routes().run(), "routes"))
+                tasks += self._start_api_clients()
             await self._stopping.wait()
         finally:
             for task in tasks:
@@ -181,7 +181,25 @@ class Supervisor:
                     os.unlink(path)
             os.close(lock)
 
+    def _start_api_clients(self) -> list[asyncio.Task[None]]:
+        """Start and return the tasks that use the API, which maintain the pod routes and the component pods."""
+        from argosy.deploy.network.routes import PodRouteReconciler
+        from argosy.deploy.supervisor.components.publisher import ComponentPublisher
+
+        routes = functools.partial(PodRouteReconciler, self.layout, self.network, self.config)
+        self._components = ComponentPublisher(self, real_host().clock)
+        return [
+            background.spawn_restarting(lambda: routes().run(), "routes"),
+            background.spawn_restarting(self._components.run, "component pods"),
+        ]
+
     # ---- requests
+
+    async def _publish(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
+        """Bring the component pods up to date once their processes have started."""
+        if self._components is not None:
+            await self._components.publish_when_started(time_limits.attempt_timeout_s(STAGE_TIMEOUT_S))
+        return {}
 
     async def _ping(self, request: Mapping[str, Any]) -> control_socket.ControlResponse:
         return {"pid": os.getpid(), "steps": self.startup_steps, "stopping": self._stopping.is_set()}

@@ -7,10 +7,11 @@ from collections.abc import Hashable, Iterable
 from dataclasses import replace
 from typing import Final
 
+from argosy.base import component_pods
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
-from argosy.why.rules import deletion, devices, drivers, image, node, placement, pvc, rbac, references
+from argosy.why.rules import component, deletion, devices, drivers, image, node, placement, pvc, rbac, references
 from argosy.why.rules.container import (
     ContainerDiagnoser,
     build_container_diagnosers,
@@ -75,6 +76,8 @@ def _statuses(pod: JsonObject) -> list[JsonObject]:
 
 def is_healthy(pod: JsonObject, now: float) -> bool:
     """Return whether the pod looks healthy from its own status, without events or logs."""
+    if component_pods.is_component_pod(pod):
+        return conditions.is_true(pod, "Ready")
     if meta.status(pod).get("phase") == "Succeeded":
         return not meta.is_deleting(pod)
     running = (each for each in _statuses(pod) if get_container_state(each, "running") is not None)
@@ -83,6 +86,8 @@ def is_healthy(pod: JsonObject, now: float) -> bool:
 
 def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
     """Summarize a pod's state, and report why it is not running, is not ready or has no network."""
+    if component_pods.is_component_pod(pod):
+        return component.diagnose_component_pod(snapshot, pod)
     status, node_name = meta.status(pod), meta.spec(pod).get("nodeName")
     phase = "Terminating" if meta.is_deleting(pod) else status.get("phase") or "Pending"
     summary = f"{phase} on {node_name}" if node_name else f"{phase}, not scheduled"
@@ -103,6 +108,8 @@ def diagnose_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
 
 
 def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
+    if component_pods.is_component_pod(pod):
+        return list(component.diagnose_component_pod(snapshot, pod).findings)
     status, node_name = meta.status(pod), meta.spec(pod).get("nodeName", "")
     if (
         not is_finished(pod)

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
+from argosy.base import component_pods
 from argosy.objects import conditions, meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
-from argosy.why.rules import creation
+from argosy.why.rules import component, creation
 from argosy.why.rules import pod as pod_rules
 from argosy.why.rules.phrases import (
     RuleResult,
@@ -59,6 +60,8 @@ def _not_yet_reconciled(snapshot: Snapshot, workload: JsonObject) -> Finding:
 def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
     """Diagnose a workload that keeps a number of pods running."""
     kind, status, labels = object_kind(workload), meta.status(workload), _labels(workload)
+    if kind == "Deployment" and component_pods.is_dns_deployment(workload):
+        return component.diagnose_dns_deployment(snapshot)
     creators = snapshot.owned_by(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
     pods = [pod for each in creators for pod in snapshot.owned_by(each, "Pod", labels)]
     is_daemon = kind == "DaemonSet"

@@ -16,13 +16,14 @@ from argosy.control_plane.apiserver.access.flow.control import FlowControl
 from argosy.control_plane.apiserver.access.metrics import RequestMetrics
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, body_too_large_error
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import SubresourceDispatcher
-from argosy.control_plane.apiserver.pipeline.verbs import delete, patch, reads, update, watching
+from argosy.control_plane.apiserver.pipeline.verbs import built_in_api_service, delete, patch, reads, update, watching
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.pipeline.verbs.create import create
 from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualResourceDispatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchResult
 from argosy.control_plane.apiserver.state.storage.etcd import LATENCY_CALLBACK
 from argosy.control_plane.apiserver.types import offload
+from argosy.kinds.extensions.api_service import API_SERVICE
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 
@@ -131,6 +132,8 @@ class RequestPipeline:
             request.warn(served.kind.deprecation_warning)
         if served.kind.virtual:
             return await self._virtual.dispatch(request)
+        if served.kind is API_SERVICE and (replaced := await built_in_api_service.make_way(self.context, request)):
+            return replaced
         if request.subresource:
             handled = await self._subresources.dispatch(self.context, request)
             if handled is not None:

@@ -10,6 +10,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Sequence
 
+from argosy.base import component_pods
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -110,6 +111,11 @@ class DeploymentController(Controller):
         """Take the next step of a Deployment's rollout, rollback or scaling, and update its status."""
         behind, deployment = self.is_behind(key), self._deployments.get(key)
         if behind or deployment is None:
+            return None
+        if component_pods.is_dns_deployment(deployment):
+            # The supervisors maintain it. Its ReplicaSets are from an earlier release or another image.
+            for replica_set in self._sets.by_index(CONTROLLER_INDEX, meta.uid(deployment)):
+                await delete_with_uid_check(self.writer(REPLICA_SETS), replica_set)
             return None
         selector = selectors.from_label_selector(meta.spec(deployment).get("selector"))
         if selector.matches_everything or selector.matches_nothing:

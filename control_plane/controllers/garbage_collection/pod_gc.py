@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy import logs
+from argosy.base import component_pods
 from argosy.control_plane.controllers.base import NODE_INDEX, Context, Controller, by_node
 from argosy.control_plane.controllers.common import pod_status
 from argosy.lookup.resource_names import NODES, PODS
@@ -83,16 +84,19 @@ class PodGarbageCollector(Controller):
         """Delete the pods of nodes that no longer exist.
 
         The cache may show a pod before its node, so the node must be missing for the quarantine period and the API
-        server must confirm that it is gone.
+        server must confirm that it is gone. The pods of Argosy's own processes never have a Node.
         """
         now = self.host.clock.monotonic()
         missing = [name for name in self._pods.index_values(NODE_INDEX) if self._nodes.get(name) is None]
         self._missing_since_s = {name: self._missing_since_s.get(name, now) for name in missing}
         for name, since_s in self._missing_since_s.items():
-            if now - since_s < self.config.pod_gc_quarantine or await self._exists(name):
+            if now - since_s < self.config.pod_gc_quarantine or not self._orphans(name) or await self._exists(name):
                 continue
-            for pod in self._pods.by_index(NODE_INDEX, name):
+            for pod in self._orphans(name):
                 await self._delete(pod, "PodGC: node no longer exists")
+
+    def _orphans(self, node: str) -> list[JsonObject]:
+        return [pod for pod in self._pods.by_index(NODE_INDEX, node) if not component_pods.is_component_pod(pod)]
 
     async def _exists(self, node: str) -> bool:
         try:

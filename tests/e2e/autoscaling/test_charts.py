@@ -64,6 +64,7 @@ def has_metrics(cluster: Cluster) -> bool:
 
 def test_chart_replaces_the_metrics_server_until_uninstalled(small: Cluster, tmp_path: Path) -> None:
     small.eventually(lambda: has_metrics(small), what="metrics of nodes")
+    small.wait("apiservice/v1beta1.metrics.k8s.io", "condition=Available")
     made = write_chart(tmp_path, "metrics-server", api_service("metrics.k8s.io", "metrics-server"))
     run_helm(small, "install", "metrics-server", made)
     small.eventually(lambda: not has_metrics(small), what="the chart's server, which is none")

@@ -97,7 +97,7 @@ def test_cluster_runs_on_external_etcd(etcd: Etcd, cluster_kubectl: str) -> None
         assert "etcd-relay" in cluster.processes() and "etcd-1" not in cluster.processes()
         cluster.apply(build_sleeping_pod("guest", "busybox:1.35"))
         cluster.wait("pod/guest", "condition=Ready")
-        assert etcd.keys("/registry/pods/") == ["/registry/pods/default/guest"]
+        assert etcd.keys("/registry/pods/default/") == ["/registry/pods/default/guest"]
         with WriteStream(cluster, "external") as stream:
             stream.wait_for_writes()
             etcd.kill(0)

@@ -42,7 +42,7 @@ def test_a_node_is_ready_only_with_a_runtime_that_works(tmp_path: Path, cluster_
         Path(programs, "runc").unlink()
         cluster.argosy("stop")
         run([*argosy, "start", "--name", cluster.name], environment=environment)
-        assert cluster.kubectl("get", "pods", "-A", "-o", "name") == ""
+        assert cluster.kubectl("get", "pods", "-A", "-o", "name", "--field-selector=spec.nodeName=node-1") == ""
         assert "sandbox" not in cluster.kubectl("get", "events", "-A").lower()
         cluster.apply(build_sleeping_pod("after", "busybox:1.35"))
         cluster.wait("pod/after", "condition=Ready")

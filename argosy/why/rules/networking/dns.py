@@ -1,7 +1,7 @@
 """Explains why cluster DNS fails: its server is down, or it rejected the Corefile.
 
-Argosy's DNS server is not a pod, so no status shows that it is down. It renews a Lease instead, and it
-reports a rejected Corefile in Events.
+The DNS server renews a Lease, which expires even if it runs but is cut off from the API. It reports a rejected
+Corefile in Events.
 """
 
 from __future__ import annotations

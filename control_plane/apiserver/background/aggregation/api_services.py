@@ -9,6 +9,7 @@ from __future__ import annotations
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.control_plane.apiserver.pipeline.verbs.built_in_api_service import is_built_in
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.kinds import webhook_client_config
 from argosy.kinds.extensions.api_service import AVAILABLE_CONDITION
@@ -90,7 +91,7 @@ class ApiServiceIndex:
         """Register `remote` as a fallback: an aggregated API that is routed to even though it has no APIService
         object.
 
-        An APIService with the same name takes precedence for as long as it exists.
+        A user's APIService with the same name takes precedence for as long as it exists.
         """
         if self._fallbacks.get(remote.name) != remote:
             self._fallbacks[remote.name] = remote
@@ -107,8 +108,9 @@ class ApiServiceIndex:
         cache = self._cache
         if cache is not None and (cache.changed_revision, cache.oldest_revision) != self._seen:
             self._seen = (cache.changed_revision, cache.oldest_revision)
-            found = [parse_api_service(entry.obj) for entry in cache.entries()]
-            found += [item for name, item in self._fallbacks.items() if cache.get(name) is None]
+            stored = {entry.key: entry.obj for entry in cache.entries() if not is_built_in(entry.obj)}
+            found = [parse_api_service(obj) for obj in stored.values()]
+            found += [item for name, item in self._fallbacks.items() if name not in stored]
             self._remotes = {(item.group, item.version): item for item in found if item is not None}
         return self._remotes
 

@@ -1,8 +1,9 @@
 """Fallback routes that send the metrics APIs to the built-in metrics server while no APIService claims them.
 
-They are not APIService objects, because existing objects would keep Helm from installing metrics-server,
-prometheus-adapter or KEDA, whose charts contain the same APIServices. A real APIService overrides its fallback until
-it is deleted.
+A user's APIService overrides its fallback until it is deleted. The custom and external metrics APIs have no
+APIService object, which would keep Helm from installing prometheus-adapter or KEDA. The resource metrics API has one
+for scripts to wait for, which only reports the fallback's availability and makes way for a user's
+(`pipeline/verbs/built_in_api_service.py`).
 """
 
 from __future__ import annotations
@@ -10,12 +11,11 @@ from __future__ import annotations
 import base64
 from typing import Final
 
-from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
+from argosy.control_plane.apiserver.background.aggregation.api_services import APISERVICE_GROUP, AggregatedApi
 from argosy.control_plane.apiserver.config import Config
+from argosy.control_plane.apiserver.pipeline.verbs.built_in_api_service import SERVICE_NAME, SERVICE_NAMESPACE
+from argosy.objects.types import JsonObject
 
-METRICS_NAMESPACE: Final = "kube-system"
-METRICS_SERVICE: Final = "argosy-metrics"
-"""The Service that `argosy up` creates. Without it there are no fallback routes."""
 METRICS_TLS_SERVER_NAME: Final = "metrics-server.kube-system.svc"
 """The name in the metrics server's certificate. The cluster CA signs it, so no other server can pose as it."""
 _APIS: Final = (
@@ -38,8 +38,8 @@ def build_fallback_routes(config: Config) -> dict[str, AggregatedApi]:
             name=f"{version}.{group}",
             group=group,
             version=version,
-            namespace=METRICS_NAMESPACE,
-            service=METRICS_SERVICE,
+            namespace=SERVICE_NAMESPACE,
+            service=SERVICE_NAME,
             port=443,
             ca_bundle=bundle,
             insecure=False,
@@ -50,4 +50,21 @@ def build_fallback_routes(config: Config) -> dict[str, AggregatedApi]:
             is_hidden_while_empty=group != "metrics.k8s.io",
         )
         for group, version, priority in _APIS
+    }
+
+
+def build_api_service(route: AggregatedApi) -> JsonObject:
+    """Return the APIService object that shows a fallback route."""
+    spec = {
+        "group": route.group,
+        "version": route.version,
+        "groupPriorityMinimum": route.priority[0],
+        "versionPriority": route.priority[1],
+        "service": {"namespace": route.namespace, "name": route.service, "port": route.port},
+    }
+    return {
+        "apiVersion": f"{APISERVICE_GROUP}/v1",
+        "kind": "APIService",
+        "metadata": {"name": route.name},
+        "spec": spec,
     }

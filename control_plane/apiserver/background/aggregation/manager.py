@@ -27,7 +27,10 @@ from argosy.control_plane.apiserver.background.aggregation.availability import (
     condition_matches,
 )
 from argosy.control_plane.apiserver.background.aggregation.connector import AggregatedApiClient, StreamingHttpClient
-from argosy.control_plane.apiserver.background.aggregation.fallback_routes import build_fallback_routes
+from argosy.control_plane.apiserver.background.aggregation.fallback_routes import (
+    build_api_service,
+    build_fallback_routes,
+)
 from argosy.control_plane.apiserver.background.aggregation.progress import StartupProgress
 from argosy.control_plane.apiserver.background.aggregation.remote_documents import (
     DocumentFetchError,
@@ -35,6 +38,7 @@ from argosy.control_plane.apiserver.background.aggregation.remote_documents impo
 )
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
+from argosy.control_plane.apiserver.pipeline.verbs import built_in_api_service
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType
 from argosy.control_plane.apiserver.state.cache.resource_cache import INDEX_ALL, ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
@@ -212,8 +216,8 @@ class AggregationManager:
 
     async def _reconcile(self, name: str) -> float | None:
         entry = self._served.cache.get(name)
-        if entry is None:
-            return await self._reconcile_fallback(name)
+        if entry is None or built_in_api_service.is_built_in(entry.obj):
+            return await self._reconcile_fallback(name, entry.obj if entry is not None else None)
         remote = parse_api_service(entry.obj)
         if remote is None:
             self._parts.documents.remove(name)
@@ -225,12 +229,12 @@ class AggregationManager:
         await self._write_condition(entry.obj, result)
         return await self._refresh_documents(remote, result)
 
-    async def _reconcile_fallback(self, name: str) -> float | None:
-        """Reconcile an APIService name for which no object exists, and return the seconds until the next check, or
-        None.
+    async def _reconcile_fallback(self, name: str, shown: JsonObject | None) -> float | None:
+        """Reconcile an APIService that no user has created, and return the seconds until the next check, if any.
 
         If the name has a fallback route to the built-in metrics server and that server's Service has endpoints, the
-        API is routed there. Otherwise everything cached for the name is dropped, and the result is None.
+        API is routed there. Otherwise everything cached for the name is dropped, and the result is None. `shown`
+        is the built-in APIService object, if it exists.
         """
         remote = self._parts.fallback_routes.get(name)
         if remote is None or self._parts.availability.check_service(remote) is not None:
@@ -240,10 +244,17 @@ class AggregationManager:
                 del self._parts.unavailable_counts[key]
             self._parts.services.remove_fallback(name)
             self._parts.documents.remove(name)
+            if shown is not None:
+                await registration.delete_api_service(self._pipeline, shown)
             return None
         result = await self._parts.availability.check(remote)
         self._parts.services.add_fallback(replace(remote, available=result.available))
-        return await self._refresh_documents(remote, result)
+        again_s = await self._refresh_documents(remote, result)
+        if shown is not None:
+            await self._write_condition(shown, result)
+        elif name == built_in_api_service.NAME:
+            await loopback.create_missing(self._pipeline, [build_api_service(remote)])
+        return again_s
 
     async def _refresh_documents(self, remote: AggregatedApi, result: AvailabilityResult) -> float:
         """Refresh an aggregated server's discovery and OpenAPI documents, and return the seconds until its next

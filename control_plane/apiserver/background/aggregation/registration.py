@@ -57,7 +57,7 @@ async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) 
         if meta.labels(entry.obj).get(AUTOMANAGED_LABEL) != AUTOMANAGED_ALWAYS or spec.get("service") is not None:
             continue
         if (spec.get("group") or "", spec.get("version")) not in here:
-            await _remove(pipeline, entry.key)
+            await delete_api_service(pipeline, entry.obj)
 
 
 def local_api_service_names(resources: ResourceRegistry) -> list[str]:
@@ -92,12 +92,16 @@ def build_local_api_service(group: str, version: str, *, custom: bool) -> JsonOb
     }
 
 
-async def _remove(pipeline: RequestPipeline, name: str) -> None:
+async def delete_api_service(pipeline: RequestPipeline, obj: JsonObject) -> None:
+    """Delete an APIService, unless it was changed or deleted since `obj` was read. Raises ApiError."""
     served = pipeline.context.resources.require(APISERVICE_GROUP, APISERVICE_RESOURCE)
+    options = orjson.dumps({"preconditions": {"resourceVersion": meta.resource_version(obj)}})
     try:
-        await pipeline.handle_internal(ApiRequest(loopback.APISERVER_USER, "delete", served, name=name))
+        await pipeline.handle_internal(
+            ApiRequest(loopback.APISERVER_USER, "delete", served, name=meta.name(obj), body=options)
+        )
     except ApiError as error:
-        if error.code != 404:
+        if error.code not in (404, 409):
             raise
 
 

@@ -6,11 +6,13 @@ from typing import Final
 
 from aiohttp import web
 
+from argosy.base import component_pods
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rest import requests
 from argosy.control_plane.apiserver.edges.rest.proxying.proxies import ProxySubresourceHandler
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, routes
+from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_RECORD_KEY
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
@@ -26,6 +28,7 @@ class StreamingSubresources:
     def __init__(self, parts: ServerComponents, config: Config) -> None:
         self._parts = parts
         self._dialer = KubeletDialer(config.ca, config.kubelet_certificate, config.kubelet_key)
+        self._component_logs = ComponentLogs.from_config(config, parts.pipeline.context.host.clock)
         self._proxies = ProxySubresourceHandler(parts, self._dialer)
 
     async def handle(self, http: web.BaseRequest, path: ApiPath, user: User) -> web.StreamResponse:
@@ -49,6 +52,8 @@ class StreamingSubresources:
         await connect_admission.admit_pod_connect(
             parts.pipeline, request, {name: http.query.getall(name) for name in http.query}
         )
+        if component_pods.is_component_pod(pod) and path.subresource in ("log", "portforward"):
+            return await routes.serve_component_stream(http, pod, path.subresource, self._component_logs)
         node_name = str(meta.spec(pod).get("nodeName", ""))
         node = parts.resources.require("", "nodes").cache.get(node_name)
         return await routes.serve_pod_stream(http, pod, node.obj if node else None, path.subresource, self._dialer)

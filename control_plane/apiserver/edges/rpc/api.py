@@ -110,8 +110,7 @@ class GrpcApi:
         aggregation = parts.aggregation
         self._metrics = parts.metrics
         self._auditor = parts.auditor
-        self._kubelet_tls_files = (config.ca, config.kubelet_certificate, config.kubelet_key)
-        """The CA, client certificate and key files for connecting to kubelets."""
+        self._config = config
         self._pipeline = parts.pipeline
         self._custom = parts.crd_controller
         own = DiscoveryDocuments(parts.resources, "")
@@ -410,13 +409,16 @@ class GrpcApi:
             requests: AsyncIterator[bytes], call: Call, record: AuditRecord | None = None
         ) -> AsyncIterator[bytes]:
             from argosy.control_plane.apiserver.edges.rpc.pod_streams import GrpcPodStreams
+            from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs
             from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 
-            streams = GrpcPodStreams(self._pipeline, KubeletDialer(*self._kubelet_tls_files))
+            config, clock = self._config, self._pipeline.context.host.clock
+            dialer = KubeletDialer(config.ca, config.kubelet_certificate, config.kubelet_key)
+            streams = GrpcPodStreams(self._pipeline, dialer, ComponentLogs.from_config(config, clock))
             try:
                 first = await anext(requests, b"")
                 user = self.callers.effective_user(call, first, record)
-                if not self._kubelet_tls_files[1]:
+                if not config.kubelet_certificate:
                     detail = f"{name} needs the flags --kubelet-certificate and --kubelet-key"
                     raise errors.status_error(501, "NotImplemented", detail)
                 response = streams.stream_log if name == "Log" else streams.exec

@@ -12,10 +12,12 @@ from typing import Any, Final
 
 import orjson
 
+from argosy.base import component_pods
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, pods
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
+from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline, path_not_found_error
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
@@ -33,9 +35,10 @@ DRAIN_TIMEOUT_S: Final = 0.5
 class GrpcPodStreams:
     """Serves the gRPC methods Log and Exec by authorizing each call and relaying it to the pod's kubelet."""
 
-    def __init__(self, pipeline: RequestPipeline, dialer: KubeletDialer) -> None:
+    def __init__(self, pipeline: RequestPipeline, dialer: KubeletDialer, component_logs: ComponentLogs) -> None:
         self._pipeline = pipeline
         self._dialer = dialer
+        self._component_logs = component_logs
 
     async def _target(
         self, target: pb.Target, user: User, subresource: str, verb: str, record: AuditRecord | None
@@ -60,7 +63,13 @@ class GrpcPodStreams:
         """Yield the chunks of a container's log. Raises ApiError if the call is rejected or the kubelet fails."""
         message = pb.LogRequest.FromString(await anext(requests, b""))
         pod, node = await self._target(message.target, user, "log", "get", record)
-        chunks = nodes.open_log(self._dialer, pod, node, options_to_query(message.options_json))
+        query = options_to_query(message.options_json)
+        if component_pods.is_component_pod(pod):
+            with contextlib.closing(self._component_logs.open_log(pod, pods.kubelet_log_path(pod, query))) as file:
+                async for chunk in file.body():
+                    yield pb.Chunk(data=chunk).SerializeToString()
+            return
+        chunks = nodes.open_log(self._dialer, pod, node, query)
         async with contextlib.aclosing(chunks):
             async for chunk in chunks:
                 yield pb.Chunk(data=chunk).SerializeToString()

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
+from argosy.base import component_pods
 from argosy.objects import errors as status
 from argosy.objects.errors import FieldError
 from argosy.objects.times import parse_rfc3339
@@ -54,7 +55,12 @@ def kubelet_path(kind: str, pod: JsonObject, container: str = "") -> str:
 
 
 def require_node(pod: JsonObject) -> None:
-    """Raise ApiError 400 if the pod is not assigned to a node."""
+    """Raise ApiError 400 if the pod is not assigned to a node, or stands for one of Argosy's own processes."""
+    if component_pods.is_component_pod(pod):
+        raise status.bad_request(
+            f"pod {pod['metadata']['name']} stands for the process {component_pods.process_name(pod)} and has no "
+            "container to run a command in or attach to; use `kubectl logs` or `argosy status`"
+        )
     if not (pod.get("spec") or {}).get("nodeName"):
         raise status.bad_request(f"pod {pod['metadata']['name']} does not have a host assigned")
 

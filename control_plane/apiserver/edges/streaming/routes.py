@@ -16,14 +16,19 @@ import asyncio
 import base64
 import binascii
 import contextlib
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
 from typing import Final
 
 import orjson
 from aiohttp import WSMsgType, web
 
+from argosy.base import component_pods
+from argosy.control_plane.apiserver.edges.rest.proxying.locations import is_proxyable
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.control_plane.apiserver.edges.streaming import pods
+from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs, LogFile
+from argosy.control_plane.apiserver.edges.streaming.component_ports import forward_ports
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.control_plane.apiserver.edges.streaming.request_state import (
     audit_and_flow_headers,
@@ -53,6 +58,8 @@ FORWARDED_UPGRADE_HEADERS: Final = (
     "sec-websocket-accept",
 )
 UPGRADE_SUBRESOURCES: Final = frozenset({"exec", "attach", "portforward"})
+LogOpener = Callable[[], Awaitable[http1.Response | LogFile | None]]
+"""Opens a log, or returns None if it is empty because the pod has no node."""
 
 
 async def serve_pod_stream(
@@ -64,7 +71,13 @@ async def serve_pod_stream(
     """
     query = {name: request.query.getall(name) for name in request.query}
     if subresource == "log":
-        return await _log(request, pod, node, query, dialer)
+        path = pods.kubelet_log_path(pod, query)
+        pods.check_node_exists(pod, node)
+
+        async def open_log() -> http1.Response | None:
+            return None if node is None else await nodes.get_from_kubelet(dialer, node, pod, path, "log")
+
+        return await _log(request, open_log)
     if subresource not in UPGRADE_SUBRESOURCES:
         raise status.not_found("", f"pods/{subresource}", pod["metadata"]["name"])
     pods.require_node(pod)
@@ -75,28 +88,52 @@ async def serve_pod_stream(
     return await _command(request, pod, node, query, dialer, command=subresource == "exec")
 
 
-async def _log(
-    request: web.BaseRequest,
-    pod: JsonObject,
-    node: JsonObject | None,
-    query: pods.QueryParameters,
-    dialer: KubeletDialer,
+async def serve_component_stream(
+    request: web.BaseRequest, pod: JsonObject, subresource: str, logs: ComponentLogs
 ) -> web.StreamResponse:
-    """Stream a container's log from its kubelet to the client.
+    """Serve the log or a port-forward of a pod that stands for one of Argosy's own processes.
 
-    The response headers are sent only after the kubelet has answered, so that a kubelet error can still become an
+    Raises ApiError only before the response has started.
+    """
+    if subresource == "log":
+        path = pods.kubelet_log_path(pod, {name: request.query.getall(name) for name in request.query})
+        return await _log(request, partial(asyncio.to_thread, logs.open_log, pod, path))
+    host = str((pod.get("status") or {}).get("podIP", ""))
+    if not is_proxyable(host):
+        raise status.bad_request(f"the process {component_pods.process_name(pod)} has no address to forward to")
+    wire, transport = requested_upgrade(request), request.transport
+    if wire == "websocket":
+        socket = await _accept(request, _websocket_protocol(request, (PORT_FORWARD_TUNNEL_PROTOCOL,)))
+        await forward_ports(_SocketPipe(socket), host)
+        await socket.close()
+        return socket
+    if wire != "spdy/3.1" or transport is None:
+        raise status.bad_request("Upgrade request required")
+    client = hijack_connection(transport, request.protocol)
+    try:
+        headers = dict(nodes.spdy_headers((PORT_FORWARD_PROTOCOL,)))
+        await client.write(http1.encode_response_headers(101, "Switching Protocols", headers))
+        audit_response_started(request, 101)
+        await forward_ports(client, host)
+    finally:
+        client.close()
+    return HijackedResponse()
+
+
+async def _log(request: web.BaseRequest, open_log: LogOpener) -> web.StreamResponse:
+    """Stream a log to the client.
+
+    The response headers are sent only after the log has been opened, so that a kubelet error can still become an
     error response.
     """
-    path = pods.kubelet_log_path(pod, query)
-    pods.check_node_exists(pod, node)
     if requested_upgrade(request) == "websocket":
-        return await _log_messages(request, pod, node, path, dialer)
+        return await _log_messages(request, open_log)
     headers = {"Content-Type": "text/plain", "Cache-Control": "no-cache, private", **audit_and_flow_headers(request)}
     response = web.StreamResponse(headers=headers)
-    if node is None:
+    upstream = await open_log()
+    if upstream is None:
         await response.prepare(request)
         return response
-    upstream = await nodes.get_from_kubelet(dialer, node, pod, path, "log")
     try:
         await response.prepare(request)
         audit_response_started(request, response.status)
@@ -111,12 +148,10 @@ async def _log(
     return response
 
 
-async def _log_messages(
-    request: web.BaseRequest, pod: JsonObject, node: JsonObject | None, path: str, dialer: KubeletDialer
-) -> web.StreamResponse:
+async def _log_messages(request: web.BaseRequest, open_log: LogOpener) -> web.StreamResponse:
     """Stream a log as WebSocket messages, the first one empty (apimachinery `pkg/util/httpstream/wsstream`)."""
     protocol = _websocket_protocol(request, (*remotecommand.LOG_PROTOCOLS, ""))
-    upstream = None if node is None else await nodes.get_from_kubelet(dialer, node, pod, path, "log")
+    upstream = await open_log()
     try:
         socket = await _accept(request, protocol)
         gone = background.spawn(_drain(socket), "log client")
@@ -140,7 +175,9 @@ async def _drain(socket: web.WebSocketResponse) -> None:
         pass
 
 
-async def _send_log(socket: web.WebSocketResponse, upstream: http1.Response | None, *, base64_coded: bool) -> None:
+async def _send_log(
+    socket: web.WebSocketResponse, upstream: http1.Response | LogFile | None, *, base64_coded: bool
+) -> None:
     async def show(data: bytes) -> None:
         if base64_coded:
             await socket.send_str(base64.b64encode(data).decode())

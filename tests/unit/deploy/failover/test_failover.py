@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 import socket
 
+from argosy.base import component_pods
 from argosy.client import Client
 from argosy.daemon.entry import run_together
 from argosy.deploy.failover.config import Config
@@ -14,6 +15,7 @@ from argosy.deploy.failover.virtual_ip import VirtualIpHolder
 from argosy.deploy.lifecycle import bring_up
 from argosy.deploy.spec.topology import MACHINE_DNS_METRICS_PORT, MACHINE_DNS_PORT, DnsLocation
 from argosy.host import SeededRng
+from argosy.objects import conditions, meta
 from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
@@ -162,3 +164,21 @@ async def test_a_port_is_open_while_somebody_listens() -> None:
         port = listener.getsockname()[1]
         assert await is_port_open("127.0.0.1", port, 5.0)
     assert not await is_port_open("127.0.0.1", port, 5.0)
+
+
+@scene(virtual_time)
+async def test_pods_of_a_lost_control_plane_are_not_ready_and_those_of_a_removed_one_are_deleted() -> None:
+    async with FailoverHarness() as world:
+        for ip in (*PLANES, "192.0.2.4"):
+            metadata = {
+                "name": ip,
+                "namespace": "kube-system",
+                "annotations": {component_pods.MACHINE_ANNOTATION: ip},
+            }
+            status = {"conditions": [{"type": "Ready", "status": "True"}]}
+            pod = {"metadata": metadata, "spec": {"nodeName": component_pods.NODE_NAME}, "status": status}
+            world.api.put("pods", {"apiVersion": "v1", "kind": "Pod", **pod})
+        world.cut_off(A)
+        await asyncio.sleep(2.5)
+        ready = {meta.name(pod): conditions.is_true(pod, "Ready") for pod in world.api.all("pods")}
+        assert ready == {A: False, B: True, C: True}

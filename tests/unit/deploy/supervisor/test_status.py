@@ -11,7 +11,7 @@ import pytest
 from argosy import logs
 from argosy.cli.diagnosis import status
 from argosy.deploy.spec.processes import TlsProbe
-from argosy.deploy.supervisor.status import _problem, collect_startup_status, collect_status, read_last_error
+from argosy.deploy.supervisor.status import check_process, collect_startup_status, collect_status, read_last_error
 from argosy.deploy.supervisor.unit import UnitState
 from argosy.host import real_host
 from argosy.wire import pki
@@ -64,7 +64,7 @@ def test_status_reports_an_expired_certificate(tmp_path: Path, life_s: float, pr
         server = await asyncio.start_server(lambda _reader, writer: writer.close(), "127.0.0.1", 0, ssl=context)
         async with server:
             host, port = server.sockets[0].getsockname()
-            return await _problem("", TlsProbe(host, port, f"{tmp_path}/admin", f"{tmp_path}/ca.crt"), 1)
+            return await check_process("", TlsProbe(host, port, f"{tmp_path}/admin", f"{tmp_path}/ca.crt"), 1)
 
     assert asyncio.run(asked()) == problem
 
@@ -77,7 +77,7 @@ def test_startup_health_check_stops_at_the_first_unhealthy_process(monkeypatch: 
         asked.append(probe)
         return "" if probe in well else "not well"
 
-    monkeypatch.setattr("argosy.deploy.supervisor.status._problem", problem)
+    monkeypatch.setattr("argosy.deploy.supervisor.status.check_process", problem)
     names = ("apiserver-1", "scheduler-1", "dns-1")
     supervisor: Any = SimpleNamespace(
         config=SimpleNamespace(name="demo", nodes=()),

@@ -1,5 +1,6 @@
 """Tests for the pod garbage collector, which deletes pods that nothing else cleans up."""
 
+from argosy.base import component_pods
 from argosy.objects import conditions, meta
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
@@ -46,3 +47,13 @@ async def test_pod_on_a_deleted_node_fails_with_a_disruption_target_condition(cl
     assert target is not None
     assert (target["reason"], target["message"]) == ("DeletionByPodGC", "PodGC: node no longer exists")
     assert target["observedGeneration"] == 1
+
+
+@scene(run)
+async def test_pods_of_argosys_own_processes_are_kept_without_a_node(cluster: Cluster) -> None:
+    cluster.start_controllers(POD_GC)
+    await cluster.settle(1)
+    for namespace in ("kube-system", "default"):
+        await cluster.create("pods", pod("etcd", node=component_pods.NODE_NAME, metadata={"namespace": namespace}))
+    await cluster.settle(90)
+    assert [meta.key(each) for each in await cluster.list("pods")] == ["kube-system/etcd"]

@@ -5,14 +5,12 @@ from __future__ import annotations
 import base64
 import contextlib
 
-import pytest
-
 from argosy.control_plane.aggregated.access import Access
 from argosy.control_plane.aggregated.calls import ApiResource, GroupVersion
 from argosy.control_plane.aggregated.identity import Trust
 from argosy.control_plane.aggregated.server import AggregatedServer
 from argosy.host import RealClock, real_host
-from argosy.objects.errors import ApiError
+from argosy.objects import conditions
 from argosy.wire import pki
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.aggregation_cases import (
@@ -21,6 +19,11 @@ from tests.unit.control_plane.apiserver.aggregation_cases import (
     create_service_for_port,
     wait_until,
 )
+
+
+async def is_built_in_available(api) -> bool:
+    found = await api_services(api).get("v1beta1.metrics.k8s.io")
+    return found["spec"]["service"]["name"] == "argosy-metrics" and conditions.is_true(found, "Available")
 
 
 @scene("aggregated", register=False)
@@ -57,8 +60,7 @@ async def test_built_in_metrics_server_serves_until_an_apiservice_replaces_it(ap
         await asked("ours")
         _, groups = await http.call("GET", "/apis")
         assert [item["name"] for item in groups["groups"] if "metrics" in item["name"]] == ["metrics.k8s.io"]
-        with pytest.raises(ApiError, match="not found"):
-            await api_services(api).get("v1beta1.metrics.k8s.io")
+        await wait_until(lambda: is_built_in_available(api), "the built-in APIService")
 
         other = pki.CertificateAuthority.create("chart", real_host())
         await create_service_for_port(
@@ -72,3 +74,10 @@ async def test_built_in_metrics_server_serves_until_an_apiservice_replaces_it(ap
         await asked("theirs")
         await api_services(api).delete("v1beta1.metrics.k8s.io")
         await asked("ours")
+        await wait_until(lambda: is_built_in_available(api), "the built-in APIService again")
+
+        async def is_gone():
+            return not (await api_services(api).list(fields="metadata.name=v1beta1.metrics.k8s.io")).items
+
+        await api.client().services.delete("argosy-metrics", namespace="kube-system")
+        await wait_until(is_gone, "the APIService to go with its Service")

@@ -1,0 +1,85 @@
+"""Observes whether a supervised process is running, paused or responding, for the status of its pod.
+
+Reading /proc is cheap and is done on every call. A probe costs a connection or a TLS handshake, so a process that has
+passed one is probed only every PROBE_PERIOD_S.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import itertools
+from typing import Final
+
+from argosy.deploy.linux import children, netns
+from argosy.deploy.spec.processes import ProcessSpec
+from argosy.deploy.supervisor import status
+from argosy.deploy.supervisor.components.objects import ProcessHealth
+from argosy.deploy.supervisor.unit import Unit
+from argosy.host import Clock
+from argosy.objects.times import rfc3339
+
+PROBE_PERIOD_S: Final = 30.0
+FAILURE_THRESHOLD: Final = 3
+"""The number of consecutive failed probes after which a process that was ready no longer is, as for a container."""
+STARTING: Final = "is starting"
+
+
+def listen_address(spec: ProcessSpec) -> tuple[str, int] | None:
+    """Return the host and port on which a process listens, or None if its flags turn that off."""
+    if spec.probe is not None:
+        return spec.probe.host, spec.probe.port
+    words = [part for argument in spec.arguments for part in argument.split("=", 1)]
+    given = [value for flag, value in itertools.pairwise(words) if flag == "--listen"]
+    host, _, port = (given[-1] if given else "").split(",")[0].rpartition(":")
+    return (host.strip("[]"), int(port)) if port.isdecimal() and int(port) else None
+
+
+class HealthTracker:
+    """Tracks the health of one supervised process across its restarts."""
+
+    def __init__(self, clock: Clock) -> None:
+        self._clock = clock
+        self._pid = 0
+        self._started_at = ""
+        self._exited_at = ""
+        self._passed_s: float | None = None
+        """When the running process last passed a probe, or None if it never has."""
+        self._failures = 0
+
+    async def observe(self, spec: ProcessSpec, unit: Unit | None) -> ProcessHealth:
+        """Return the health of the process. `unit` is None until the supervisor starts it."""
+        address = listen_address(spec)
+        ip = address[0] if address is not None and address[0] not in ("0.0.0.0", "::") else ""  # noqa: S104  # compared
+        if unit is None:
+            return ProcessHealth(ip, STARTING)
+        pid, restarts, last_exit = unit.pid, unit.restarts, unit.last_exit
+        if pid != self._pid or (last_exit and not self._exited_at):
+            now_s = self._clock.now()
+            if self._pid or not self._exited_at:
+                self._exited_at = rfc3339(now_s) if last_exit else ""
+            self._started_at = rfc3339(now_s - status.read_cpu_and_uptime(pid)[1]) if pid else ""
+            self._pid, self._passed_s, self._failures = pid, None, 0
+        if not pid:
+            problem = f"is not running ({last_exit})" if last_exit else STARTING
+        elif children.is_stopped(pid):
+            problem = "is paused"
+        else:
+            problem = await self._probe(spec, address)
+        return ProcessHealth(ip, problem, self._started_at, restarts, last_exit, self._exited_at)
+
+    async def _probe(self, spec: ProcessSpec, address: tuple[str, int] | None) -> str:
+        """Probe the running process if that is due, and return its problem or an empty string."""
+        now_s = self._clock.monotonic()
+        if address is None or (self._passed_s is not None and now_s - self._passed_s < PROBE_PERIOD_S):
+            return ""
+        if spec.probe is not None:
+            has_passed = not await status.check_process(spec.namespace, spec.probe, self._pid)
+        else:
+            has_passed = await asyncio.to_thread(netns.is_port_open, spec.namespace, *address)
+        if has_passed:
+            self._passed_s, self._failures = now_s, 0
+            return ""
+        if self._passed_s is None:
+            return STARTING
+        self._failures += 1
+        return "does not respond" if self._failures >= FAILURE_THRESHOLD else ""

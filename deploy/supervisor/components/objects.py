@@ -1,0 +1,156 @@
+"""Builds the pods and the `coredns` Deployment that stand for Argosy's processes. Does no I/O.
+
+Names and labels follow kubeadm (`cmd/kubeadm/app/util/staticpod` and `phases/addons/dns`), so that the usual
+selectors match.
+"""
+
+from __future__ import annotations
+
+import signal
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from argosy.base import component_pods
+from argosy.base.component_pods import DNS_LABELS, DNS_NAME, NAMESPACE
+from argosy.deploy.spec.cluster import ClusterConfig
+from argosy.deploy.spec.processes import ProcessSpec
+from argosy.objects import conditions, meta
+from argosy.objects.types import JsonObject
+
+UPSTREAM_NAMES: Final = {
+    "etcd": "etcd",
+    "apiserver": "kube-apiserver",
+    "controllers": "kube-controller-manager",
+    "scheduler": "kube-scheduler",
+    "dns": DNS_NAME,
+}
+"""The kinds of process that are shown as pods, with their names in Kubernetes."""
+_UNKNOWN_EXIT_CODE: Final = 255
+
+
+@dataclass(frozen=True)
+class ProcessHealth:
+    """What the supervisor knows about one process. Times are in RFC 3339."""
+
+    ip: str
+    """The address on which it listens, or empty if that is unknown."""
+    problem: str
+    """Why it is not ready, as the end of a sentence such as "is paused". Empty if it is ready."""
+    started_at: str = ""
+    """Empty while it is not running."""
+    restarts: int = 0
+    last_exit: str = ""
+    """How it last exited, as in `Unit.last_exit`."""
+    exited_at: str = ""
+
+
+def machine_address(config: ClusterConfig) -> str:
+    """Return what distinguishes this machine's pods from those of other control planes, if there can be any."""
+    return config.address if config.endpoint is not None else ""
+
+
+def pod_name(config: ClusterConfig, spec: ProcessSpec) -> str:
+    """Return the name of a process's pod. On a private LAN, that is its name in a kind cluster."""
+    number = spec.name.rpartition("-")[2]
+    if config.is_on_lan:
+        host, suffix = f"{config.name}-control-plane", number
+    else:
+        host, suffix = config.address.replace(".", "-").replace(":", "-").strip("-"), f"-{number}"
+    return f"{UPSTREAM_NAMES[spec.kind]}-{host}{'' if number == '1' else suffix}"
+
+
+def build_pod(config: ClusterConfig, spec: ProcessSpec) -> JsonObject:
+    """Return the mirror pod of a process, without a status."""
+    component = UPSTREAM_NAMES[spec.kind]
+    labels = dict(DNS_LABELS) if component == DNS_NAME else {"component": component, "tier": "control-plane"}
+    annotations = {meta.MIRROR: spec.name, component_pods.PROCESS_ANNOTATION: spec.name}
+    if machine := machine_address(config):
+        annotations[component_pods.MACHINE_ANNOTATION] = machine
+    metadata = {"name": pod_name(config, spec), "namespace": NAMESPACE, "labels": labels, "annotations": annotations}
+    pod_spec = {
+        "containers": [_container(component)],
+        "nodeName": component_pods.NODE_NAME,
+        "hostNetwork": True,
+        "priorityClassName": "system-node-critical",
+        "terminationGracePeriodSeconds": 0,  # No kubelet would finish a graceful deletion.
+        "tolerations": [{"operator": "Exists", "effect": "NoExecute"}],
+    }
+    return {"apiVersion": "v1", "kind": "Pod", "metadata": metadata, "spec": pod_spec}
+
+
+def _container(component: str) -> JsonObject:
+    return {"name": component, "image": component_pods.image_name(component)}
+
+
+def build_pod_status(pod: JsonObject, health: ProcessHealth, now: str) -> JsonObject:
+    """Return the status that a stored pod should have. It equals the present one if nothing has changed."""
+    status, is_ready = meta.status(pod), not health.problem
+    message = "" if is_ready else f"the process {component_pods.process_name(pod)} {health.problem}"
+    listed = status.get("conditions") or []
+    for name in ("Initialized", "PodScheduled"):
+        listed = conditions.with_condition(listed, conditions.new_condition(name, True, now))
+    for name in ("Ready", "ContainersReady"):
+        new = conditions.new_condition(name, is_ready, now, "" if is_ready else "ContainersNotReady", message)
+        listed = conditions.with_condition(listed, new)
+    waiting = {"reason": "CrashLoopBackOff" if health.last_exit else "ContainerCreating", "message": message}
+    container = {
+        "name": meta.spec(pod)["containers"][0]["name"],
+        "image": meta.spec(pod)["containers"][0]["image"],
+        "imageID": "",
+        "ready": is_ready,
+        "started": bool(health.started_at),
+        "restartCount": health.restarts,
+        "state": {"running": {"startedAt": health.started_at}} if health.started_at else {"waiting": waiting},
+        "lastState": {"terminated": _termination(health)} if health.last_exit else {},
+    }
+    changes = {"phase": "Running", "conditions": listed, "containerStatuses": [container]}
+    if health.ip:
+        changes |= {"hostIP": health.ip, "hostIPs": [{"ip": health.ip}]}
+        changes |= {"podIP": health.ip, "podIPs": [{"ip": health.ip}]}
+    return {"startTime": now, **status, **changes}
+
+
+def _termination(health: ProcessHealth) -> JsonObject:
+    """Describe a process's last exit as a container's, where a signal shows as the code 128 plus its number."""
+    how, _, value = health.last_exit.partition(" ")
+    if how == "code":
+        code = int(value)
+    elif how == "signal" and value in signal.Signals.__members__:
+        code = 128 + signal.Signals[value]
+    else:
+        code = _UNKNOWN_EXIT_CODE
+    return {"exitCode": code, "reason": "Error" if code else "Completed", "finishedAt": health.exited_at}
+
+
+def build_dns_deployment() -> JsonObject:
+    """Return the Deployment that stands for the built-in DNS servers."""
+    template = {"metadata": {"labels": dict(DNS_LABELS)}, "spec": {"containers": [_container(DNS_NAME)]}}
+    return {
+        "apiVersion": "apps/v1",
+        "kind": "Deployment",
+        "metadata": {"name": DNS_NAME, "namespace": NAMESPACE, "labels": dict(DNS_LABELS)},
+        "spec": {"replicas": 1, "selector": {"matchLabels": dict(DNS_LABELS)}, "template": template},
+    }
+
+
+def build_deployment_status(deployment: JsonObject, pods: Sequence[JsonObject], now: str) -> JsonObject:
+    """Return the status that the DNS Deployment should have, given the pods of all DNS servers."""
+    ready = sum(conditions.is_true(pod, "Ready") for pod in pods)
+    reason, verb = ("MinimumReplicasAvailable", "has") if ready else ("MinimumReplicasUnavailable", "does not have")
+    listed = meta.status(deployment).get("conditions") or []
+    for new in (
+        conditions.new_condition("Available", ready > 0, now, reason, f"Deployment {verb} minimum availability."),
+        conditions.new_condition("Progressing", True, now, "NewReplicaSetAvailable", "Argosy runs the DNS server."),
+    ):
+        if not conditions.is_same_condition(conditions.get(deployment, new["type"]), new):
+            listed = conditions.with_condition(listed, {**new, "lastUpdateTime": now})
+    counts = {
+        "observedGeneration": meta.generation(deployment),
+        "replicas": len(pods),
+        "updatedReplicas": len(pods),
+        "readyReplicas": ready,
+        "availableReplicas": ready,
+        "unavailableReplicas": len(pods) - ready,
+    }
+    return {**{key: count for key, count in counts.items() if count}, "conditions": listed}

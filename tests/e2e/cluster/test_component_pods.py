@@ -1,0 +1,39 @@
+"""Test the waits that scripts for kind run on kube-system, and that they fail while a process is down."""
+
+from __future__ import annotations
+
+import urllib.request
+
+from argosy.deploy.linux import netns
+from argosy.testing import Cluster
+from tests.ports import free_ports
+
+SYSTEM = ("-n", "kube-system")
+
+
+def unready_pods(cluster: Cluster) -> list[str]:
+    pods = cluster.get("pods", *SYSTEM, "--field-selector=spec.nodeName=control-plane.argosy.dev")["items"]
+    containers = [container for pod in pods for container in pod["status"]["containerStatuses"]]
+    return [container["name"] for container in containers if not container["ready"]]
+
+
+def test_usual_waits_succeed_only_while_the_processes_run(cluster: Cluster) -> None:
+    rollout = (*SYSTEM, "rollout", "status", "deploy/coredns")
+    with cluster.chaos.kill("dns-1", hold=True), cluster.chaos.pause("scheduler-1"):
+        cluster.eventually(lambda: unready_pods(cluster), equals=["coredns", "kube-scheduler"])
+        cluster.wait("deploy/coredns", "condition=Available=False", *SYSTEM)
+        assert "0 of 1 updated replicas are available" in cluster.kubectl(*rollout, "--watch=false")
+        assert "dns.server: serving" in cluster.kubectl(*SYSTEM, "logs", "deploy/coredns")
+    assert "successfully rolled out" in cluster.kubectl(*rollout, "--timeout=60s")
+    for labels in ("k8s-app=kube-dns", "tier=control-plane"):
+        cluster.kubectl(*SYSTEM, "wait", "--for=condition=Ready", "pods", "-l", labels, "--timeout=60s")
+    cluster.wait("apiservice/v1beta1.metrics.k8s.io", "condition=Available")
+
+
+def test_port_forward_reaches_the_process(cluster: Cluster) -> None:
+    (port,) = free_ports(1)
+    url = f"http://127.0.0.1:{port}/metrics"
+    with cluster.spawn("kubectl", *SYSTEM, "port-forward", "deploy/coredns", f"{port}:9153"):
+        cluster.eventually(lambda: netns.is_port_open("", "127.0.0.1", port))
+        with urllib.request.urlopen(url, timeout=60) as response:
+            assert b"coredns_build_info" in response.read()
