@@ -98,6 +98,7 @@ class Response:
         self._release, self._sending = release, sending
         self._bodyless = bodyless or status in (204, 304)
         self._finished = self._bodyless
+        self._is_closed = False
 
     def header(self, name: str) -> str:
         """Return the first header with this lowercase name, or an empty string."""
@@ -170,11 +171,16 @@ class Response:
         return b"".join(parts)[:MAX_ERROR_BYTES].decode("utf-8", "replace")
 
     def close(self) -> None:
-        """Release the connection for reuse if the request and response both completed, or else close it."""
+        """Release the connection for reuse if the request and response both completed, or else close it.
+
+        Further calls do nothing, because another request may be using the connection by then.
+        """
+        if self._is_closed:
+            return
+        self._is_closed = True
         sent = self._sending is None or _has_succeeded(self._sending)
         if sent and self._release and self._finished and "close" not in self.header("connection").lower():
             self._release(self._connection)
-            self._release = None
             return
         if self._sending is not None:
             self._sending.cancel()

@@ -35,6 +35,14 @@ class DialError(HttpError):
     """No connection could be made, so the request was not sent."""
 
 
+class UntrustedCertificate(HttpError):
+    """The server's certificate failed verification, so the request was not sent."""
+
+    def __init__(self, message: str, verification: ssl.SSLCertVerificationError) -> None:
+        super().__init__(message)
+        self.verification = verification
+
+
 class HttpTimeout(HttpError):
     """No response arrived in time."""
 
@@ -164,9 +172,10 @@ class StreamHttpClient:
             failure = HttpTimeout(f"{request.url}: no response within {timeout_s:g} s")
         except asyncio.IncompleteReadError:
             failure = HttpError(f"{request.url}: unexpected EOF")
+        except ssl.SSLCertVerificationError as error:
+            failure = UntrustedCertificate(f"{request.url}: {describe_connection_error(error)}", error)
         except (OSError, ssl.SSLError, asyncio.LimitOverrunError, ValueError) as error:
             failure = HttpError(f"{request.url}: {describe_connection_error(error)}")
-            failure.__cause__ = error  # The SDK tells an untrusted certificate from an outage by it.
         failure.in_body = body.has_begun
         raise failure
 

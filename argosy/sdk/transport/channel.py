@@ -207,9 +207,9 @@ class ClusterChannel:
                 tls=self._tls_context(credential),
                 server_name=self._config.server_name,
             )
+        except http.UntrustedCertificate as error:
+            raise verification_error(self._config, error.verification) from None
         except http.HttpError as error:
-            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
-                raise verification_error(self._config, error.__cause__) from None
             reason = str(error).removeprefix(f"{url}: ")
             raise RpcError(Code.UNAVAILABLE, f"cannot connect to {self._config.url}: {reason}") from None
         if response.status == 401:
