@@ -43,8 +43,8 @@ class Cached:
     type: ResourceType
     informer: Informer
     handle: Resource
-    applied: dict[str, tuple[bytes, str]] = field(default_factory=dict)
-    """For each owned object, a digest of what was last applied and the resourceVersion that resulted."""
+    applied: dict[str, bytes] = field(default_factory=dict)
+    """For each owned object, a digest of what was last applied and of the object that resulted."""
     blocking: dict[str, set[str]] = field(default_factory=dict)
     """For each foreign object that `apply` refused to overwrite, the keys to reconcile when it is deleted."""
 

@@ -158,17 +158,17 @@ class Reconciler(Generic[T]):
         """Create or update an object that `owner` controls, with server-side apply, and return it as stored.
 
         Its kind must be in `owns`, and its namespace defaults to the owner's. It is deleted with its owner. No
-        request is sent if nothing changed since the last call. Raises PermanentError if the object exists and belongs
-        to someone else; with `adopt`, one that has no controller is taken over.
+        request is sent if only its status or other people's metadata changed since the last call. Raises
+        PermanentError if the object exists and belongs to someone else; with `adopt`, one that has no controller is
+        taken over.
         """
         loop, body = self._loop, as_dict(obj)
         cached = loop.owned_kind(str(body.get("apiVersion")), str(body.get("kind")))
         parent = {**loop.type_meta, "metadata": meta.metadata(metadata_of(owner))}
         body = _controlled(body, parent, cached.type.namespaced, loop.operator_name)
         key = meta.key(body)
-        digest = hashlib.blake2b(orjson.dumps(body), digest_size=16).digest()
         existing = cached.informer.get(key)
-        if existing is not None and cached.applied.get(key) == (digest, meta.resource_version(existing)):
+        if existing is not None and cached.applied.get(key) == _digest(body, existing):
             return meta.copy_object(existing)
         if existing is None and cached.watch.labels:
             existing = await cached.read(key)
@@ -181,7 +181,7 @@ class Reconciler(Generic[T]):
                 cached.blocking.setdefault(key, set()).add(meta.key(parent))
                 raise
         stored = await cached.handle.apply(body, field_manager=loop.operator_name, force=True)
-        cached.applied[key] = digest, meta.resource_version(stored)
+        cached.applied[key] = _digest(body, stored)
         return stored
 
     async def _check_takeover(self, cached: Cached, existing: JsonObject, parent: JsonObject, adopt: bool) -> None:
@@ -227,6 +227,16 @@ class Reconciler(Generic[T]):
         """Record a Kubernetes Event about the object, without waiting for it to be written."""
         about = {**self._loop.type_meta, "metadata": meta.metadata(metadata_of(obj))}
         self._loop.events.event(about, "Warning" if warning else "Normal", reason, message)
+
+
+def _digest(applied: JsonObject, stored: JsonObject) -> bytes:
+    """Return a digest of an applied object and of those parts of the stored one that applying it can change."""
+    ours, metadata = meta.metadata(applied), meta.metadata(stored)
+    relevant = {name: value for name, value in stored.items() if name != "status" or name in applied}
+    relevant["metadata"] = {name: metadata.get(name) for name in ("uid", *ours)}
+    for name in ("labels", "annotations"):
+        relevant["metadata"][name] = {key: (metadata.get(name) or {}).get(key) for key in ours.get(name) or ()}
+    return hashlib.blake2b(orjson.dumps((applied, relevant), option=orjson.OPT_SORT_KEYS), digest_size=16).digest()
 
 
 def _controlled(obj: JsonObject, owner: JsonObject, namespaced: bool, operator_name: str) -> JsonObject:

@@ -3,13 +3,17 @@
 from __future__ import annotations
 
 import asyncio
+import functools
+from collections.abc import Awaitable, Callable
 from typing import Final
 
 from argosy.access_warnings import warnings_of
 from argosy.client import Client, Resource
 from argosy.host import Host
 from argosy.informer import Informer
+from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.types import JsonObject
 from argosy.work_queue import WorkQueue, run_workers
 
 MAX_BACKOFF_S: Final = 10.0
@@ -26,7 +30,10 @@ class ObjectKeeper:
     def __init__(self, client: Client, host: Host, name: str) -> None:
         self._client, self._host, self._name = client, host, name
         self._queue = WorkQueue(base_s=0.1, max_s=MAX_BACKOFF_S, pause_s=PAUSE_S)
-        self._informers: list[Informer] = []
+        self._changes: dict[Informer, int] = {}
+        """The number of changes and relists that each informer has seen."""
+        self._outdated: set[Informer] = set()
+        """The informers that have yet to see this loop's last write."""
 
     def follow(self, resource: Resource, name: str, namespace: str = "") -> Informer:
         """Watch one named object, so that `keep` runs when it changes, and return its informer.
@@ -35,12 +42,28 @@ class ObjectKeeper:
         """
         fields = f"metadata.name={name}"
         informer = Informer(resource, self._host, namespace=namespace, fields=fields, consistent=True)
-        informer.add_handler(added=self._wake, updated=self._wake, deleted=self._wake)
-        self._informers.append(informer)
+        changed = functools.partial(self._note_change, informer)
+        informer.add_handler(added=changed, updated=changed, deleted=changed)
+        informer.on_relist(changed)
+        self._changes[informer] = 0
         return informer
 
-    def _wake(self, *_objects: object) -> None:
+    def _note_change(self, informer: Informer, *_objects: object) -> None:
+        self._changes[informer] += 1
+        self._outdated.discard(informer)
         self._queue.add(self._name)
+
+    async def write(self, informer: Informer, request: Callable[[], Awaitable[JsonObject]]) -> None:
+        """Call `request` to write the object that `informer` follows, unless it has yet to show the last write.
+
+        A write based on such a cache would only conflict, and `keep` runs again once the cache catches up.
+        """
+        if informer in self._outdated:
+            return
+        changes, versions = self._changes[informer], [meta.resource_version(each) for each in informer.list()]
+        written = await request()
+        if changes == self._changes[informer] and meta.resource_version(written) not in versions:
+            self._outdated.add(informer)
 
     async def keep(self) -> float | None:
         """Bring the objects to their desired state. Return the seconds after which to run again, or None."""
@@ -56,9 +79,9 @@ class ObjectKeeper:
             return warnings and warnings.report(error, self._name)
 
         async with asyncio.TaskGroup() as group:
-            for informer in self._informers:
+            for informer in self._changes:
                 group.create_task(informer.run())
-            for informer in self._informers:
+            for informer in self._changes:
                 await informer.wait_synced()
-            self._wake()
+            self._queue.add(self._name)
             await run_workers(self._queue, lambda _key: self.keep(), count=1, name=self._name, report=report)

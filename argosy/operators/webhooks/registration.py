@@ -17,6 +17,7 @@ import orjson
 from argosy import logs
 from argosy.client import Client, Resource
 from argosy.host import Host
+from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -70,16 +71,17 @@ class Registrar(ObjectKeeper):
             return WAIT_S
         bundle = base64.b64encode(b"".join(pair.certificate for pair in trusted)).decode()
         for handle, informer, wanted in self._admission:
-            await self._register(handle, informer.get(meta.name(wanted)), wanted, bundle)
+            await self._register(handle, informer, wanted, bundle)
         for informer in self._crds:
             for crd in informer.list():
-                await self._register_conversion(crd, bundle)
+                await self._register_conversion(informer, crd, bundle)
         if not self.is_done and all(len(informer) for informer in self._crds):
             self.is_done = True
             log.info("registered the webhooks", at=self._endpoint.server_name)
         return None
 
-    async def _register(self, handle: Resource, found: JsonObject | None, wanted: JsonObject, bundle: str) -> None:
+    async def _register(self, handle: Resource, informer: Informer, wanted: JsonObject, bundle: str) -> None:
+        found = informer.get(meta.name(wanted))
         existing = {hook["name"]: hook for hook in (found or {}).get("webhooks") or ()}
         hooks = dict(existing) if self._endpoint.service else {}
         for hook in wanted["webhooks"]:
@@ -98,18 +100,18 @@ class Registrar(ObjectKeeper):
                 else None
             )
         if found is None:
-            await handle.create({**wanted, "webhooks": patch["webhooks"]})
+            await self.write(informer, lambda: handle.create({**wanted, "webhooks": patch["webhooks"]}))
         elif hooks != existing:
-            await _patch(handle, found, patch)
+            await self.write(informer, lambda: _patch(handle, found, patch))
 
-    async def _register_conversion(self, crd: JsonObject, bundle: str) -> None:
+    async def _register_conversion(self, informer: Informer, crd: JsonObject, bundle: str) -> None:
         old, new = meta.spec(crd).get("conversion") or {}, configurations.conversion(self._endpoint)
         new["webhook"]["clientConfig"]["caBundle"] = bundle
         # Without a Service to go back to, the URL stays: reading objects unconverted would lose their fields.
         if not self._endpoint.service and "service" in (old.get("webhook") or {}).get("clientConfig", {}):
             self._undo[self._crd_handle, meta.name(crd)] = {"spec": {"conversion": changes(new, old)}}
         if patch := changes(old, new):
-            await _patch(self._crd_handle, crd, {"spec": {"conversion": patch}})
+            await self.write(informer, lambda: _patch(self._crd_handle, crd, {"spec": {"conversion": patch}}))
 
     async def withdraw(self) -> None:
         """Remove this process's URL from the webhook configurations and CRDs. Call this after `run` was cancelled."""
@@ -139,6 +141,6 @@ async def _restore(handle: Resource, name: str, patch: JsonObject | None) -> Non
         await asyncio.sleep(WAIT_S)
 
 
-async def _patch(handle: Resource, obj: JsonObject, patch: JsonObject) -> None:
+async def _patch(handle: Resource, obj: JsonObject, patch: JsonObject) -> JsonObject:
     metadata = {**meta.metadata(patch), "resourceVersion": meta.resource_version(obj)}
-    await handle.patch(meta.name(obj), {**patch, "metadata": metadata})
+    return await handle.patch(meta.name(obj), {**patch, "metadata": metadata})

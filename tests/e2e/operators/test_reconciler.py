@@ -6,6 +6,8 @@ from argosy import JsonObject, Operator, PermanentError, Reconciler, Watch, meta
 from argosy.testing import Cluster
 from tests.e2e.operators.widgets import Widget, change, config_map, create, running, status
 
+LONG_AGO = "2020-01-01T00:00:00Z"
+
 
 class Copies(Reconciler[Widget]):
     resource = Widget
@@ -49,6 +51,47 @@ def test_owned_objects_follow_their_owner_and_are_repaired(api: Cluster, space: 
 
         api.delete("widget", "a", "-n", space)
         api.eventually(lambda: texts(api, space), equals={})
+
+
+def test_apply_sends_no_request_for_changes_that_it_would_not_undo(api: Cluster, space: str) -> None:
+    applied, seen = [], []
+
+    class Serving(Reconciler[Widget]):
+        resource, owns = Widget, ("services",)
+
+        def __init__(self) -> None:
+            call = self.client.call
+
+            async def counting(method: str, request: bytes, *, read: bool) -> object:
+                applied.extend([request] * (method == "Patch" and b"Service" in request))
+                return await call(method, request, read=read)
+
+            self.client.call = counting
+
+        async def reconcile(self, widget: Widget) -> None:
+            metadata = {"name": widget.name, "labels": {"tier": "web"}}
+            spec = {"type": "ExternalName", "externalName": "example.test"}
+            seen.append(
+                await self.apply(widget, {"apiVersion": "v1", "kind": "Service", "metadata": metadata, "spec": spec})
+            )
+
+    def patch(changes: JsonObject, subresource: str = "") -> JsonObject:
+        return api.ask(lambda client: client.services.patch("a", changes, namespace=space, subresource=subresource))
+
+    with running(Operator("serving", [Serving]), api, space):
+        create(api, space, "a")
+        api.eventually(lambda: seen and "managedFields" not in seen[-1]["metadata"])  # It came from the cache.
+        applied.clear()
+        patch({"metadata": {"annotations": {"note": "mine"}}})
+        condition = {"type": "Up", "status": "True", "reason": "Up", "message": "", "lastTransitionTime": LONG_AGO}
+        last = patch({"status": {"conditions": [condition]}}, "status")
+        api.eventually(lambda: seen and meta.resource_version(seen[-1]) == meta.resource_version(last))
+        assert applied == []
+
+        for drift in ({"metadata": {"labels": {"tier": "db"}}}, {"metadata": {"ownerReferences": None}}):
+            patch(drift)
+            api.wait("service/a", "jsonpath={.metadata.labels.tier}=web", "-n", space)
+            api.wait("service/a", "jsonpath={.metadata.ownerReferences[0].name}=a", "-n", space)
 
 
 def test_an_object_of_someone_else_is_not_overwritten_until_it_is_deleted(api: Cluster, space: str) -> None:
