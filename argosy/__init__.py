@@ -21,7 +21,7 @@ if TYPE_CHECKING:
     from argosy.custom_resources.condition import Condition
     from argosy.custom_resources.markers import Column, Field, Rule, Scale
     from argosy.custom_resources.model import Model
-    from argosy.custom_resources.objects import CustomObjects
+    from argosy.custom_resources.objects import CustomObjects, SyncCustomObjects
     from argosy.custom_resources.resource import CustomResource, crds
     from argosy.discovery import ApiResource, Discovery, discover
     from argosy.election import LeaderElector, LeaseConfig
@@ -93,6 +93,7 @@ __all__ = [
     "Rule",
     "Scale",
     "SyncClient",
+    "SyncCustomObjects",
     "SyncPods",
     "SyncProcess",
     "SyncResource",
@@ -118,6 +119,7 @@ _lazy_names.install_lazy_attributes(
         "Column": "argosy.custom_resources.markers",
         "Condition": "argosy.custom_resources.condition",
         "CustomObjects": "argosy.custom_resources.objects",
+        "SyncCustomObjects": "argosy.custom_resources.objects",
         "CustomResource": "argosy.custom_resources.resource",
         "Field": "argosy.custom_resources.markers",
         "Model": "argosy.custom_resources.model",

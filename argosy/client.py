@@ -121,7 +121,7 @@ class Client(BuiltinResources[Resource]):
         self._field_manager = field_manager
         self.patience_s = patience_s
         self.traffic = WriteTracker()
-        self.parse_event: Callable[[bytes], JsonObject] = orjson.loads
+        self.parse_json: Callable[[bytes], JsonObject] = orjson.loads
         self._closed = False
         self._server_reachable = asyncio.Event()
         """Cleared when a server is unreachable, and set again by any response."""
@@ -174,7 +174,7 @@ class Client(BuiltinResources[Resource]):
         client._set_up([channel], field_manager, patience_s)
         client.server, client._cluster, client._scopes = config.url, channel, scopes
         client.namespace, client.reports_warnings = config.namespace, True
-        client.parse_event = msgspec.json.decode  # It is faster for small objects, but components do not import it.
+        client.parse_json = msgspec.json.decode  # It is faster than orjson, but components do not import it.
         return client
 
     @staticmethod

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import AsyncIterator, Callable
+from collections.abc import AsyncIterator, Callable, Generator
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from argosy.custom_resources.model import Model
@@ -11,6 +11,7 @@ from argosy.objects import meta
 
 if TYPE_CHECKING:
     from argosy.sdk.resource import EventType, Resource
+    from argosy.sdk.sync_handles import SyncResource
 
 T = TypeVar("T", bound=Model)
 
@@ -66,3 +67,52 @@ class CustomObjects(Generic[T]):
         """Create or update an object with server-side apply, and return the result."""
         manifest = meta.without_managed_fields(obj.to_dict())
         return self._decode(await self.resource.apply(manifest, field_manager=field_manager, force=force))
+
+
+class SyncCustomObjects(Generic[T]):
+    """A `CustomObjects` for the sync client. It has the same methods, which block."""
+
+    def __init__(self, cls: type[T], resource: SyncResource) -> None:
+        self._decode = cls.from_dict
+        self.resource = resource
+
+    def get(self, name: str, *, namespace: str = "") -> T:
+        """Return an object. Raises ApiError 404 if it does not exist."""
+        return self._decode(self.resource.get(name, namespace=namespace))
+
+    def list(self, *, namespace: str = "", labels: str = "", fields: str = "") -> list[T]:
+        """Return all objects that match the selectors."""
+        return [*map(self._decode, self.resource.list(namespace=namespace, labels=labels, fields=fields).items)]
+
+    def follow(
+        self, *, namespace: str = "", labels: str = "", fields: str = ""
+    ) -> Generator[tuple[EventType, T], None, None]:
+        """Yield (ADDED, object) for the current objects and then every change, reconnecting as needed."""
+        with contextlib.closing(self.resource.follow(namespace=namespace, labels=labels, fields=fields)) as events:
+            for event in events:
+                yield event.type, self._decode(event.object)
+
+    def wait(self, name: str, *, until: Callable[[T], bool], namespace: str = "", timeout_s: float = 60.0) -> T:
+        """Wait until `until` is true for an object and return it. Raises ApiError 504 after `timeout_s`."""
+        return self._decode(
+            self.resource.wait(
+                name, namespace=namespace, until=lambda obj: until(self._decode(obj)), timeout_s=timeout_s
+            )
+        )
+
+    def create(self, obj: T) -> T:
+        """Create an object and return it as stored."""
+        return self._decode(self.resource.create(obj.to_dict()))
+
+    def update(self, obj: T) -> T:
+        """Replace an object, which drops any fields that the class lacks. Raises ApiError 409 if it is outdated."""
+        return self._decode(self.resource.update(obj.to_dict()))
+
+    def update_status(self, obj: T) -> T:
+        """Replace an object's status and return the result. Raises ApiError 409 if the object is outdated."""
+        return self._decode(self.resource.update_status(obj.to_dict()))
+
+    def apply(self, obj: T, *, field_manager: str = "", force: bool = False) -> T:
+        """Create or update an object with server-side apply, and return the result."""
+        manifest = meta.without_managed_fields(obj.to_dict())
+        return self._decode(self.resource.apply(manifest, field_manager=field_manager, force=force))

@@ -2,17 +2,19 @@
 
 from __future__ import annotations
 
+import inspect
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, TypeVar, overload
 
 from argosy.custom_resources.definition import OPTIONS, Definition, define
 from argosy.custom_resources.manifest import build_crd
 from argosy.custom_resources.model import Model, ModelMeta
-from argosy.custom_resources.objects import CustomObjects
+from argosy.custom_resources.objects import CustomObjects, SyncCustomObjects
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.sdk.resource import Resource
+    from argosy.sdk.sync_handles import SyncResource
 
 Handle_co = TypeVar("Handle_co", covariant=True)
 
@@ -77,10 +79,19 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
         definition = _definition_of(cls)
         return client.resource(definition.group, definition.version, definition.plural)
 
+    @overload
     @classmethod
-    def objects(cls, client: _AnyClient[Resource]) -> CustomObjects[Self]:
-        """Return a handle for the asyncio client that reads and writes instances of this class."""
-        return CustomObjects(cls, cls.resource(client))
+    def objects(cls, client: _AnyClient[Resource]) -> CustomObjects[Self]: ...
+    @overload
+    @classmethod
+    def objects(cls, client: _AnyClient[SyncResource]) -> SyncCustomObjects[Self]: ...
+    @classmethod
+    def objects(cls, client: _AnyClient[Any]) -> CustomObjects[Self] | SyncCustomObjects[Self]:
+        """Return a handle that reads and writes instances of this class, through a `Client` or a `SyncClient`."""
+        handle = cls.resource(client)
+        return (
+            CustomObjects(cls, handle) if inspect.iscoroutinefunction(handle.get) else SyncCustomObjects(cls, handle)
+        )
 
     @classmethod
     def from_dict(cls, obj: Mapping[str, Any]) -> Self:

@@ -27,7 +27,7 @@ class RequestSender(Protocol):
 
     patience_s: float
     traffic: WriteTracker
-    parse_event: Callable[[bytes], JsonObject]
+    parse_json: Callable[[bytes], JsonObject]
     namespace: str
     implied_namespace: str
 

@@ -9,10 +9,10 @@ from __future__ import annotations
 import asyncio
 import concurrent.futures
 import contextlib
+import itertools
 import os
 import threading
-from collections import deque
-from collections.abc import AsyncIterator, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator
 from typing import Any, Final, Generic, TypeVar
 
 from argosy.objects import errors
@@ -23,6 +23,8 @@ T = TypeVar("T")
 
 MAX_PREFETCHED: Final = 512
 """How many items of a stream are read ahead. Handing them over together saves a thread switch for each."""
+MAX_PREFETCHED_MESSAGES: Final = 4
+"""The same limit for messages, each of which may hold megabytes of items."""
 
 
 class LoopThread:
@@ -101,7 +103,8 @@ async def _cancel_other_tasks() -> None:
 class _Prefetcher(Generic[T]):
     """Reads an async iterator ahead into a bounded queue. It is used only in the loop's thread."""
 
-    def __init__(self, source: AsyncIterator[T]) -> None:
+    def __init__(self, source: AsyncIterator[T], max_items: int) -> None:
+        self._max_items = max_items
         self._items: list[T] = []
         self._failure: Exception | None = None
         self._has_news, self._has_room = asyncio.Event(), asyncio.Event()
@@ -115,7 +118,7 @@ class _Prefetcher(Generic[T]):
                 async for item in source:
                     self._items.append(item)
                     self._has_news.set()
-                    if len(self._items) >= MAX_PREFETCHED:
+                    if len(self._items) >= self._max_items:
                         self._has_room.clear()
                         await self._has_room.wait()
         except Exception as error:
@@ -141,27 +144,38 @@ class _Prefetcher(Generic[T]):
 class SyncStream(Iterator[T]):
     """A blocking iterator over a watch or a log. It ends its request when it is closed or garbage collected."""
 
-    def __init__(self, loop: LoopThread, source: AsyncIterator[T]) -> None:
+    def __init__(
+        self, loop: LoopThread, source: AsyncIterator[Any], unpack: Callable[[Any], Iterable[T]] | None = None
+    ) -> None:
+        """Start reading `source`. With `unpack`, it yields messages, which the iterating thread turns into items."""
         self._loop = loop
-        self._items: deque[T] = deque()
-        self._prefetcher: _Prefetcher[T] | None = None
+        self._unpack = unpack
+        self._items: Iterator[T] = iter(())
+        self._prefetcher: _Prefetcher[Any] | None = None
 
         async def start() -> None:
-            self._prefetcher = _Prefetcher(source)
+            self._prefetcher = _Prefetcher(source, MAX_PREFETCHED if unpack is None else MAX_PREFETCHED_MESSAGES)
 
         loop.run(start())
 
     def __next__(self) -> T:
-        if not self._items and self._prefetcher is not None:
-            self._items.extend(self._loop.run(self._prefetcher.take()))
-        if not self._items:
-            raise StopIteration
-        return self._items.popleft()
+        while (prefetcher := self._prefetcher) is not None:
+            try:
+                for item in self._items:
+                    return item
+            except Exception:
+                self.close()
+                raise
+            if not (taken := self._loop.run(prefetcher.take())):
+                break
+            unpack = self._unpack
+            self._items = iter(taken) if unpack is None else itertools.chain.from_iterable(map(unpack, taken))
+        raise StopIteration
 
     def close(self) -> None:
         """End the request. Another thread may call this to stop a loop that is waiting for the next item."""
         prefetcher, self._prefetcher = self._prefetcher, None
-        self._items.clear()
+        self._items = iter(())
         if prefetcher is not None and self._loop.is_usable:
             self._loop.run(prefetcher.stop())
 

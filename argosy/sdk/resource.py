@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator, Iterator, Mapping, Sequence
+from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final
@@ -15,7 +15,6 @@ from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
-from argosy.sdk.decoding import decode_all
 
 if TYPE_CHECKING:
     from argosy.sdk.port_forward import PortForward
@@ -48,8 +47,8 @@ class EventType(Enum):
     BOOKMARK = pb.WatchEvent.BOOKMARK
 
 
-_EVENT_TYPES: Final = {key: one for one in EventType for key in (int(one.value), one.name)}
-"""A lookup table, because calling the Enum costs more than the rest of decoding an event."""
+EVENT_TYPES: Final = {key: one for one in EventType for key in (int(one.value), one.name)}
+"""The event types by number and by name. Calling the Enum costs more than the rest of decoding an event."""
 _ERROR_EVENT: Final = pb.WatchEvent.ERROR
 
 
@@ -155,8 +154,7 @@ class Resource:
         message = pb.Object.FromString(response)
         if message.warnings:
             self._client.warn(message.warnings)
-        result: JsonObject = orjson.loads(message.json)
-        return result
+        return self._client.parse_json(message.json)
 
     async def get(self, name: str, *, namespace: str = "", subresource: str = "") -> JsonObject:
         """Return an object, or one of its subresources. Raises ApiError 404 if it does not exist."""
@@ -218,7 +216,7 @@ class Resource:
         items: list[JsonObject] = []
         for start in range(0, len(response.items), DECODE_ITEMS):
             await asyncio.sleep(0)
-            items += decode_all(response.items[start : start + DECODE_ITEMS])
+            items += map(self._client.parse_json, response.items[start : start + DECODE_ITEMS])
         return ObjectList(
             items,
             response.resource_version,
@@ -262,18 +260,17 @@ class Resource:
         messages = self._watch(namespace, labels, fields, resource_version, bookmarks, initial_events)
         async with contextlib.aclosing(messages):
             async for message in messages:
-                events: list[Event] = []
-                try:
-                    events.extend(self._events(message))
-                except errors.ApiError:
-                    if events:
-                        yield events
-                    raise
-                if events:
-                    yield events
+                for batch in self._batches(message):
+                    yield batch
 
     def _watch(
-        self, namespace: str, labels: str, fields: str, resource_version: str, bookmarks: bool, initial_events: bool
+        self,
+        namespace: str = "",
+        labels: str = "",
+        fields: str = "",
+        resource_version: str = "",
+        bookmarks: bool = False,
+        initial_events: bool = False,
     ) -> AsyncGenerator[Response, None]:
         request = pb.WatchRequest(
             target=self.target(namespace=namespace),
@@ -287,21 +284,30 @@ class Resource:
         )
         return self._client.stream("Watch", request.SerializeToString())
 
-    def _events(self, message: Response) -> Iterator[Event]:
-        """Decode a batch of watch events. Raises ApiError when it reaches an ERROR event."""
-        if not isinstance(message, bytes):
-            for line in message["events"]:
-                if line["type"] == "ERROR":
-                    raise errors.ApiError(line["object"])
-                yield Event(_EVENT_TYPES[line["type"]], line["object"])
-            return
-        batch, loads = pb.WatchEvents.FromString(message), self._client.parse_event
+    def _batches(self, message: Response) -> Iterator[Sequence[Event]]:
+        """Yield a watch message's events as one batch, unless it has none. Then raise its ERROR event as ApiError."""
+        events: list[Event] = []
+        try:
+            events.extend(self._events(message))
+        except errors.ApiError:
+            if events:
+                yield events
+            raise
+        if events:
+            yield events
+
+    def _events(self, message: Response) -> Iterable[Event]:
+        """Return a watch message's events, which are decoded one at a time. An ERROR event raises ApiError."""
+        return self._decode_events(message) if isinstance(message, bytes) else message["events"]
+
+    def _decode_events(self, message: bytes) -> Iterator[Event]:
+        batch, loads = pb.WatchEvents.FromString(message), self._client.parse_json
         if batch.warnings:
             self._client.warn(batch.warnings)
         for item in batch.events:
             if (kind := item.type) == _ERROR_EVENT:
                 raise errors.ApiError(loads(item.json))
-            yield Event(_EVENT_TYPES[kind], loads(item.json))
+            yield Event(EVENT_TYPES[kind], loads(item.json))
 
     def follow(
         self, *, namespace: str = "", labels: str = "", fields: str = "", bookmarks: bool = False
@@ -403,8 +409,8 @@ class Resource:
     ) -> JsonObject:
         """Create an object and return it as stored. `namespace` defaults to the object's own.
 
-        Pass `name` only with a `subresource` such as `binding`, `eviction` or `token`. Unknown fields are an error
-        only with `field_validation="Strict"`.
+        Pass `name` only with a `subresource` such as `binding`, `eviction` or `token`. As in other writes, unknown
+        fields are an error only with `field_validation="Strict"`.
         """
         request = pb.CreateRequest(
             target=self.target(name, await self._namespace(namespace or meta.namespace(obj)), subresource),
@@ -414,13 +420,19 @@ class Resource:
         return self._object(await self._client.call("Create", request.SerializeToString(), read=False))
 
     async def update(
-        self, obj: JsonObject, *, subresource: str = "", dry_run: bool = False, field_manager: str = ""
+        self,
+        obj: JsonObject,
+        *,
+        subresource: str = "",
+        dry_run: bool = False,
+        field_manager: str = "",
+        field_validation: str = "",
     ) -> JsonObject:
         """Replace an object and return the result. Raises ApiError 409 if its resourceVersion is outdated."""
         request = pb.UpdateRequest(
             target=self.target(obj["metadata"]["name"], await self._namespace(meta.namespace(obj)), subresource),
             json=orjson.dumps(obj),
-            options=self._client.write_options(dry_run, field_manager),
+            options=self._client.write_options(dry_run, field_manager, field_validation),
         )
         return self._object(await self._client.call("Update", request.SerializeToString(), read=False))
 
@@ -439,19 +451,26 @@ class Resource:
         field_manager: str = "",
         force: bool = False,
         dry_run: bool = False,
+        field_validation: str = "",
     ) -> JsonObject:
         """Patch an object and return the result. The default `type` is a JSON merge patch."""
         request = pb.PatchRequest(
             target=await self._object_target(name, namespace, subresource),
             type=type.value,
             body=orjson.dumps(patch),
-            options=self._client.write_options(dry_run, field_manager),
+            options=self._client.write_options(dry_run, field_manager, field_validation),
             force=force,
         )
         return self._object(await self._client.call("Patch", request.SerializeToString(), read=False))
 
     async def apply(
-        self, obj: JsonObject, *, field_manager: str = "", force: bool = False, dry_run: bool = False
+        self,
+        obj: JsonObject,
+        *,
+        field_manager: str = "",
+        force: bool = False,
+        dry_run: bool = False,
+        field_validation: str = "",
     ) -> JsonObject:
         """Create or update an object with server-side apply, and return the result.
 
@@ -466,6 +485,7 @@ class Resource:
             field_manager=field_manager,
             force=force,
             dry_run=dry_run,
+            field_validation=field_validation,
         )
 
     async def delete(

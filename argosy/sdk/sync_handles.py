@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 import functools
-from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
+from collections.abc import AsyncIterator, Callable, Coroutine, Iterable, Iterator
 from typing import TYPE_CHECKING, Any, Concatenate, ParamSpec, TypeVar
 
 from argosy.sdk.blocking_sender import run_without_loop, with_blocking_sender
+from argosy.sdk.caller import Response
 from argosy.sdk.loop_thread import LoopThread, SyncStream
 from argosy.sdk.pods import Pods
 from argosy.sdk.process import Process
@@ -68,6 +69,23 @@ def streaming(
     return derive(method, SyncStream)
 
 
+def watching(
+    method: Callable[Concatenate[Any, P], AsyncIterator[T]], unpack: Callable[[Resource, Response], Iterable[T]]
+) -> Callable[Concatenate[Blocking, P], SyncStream[T]]:
+    """Return the blocking version of a `Resource` method that yields what `unpack` finds in a watch's messages.
+
+    The caller's thread decodes the events as it needs them. Decoding them ahead in the loop's thread takes several
+    times as long, because they leave the CPU's cache and keep the garbage collector busy.
+    """
+
+    @functools.wraps(method)
+    def call(self: Blocking, /, *args: P.args, **kwargs: P.kwargs) -> SyncStream[T]:
+        method(self._wrapped, *args, **kwargs)  # This only checks the arguments, as the generator is never started.
+        return SyncStream(self._loop, self._wrapped._watch(**kwargs), functools.partial(unpack, self._wrapped))
+
+    return call
+
+
 def sync_handle(loop: LoopThread, resource: Resource) -> SyncResource:
     """Wrap an asyncio resource handle in a blocking one that uses `loop`. A pods handle becomes a `SyncPods`."""
     return (SyncPods if isinstance(resource, Pods) else SyncResource)(loop, resource)
@@ -84,7 +102,7 @@ class SyncProcess(Blocking):
 
     def __enter__(self) -> SyncProcess:
         self._loop.run(self._wrapped.__aenter__())
-        self._output = SyncStream(self._loop, aiter(self._wrapped))
+        self._output: SyncStream[tuple[int, bytes]] = SyncStream(self._loop, aiter(self._wrapped))
         return self
 
     def __exit__(self, *_: object) -> None:
@@ -134,8 +152,8 @@ class SyncResource(Blocking):
     delete = direct(Resource.delete)
     delete_collection = direct(Resource.delete_collection)
     proxy = blocking(Resource.proxy)
-    watch = streaming(Resource.watch)
-    watch_batches = streaming(Resource.watch_batches)
+    watch = watching(Resource.watch, Resource._events)
+    watch_batches = watching(Resource.watch_batches, Resource._batches)
     follow = streaming(Resource.follow)
     port_forward = derive(Resource.port_forward, SyncPortForward)
 

@@ -82,7 +82,15 @@ class TypedResource(Resource, Generic[T]):
         field_manager: str = ...,
         field_validation: str = ...,
     ) -> T: ...
-    async def update(self, obj: T, *, subresource: str = ..., dry_run: bool = ..., field_manager: str = ...) -> T: ...
+    async def update(
+        self,
+        obj: T,
+        *,
+        subresource: str = ...,
+        dry_run: bool = ...,
+        field_manager: str = ...,
+        field_validation: str = ...,
+    ) -> T: ...
     async def update_status(self, obj: T) -> T: ...
     async def patch(
         self,
@@ -95,8 +103,11 @@ class TypedResource(Resource, Generic[T]):
         field_manager: str = ...,
         force: bool = ...,
         dry_run: bool = ...,
+        field_validation: str = ...,
     ) -> T: ...
-    async def apply(self, obj: T, *, field_manager: str = ..., force: bool = ..., dry_run: bool = ...) -> T: ...
+    async def apply(
+        self, obj: T, *, field_manager: str = ..., force: bool = ..., dry_run: bool = ..., field_validation: str = ...
+    ) -> T: ...
 
 class TypedPods(TypedResource[typed.Pod], Pods): ...
 
@@ -229,7 +240,15 @@ class TypedSyncResource(SyncResource, Generic[T]):
         field_manager: str = ...,
         field_validation: str = ...,
     ) -> T: ...
-    def update(self, obj: T, *, subresource: str = ..., dry_run: bool = ..., field_manager: str = ...) -> T: ...
+    def update(
+        self,
+        obj: T,
+        *,
+        subresource: str = ...,
+        dry_run: bool = ...,
+        field_manager: str = ...,
+        field_validation: str = ...,
+    ) -> T: ...
     def update_status(self, obj: T) -> T: ...
     def patch(
         self,
@@ -242,8 +261,11 @@ class TypedSyncResource(SyncResource, Generic[T]):
         field_manager: str = ...,
         force: bool = ...,
         dry_run: bool = ...,
+        field_validation: str = ...,
     ) -> T: ...
-    def apply(self, obj: T, *, field_manager: str = ..., force: bool = ..., dry_run: bool = ...) -> T: ...
+    def apply(
+        self, obj: T, *, field_manager: str = ..., force: bool = ..., dry_run: bool = ..., field_validation: str = ...
+    ) -> T: ...
 
 class TypedSyncPods(TypedSyncResource[typed.Pod], SyncPods): ...
 

@@ -20,6 +20,7 @@ from argosy.pb import api_pb2 as pb
 from argosy.sdk.caller import CALL_TIMEOUT_S, Response
 from argosy.sdk.config.credentials import Credential
 from argosy.sdk.decoding import decode_object
+from argosy.sdk.resource import EVENT_TYPES, Event, EventType
 from argosy.sdk.scopes import ResourceScopes
 from argosy.sdk.transport import rest_requests
 from argosy.sdk.transport.http_session import HttpSession, WebSocketPipe
@@ -31,7 +32,14 @@ from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
 
 Trim = Callable[[JsonObject], JsonObject]
 
-_parse_event: Final = msgspec.json.Decoder(dict).decode
+
+class _WatchLine(msgspec.Struct, gc=False):
+    type: str
+    object: dict[str, Any]
+
+
+_parse_object: Final = msgspec.json.Decoder(dict[str, Any]).decode
+_parse_line: Final = msgspec.json.Decoder(_WatchLine).decode
 
 
 class RestTransport:
@@ -54,7 +62,7 @@ class RestTransport:
             if error.code == 404 and not (error.status.get("details") or {}).get("name"):
                 self._scopes.forget(message.target.group, message.target.version, message.target.resource)
             raise
-        result = decode_object(body)
+        result = _decode_response(body)
         if method == "List":
             result["items"] = _typed_items(result)
             if (trim := await self._trimmer(message)) is not None:
@@ -100,14 +108,16 @@ class RestTransport:
         async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
             partial = b""
             while chunk := await response.content.readany():
-                *lines, partial = (partial + chunk).split(b"\n")
+                lines = chunk.split(b"\n")
+                lines[0] = partial + lines[0]
+                partial = lines.pop()
                 if len(partial) > MAX_MESSAGE_BYTES:
                     raise errors.too_large(f"a watch event is larger than {MAX_MESSAGE_BYTES} bytes")
                 yield {"events": _decode_events(lines, trim)}
             if partial.strip():
                 raise RpcError(Code.UNAVAILABLE, "the watch ended in the middle of an event")
 
-    async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> list[JsonObject]:
+    async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> list[Event]:
         """List the current objects, and return them as ADDED events followed by a BOOKMARK.
 
         This emulates streaming lists, which many clusters lack. It also sets `message.resource_version` to the
@@ -118,8 +128,8 @@ class RestTransport:
         listed = await self.unary(credential, "List", request.SerializeToString(), CALL_TIMEOUT_S)
         assert not isinstance(listed, bytes)
         message.resource_version = meta.resource_version(listed)
-        events = [{"type": "ADDED", "object": item} for item in listed["items"]]
-        return [*events, {"type": "BOOKMARK", "object": initial_events_bookmark(message.resource_version).object}]
+        events = [Event(EventType.ADDED, item) for item in listed["items"]]
+        return [*events, initial_events_bookmark(message.resource_version)]
 
     async def _log(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
         _, rest = await self._translate("Log", request)
@@ -176,17 +186,26 @@ async def _send_frames(frames: AsyncIterator[bytes], websocket: WebSocketPipe, *
                 await websocket.write(bytes((frame.channel,)) + frame.data)
 
 
-def _decode_events(lines: list[bytes], trim: Trim | None) -> Iterator[JsonObject]:
+def _decode_response(body: bytes) -> JsonObject:
+    try:
+        return _parse_object(body)  # For a long list, this is faster than orjson and needs less memory.
+    except (msgspec.DecodeError, UnicodeError):
+        return decode_object(body)
+
+
+def _decode_events(lines: list[bytes], trim: Trim | None) -> Iterator[Event]:
+    """Yield the events in these lines of a watch. Raises ApiError for an ERROR event or a malformed line."""
     for line in lines:
         try:
-            event = _parse_event(line)
-        except msgspec.DecodeError:
+            event = _parse_line(line)
+        except (msgspec.DecodeError, UnicodeError):
             if not line.strip():
                 continue
-            raise errors.internal(f"the watch sent a line that is not a JSON object: {line[:80]!r}") from None
-        if trim is not None and event["type"] not in ("BOOKMARK", "ERROR"):
-            event["object"] = trim(event["object"])
-        yield event
+            raise errors.internal(f"the watch sent a line that is not a JSON event: {line[:80]!r}") from None
+        if (kind := EVENT_TYPES.get(event.type)) is None:
+            unknown = errors.internal(f"the watch sent an event of the unknown type {event.type[:80]!r}")
+            raise errors.ApiError(event.object) if event.type == "ERROR" else unknown
+        yield Event(kind, event.object if trim is None or kind is EventType.BOOKMARK else trim(event.object))
 
 
 def _lean(obj: JsonObject) -> JsonObject:

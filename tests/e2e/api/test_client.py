@@ -7,6 +7,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
+import itertools
 import json
 import os
 import shlex
@@ -229,6 +231,10 @@ async def test_server_warnings_become_python_warnings(client: Client) -> None:
     with pytest.warns(ApiWarning, match='unknown field "dta"') as caught:
         await client.configmaps.create({**config_map("warned"), "dta": {}})
     assert [warning.filename for warning in caught] == [__file__]
+    unknown = {**config_map("warned"), "dta": {}}
+    for write in (client.configmaps.update, functools.partial(client.configmaps.patch, "warned")):
+        with pytest.raises(ApiError, match='unknown field "dta"'):
+            await write(unknown, field_validation="Strict")
     with pytest.warns(ApiWarning, match='^use "v1"$'):
         await client.resource(GROUP, "v1beta1", "gadgets").list()
 
@@ -283,6 +289,10 @@ def test_the_sync_client(server: Server) -> None:
         with ThreadPoolExecutor(4) as threads:
             list(threads.map(lambda name: client.configmaps.create(config_map(f"sync-{name}", "sync")), "abcd"))
         assert sorted(meta.name(next(events).object) for _ in range(4)) == [f"sync-{name}" for name in "abcd"]
+        selected = {"namespace": client.namespace, "labels": "test=sync"}
+        watched = list(itertools.islice(client.configmaps.watch(**selected), 4))
+        assert sorted((event.object for event in watched), key=meta.name) == client.configmaps.list(**selected).items
+        assert next(client.configmaps.watch_batches(**selected))[0] in watched
         with pytest.warns(ApiWarning, match="dta") as caught:
             client.find("ConfigMap").patch("sync-a", {"dta": {}})
         assert [warning.filename for warning in caught] == [__file__]

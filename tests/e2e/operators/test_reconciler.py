@@ -2,9 +2,9 @@
 
 import pytest
 
-from argosy import JsonObject, Operator, PermanentError, Reconciler, Watch, meta
+from argosy import JsonObject, Operator, PermanentError, Reconciler, SyncClient, Watch, meta
 from argosy.testing import Cluster
-from tests.e2e.operators.widgets import Widget, change, config_map, create, running, status
+from tests.e2e.operators.widgets import Widget, WidgetSpec, change, config_map, create, running, status
 
 LONG_AGO = "2020-01-01T00:00:00Z"
 
@@ -92,6 +92,21 @@ def test_apply_sends_no_request_for_changes_that_it_would_not_undo(api: Cluster,
             patch(drift)
             api.wait("service/a", "jsonpath={.metadata.labels.tier}=web", "-n", space)
             api.wait("service/a", "jsonpath={.metadata.ownerReferences[0].name}=a", "-n", space)
+
+
+def test_the_sync_client_reads_and_writes_instances_of_the_class(api: Cluster, space: str) -> None:
+    with SyncClient.connect(api.kubeconfig, namespace=space) as client:
+        widgets = Widget.objects(client)
+        widgets.create(Widget(metadata={"name": "a"}, spec=WidgetSpec(text="one")))
+        with running(Operator("copies", [Copies]), api, space):
+            widget = widgets.wait("a", until=lambda found: found.status is not None)
+        assert next(widgets.follow(namespace=space))[1] == widget
+        widget.spec.text = widget.status.text = "two"
+        assert widgets.update_status(widget).status.text == "two"
+        widget.metadata = widgets.get("a").metadata
+        assert widgets.update(widget).spec.text == "two"
+        applied = widgets.apply(Widget(metadata={"name": "a"}, spec=WidgetSpec(text="three")), force=True)
+        assert (applied.spec.text, widgets.list(namespace=space)) == ("three", [applied])
 
 
 def test_an_object_of_someone_else_is_not_overwritten_until_it_is_deleted(api: Cluster, space: str) -> None:

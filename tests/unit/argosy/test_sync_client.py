@@ -8,7 +8,7 @@ from collections.abc import AsyncIterator, Iterator
 
 import pytest
 
-from argosy import ApiError, Client, Pods, Process, SyncClient
+from argosy import ApiError, Client, CustomObjects, Pods, Process, SyncClient, SyncCustomObjects
 from argosy.deploy.tools.python_api import INTERNAL_MEMBERS
 from argosy.sdk.loop_thread import MAX_PREFETCHED, LoopThread, SyncStream
 from argosy.sdk.sync_handles import SyncPods, SyncProcess
@@ -21,7 +21,10 @@ def loop() -> Iterator[LoopThread]:
     started.stop()
 
 
-@pytest.mark.parametrize(("original", "derived"), [(Client, SyncClient), (Pods, SyncPods), (Process, SyncProcess)])
+@pytest.mark.parametrize(
+    ("original", "derived"),
+    [(Client, SyncClient), (Pods, SyncPods), (Process, SyncProcess), (CustomObjects, SyncCustomObjects)],
+)
 def test_every_public_member_has_a_twin_with_the_same_parameters(original: type, derived: type) -> None:
     internal = {member.partition(".")[2] for member in INTERNAL_MEMBERS}
     for name in (name for name in dir(original) if not name.startswith("_") and name not in internal):
@@ -46,6 +49,25 @@ def test_a_stream_delivers_its_items_before_its_error(loop: LoopThread) -> None:
     assert next(stream) == 1
     with pytest.raises(KeyError, match="broken"):
         next(stream)
+
+
+def test_messages_are_unpacked_in_the_callers_thread_and_an_error_in_one_ends_the_stream(loop: LoopThread) -> None:
+    async def source() -> AsyncIterator[str]:
+        for message in ("ab", "", "c!d", "e"):
+            yield message
+
+    def unpack(message: str) -> Iterator[str]:
+        assert threading.current_thread() is threading.main_thread()
+        for letter in message:
+            if letter == "!":
+                raise KeyError("broken")
+            yield letter
+
+    stream = SyncStream(loop, source(), unpack)
+    assert list(itertools.islice(stream, 3)) == ["a", "b", "c"]
+    with pytest.raises(KeyError, match="broken"):
+        next(stream)
+    assert list(stream) == []
 
 
 def test_a_stream_reads_only_so_far_ahead_and_ends_when_it_is_dropped(loop: LoopThread) -> None:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 from collections.abc import Callable, Iterable, Sequence
+from typing import Final
 
 import orjson
 from aiohttp import web
@@ -25,6 +26,8 @@ from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
+
+_LINE_STARTS: Final = {kind: b'{"type":"%b","object":' % kind.value.encode() for kind in EventType}
 
 
 async def stream_watch(
@@ -85,6 +88,7 @@ class _Encoder:
         self._clock = clock
         self._include = http.query.get("includeObject", "")
         self._first = True
+        self._is_as_stored = request.resource.is_storage_version
 
     def line(self, item: WatchItem) -> bytes:
         if self._wanted.form is ResponseForm.PLAIN:
@@ -110,6 +114,8 @@ class _Encoder:
     def _plain(self, item: WatchItem) -> bytes:
         change = item.event.change if item.event is not None else None
         if change is None:
+            if self._is_as_stored and item.event is not None:  # This is the bulk of an initial state.
+                return _line(item.event.type, item.event.entry.raw)
             kind, _, raw = event_payload(self._request, item)
             return _line(kind, raw)
         assert item.event is not None
@@ -122,4 +128,4 @@ class _Encoder:
 
 
 def _line(kind: EventType, raw: bytes) -> bytes:
-    return b'{"type":"%b","object":%b}\n' % (kind.value.encode(), raw)
+    return b"".join((_LINE_STARTS[kind], raw, b"}\n"))

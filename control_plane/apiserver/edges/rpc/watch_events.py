@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import functools
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
@@ -10,6 +11,7 @@ import orjson
 from argosy.control_plane.apiserver.pipeline.verbs.watching import event_payload
 from argosy.control_plane.apiserver.state.cache.events import EventType
 from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem
+from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
@@ -34,10 +36,15 @@ def encode_event_batch(
     """
     options = request.options
     form = _OUTLINE if options.metadata_only else _LEAN if options.without_managed_fields else _WHOLE
+    is_as_stored = form == _WHOLE and request.resource.is_storage_version
     events: list[bytes] = []
     size = 0
     for item in batch:
-        event = count_event(_shared(request, item, form))
+        cached = item.event
+        if is_as_stored and cached is not None and cached.change is None:  # This is the bulk of an initial state.
+            event = count_event(_prefix(cached.type, len(cached.entry.raw)) + cached.entry.raw)
+        else:
+            event = count_event(_shared(request, item, form))
         if size and size + len(event) > max_bytes:
             yield b"".join(events)
             events, size = [], 0
@@ -68,6 +75,14 @@ def _event(request: ApiRequest, item: WatchItem, form: str) -> bytes:
         kind, obj, json = event_payload(request, item)
         if form == _LEAN and item.event is not None:
             json = json_without_managed_fields(obj)
-    message = pb.WatchEvents()
-    message.events.add(type=_EVENTS[kind], json=json)
-    return message.SerializeToString()
+    return _prefix(kind, len(json)) + json
+
+
+@functools.lru_cache(maxsize=4096)
+def _prefix(kind: EventType, json_bytes: int) -> bytes:
+    """Return the bytes that precede an object's JSON in a WatchEvents message with one event.
+
+    Building the message with the protobuf library costs more than everything else that is done for an event.
+    """
+    fields = b"\x08%c\x12%b" % (_EVENTS[kind], encode_varint(json_bytes))
+    return b"\x0a" + encode_varint(len(fields) + json_bytes) + fields

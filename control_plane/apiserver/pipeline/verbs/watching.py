@@ -6,6 +6,8 @@ from collections.abc import AsyncIterator, Iterator, Sequence
 from itertools import islice
 from typing import Final
 
+import orjson
+
 from argosy.control_plane.apiserver.pipeline.verbs import list_options
 from argosy.control_plane.apiserver.pipeline.verbs import selection as selections
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext, preconvert_entries
@@ -173,7 +175,7 @@ def split_into_batches(items: Iterator[CachedEvent]) -> Iterator[Sequence[Cached
     """Group watch events into batches that are limited by MAX_BATCH_ITEMS and MAX_BATCH_BYTES."""
     following: list[CachedEvent] = []
     while following := [*following, *islice(items, MAX_BATCH_ITEMS - len(following))]:
-        count = count_within((len(item.entry.raw) for item in following), MAX_BATCH_BYTES)
+        count = count_within([len(item.entry.raw) for item in following], MAX_BATCH_BYTES)
         yield following[:count]
         following = following[count:]
 
@@ -191,7 +193,7 @@ async def _client_view(
         await preconvert_entries(request.resource, [item.entry for item in items])
     except errors.ApiError as error:
         return [WatchItem(error=error.status)], True
-    return [WatchItem(item) for item in items], False
+    return list(map(WatchItem, items)), False
 
 
 async def _filter_by_converted_fields(
@@ -238,8 +240,6 @@ def _safe_revision(context: HandlerContext, watcher: CacheWatcher, last: int) ->
 
 def event_payload(request: ApiRequest, item: WatchItem) -> tuple[EventType, JsonObject, bytes]:
     """Return an event's type, its object and the object's JSON, in the requested version."""
-    import orjson
-
     if item.bookmark is not None:
         return EventType.BOOKMARK, item.bookmark, orjson.dumps(item.bookmark)
     if item.error is not None:

@@ -18,7 +18,7 @@ from tests.unit.control_plane.apiserver.conftest import with_api as with_api
 PAGE = (ROOT / "docs/guides/testing/types.md").read_text(encoding="utf-8")
 BUILTIN_EXAMPLE, CUSTOM_EXAMPLE = re.findall(r"(?s)```python\n(.*?)```", PAGE)
 PROGRAM = """
-from argosy import JsonObject, Resource, meta
+from argosy import JsonObject, Resource, SyncClient, meta
 from argosy.typed import ConfigMap, Pod
 from argosy.typed.handles import TypedSyncResources
 
@@ -47,6 +47,9 @@ def sync_handles(resources: TypedSyncResources) -> None:
     resources.deployments.get("a")["spec"]["replcas"]  # error: has no key "replcas"
     for event in resources.secrets.follow():
         event.object["dta"]  # error: has no key "dta"
+
+def sync_custom_resources(client: SyncClient) -> None:
+    Website.objects(client).get("a").spec.replcas  # error: has no attribute "replcas"
 
 async def custom_resources(client: Client) -> None:
     site = await Website.objects(client).get("a")

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-from types import SimpleNamespace
 
 import orjson
 
@@ -11,7 +10,6 @@ from argosy.client import EventType
 from argosy.control_plane.apiserver.edges.rpc import api as grpc_api
 from argosy.control_plane.apiserver.state.storage import store as storage
 from argosy.informer import InformerFactory
-from argosy.sdk import decoding
 from argosy.sdk import resource as sdk_resource
 from argosy.wire import memory as rpc_memory
 from argosy.wire.http2 import connection
@@ -159,7 +157,7 @@ async def test_decoding_a_long_list_yields_to_the_event_loop(api, *, monkeypatch
         decoded_at.append(turns[0])
         return orjson.loads(text)
 
-    monkeypatch.setattr(decoding, "orjson", SimpleNamespace(loads=loads))
+    monkeypatch.setattr(api.configmaps.client, "parse_json", loads)
     other = asyncio.create_task(take_turns())
     listed = await api.configmaps.list(namespace="default")
     other.cancel()
