@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from argosy.explore.core.points import LAG_S, STALLS, Point, build_api_faults
 from argosy.explore.run.world import World
 from argosy.host import RealClock
@@ -35,7 +37,7 @@ class Injection:
         """When the fault first fired, in Unix seconds, or 0."""
         self.is_holding = False
         """Whether the operator is being kept from seeing the scenario's steps."""
-        self._is_armed = self._has_crashed = False
+        self._is_armed = self._has_crashed = self._owes_restart = False
         self._disturbed_step = -1
         self._stale_revision = self._crash_ticks = self._drain_ticks = 0
 
@@ -67,8 +69,23 @@ class Injection:
         self.is_holding = point.fault in (*STALLS, "downtime")
         if point.fault == "downtime":
             self._note_firing()
-            await self._world.kill_operators()
-        await self._create_faults()
+            if self._has_webhooks():
+                # The scenario's writes would be rejected without the webhooks. So the operator stays up to answer
+                # them, as another replica would, but sees nothing until it is restarted.
+                self._owes_restart, point = True, replace(point, fault="stall")
+            else:
+                await self._world.kill_operators()
+        await self._create_faults(point)
+
+    def _has_webhooks(self) -> bool:
+        """Return whether the cluster has an admission or conversion webhook, which the operator may be serving."""
+        api = self._world.api
+        plurals = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
+        configurations = [each for name in plurals for each in api.list_cached("admissionregistration.k8s.io", name)]
+        crds = api.list_cached("apiextensions.k8s.io", "customresourcedefinitions")
+        return any(each.get("webhooks") for each in configurations) or any(
+            (meta.spec(crd).get("conversion") or {}).get("webhook") for crd in crds
+        )
 
     async def after_action(self, index: int, revision: int) -> None:
         """Decide whether a fault that hides watch events from the operator should end after scenario step `index`.
@@ -91,6 +108,9 @@ class Injection:
         """End the injected fault: delete its ApiFaults, and restart the operator if it was killed."""
         self.is_holding = False
         self._disturbed_step = self._world.tracer.step
+        if self._owes_restart:
+            self._owes_restart = False
+            await self._world.kill_operators()
         await self._delete_faults()
         if not all(program.is_started for program in self._world.operators):
             self._world.start_operators()
@@ -112,7 +132,7 @@ class Injection:
         self._is_armed = True
         watched = set(+world.tracer.watches)
         await world.kill_operators()
-        await self._create_faults(revision)
+        await self._create_faults(point, revision)
         world.start_operators()
         deadline_s = world.activity.elapsed_s + 5 * MAX_HOLD_S
         while world.activity.elapsed_s < deadline_s and not (
@@ -154,9 +174,8 @@ class Injection:
     def _note_firing(self) -> None:
         self.fired_s, self._disturbed_step = RealClock.now(), self._world.tracer.step
 
-    async def _create_faults(self, revision: int = 0) -> None:
-        assert self._point is not None
-        self.faults = build_api_faults(self._point, self._world.operator_users, revision)
+    async def _create_faults(self, point: Point, revision: int = 0) -> None:
+        self.faults = build_api_faults(point, self._world.operator_users, revision)
         for fault in self.faults:
             await self._world.api.create(fault)
 
