@@ -134,7 +134,7 @@ def build_components(
     reviews, identity = AccessReviewHandler(authorization, rbac), IdentityReviewHandler(host, authentication)
     virtual = _virtual_kinds(context, reviews, identity, members)
     flows = FlowControl(resources, config.max_requests_inflight + config.max_mutating_requests_inflight)
-    pipeline = RequestPipeline(context, authorization, _subresources(tokens), virtual, flows)
+    pipeline = RequestPipeline(context, authorization, _subresources(config, tokens), virtual, flows)
     aggregation = AggregationLayer.from_config(config, resources, counted, endpoints, host.clock)
     metrics = _metrics(pipeline, counted, aggregation, admitted, encryption)
     return ServerComponents(
@@ -203,7 +203,10 @@ def _authentication(
     return Authenticator(tokens, bootstrap, listed, config.audiences, anonymous=anonymous, oidc=oidc)
 
 
-def _subresources(tokens: ServiceAccountTokens | None) -> SubresourceDispatcher:
+def _subresources(config: Config, tokens: ServiceAccountTokens | None) -> SubresourceDispatcher:
+    token_requests = TokenRequestHandler(
+        tokens, int(config.service_account_max_token_expiration), config.service_account_extend_token_expiration
+    )
     return SubresourceDispatcher(
         {
             ("*", "*", "scale"): scale.serve_scale,
@@ -212,7 +215,7 @@ def _subresources(tokens: ServiceAccountTokens | None) -> SubresourceDispatcher:
             ("", "pods", "ephemeralcontainers"): ephemeral_containers.serve_ephemeral_containers,
             ("", "pods", "resize"): resize.serve_pod_resize,
             ("", "namespaces", "finalize"): finalize.serve_namespace_finalize,
-            ("", "serviceaccounts", "token"): TokenRequestHandler(tokens).create,
+            ("", "serviceaccounts", "token"): token_requests.create,
             ("certificates.k8s.io", "certificatesigningrequests", "approval"): approval.serve_csr_approval,
         }
     )

@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from argosy.daemon.flags import option
+from argosy.daemon.flags import option, parse_seconds
+
+
+def _parse_max_token_expiration(text: str) -> float:
+    seconds = parse_seconds(text)
+    if seconds and not 3600 <= seconds <= 1 << 32:
+        raise ValueError(f"{text!r} must be between 1 hour and 2^32 seconds")
+    return seconds
 
 
 @dataclass(frozen=True)
@@ -48,6 +55,12 @@ class Config:
     )
     service_account_jwks_uri: str = option(
         "", "jwks_uri in the OpenID discovery document (default: below the issuer)"
+    )
+    service_account_max_token_expiration: float = option(
+        0.0, "longest lifetime of a requested token, such as 24h; 0: no limit", read=_parse_max_token_expiration
+    )
+    service_account_extend_token_expiration: bool = option(
+        True, "keep the default token of a pod valid for a year, for clients that do not reload it"
     )
     api_audiences: tuple[str, ...] = option((), "accepted token audiences (default: the issuer)")
     token_auth_file: str = option("", 'file of static bearer tokens: token,user,uid,"group1,group2"')

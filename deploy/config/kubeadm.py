@@ -21,6 +21,7 @@ from argosy.deploy.spec.cluster import Mount
 from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
 
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
+_PROGRAMS: Final = {"apiServer": "API server", "controllerManager": "controller manager", "scheduler": "scheduler"}
 _TUNING: Final = {
     "apiServer": "enable-aggregator-routing audit-log-path bind-address profiling vmodule",
     "controllerManager": "bind-address profiling vmodule kube-api-qps kube-api-burst namespace-sync-period",
@@ -217,7 +218,7 @@ class KubeadmPatchReader:
         elif flag := translate_flag(process, name, value):
             self._add(process, flag)
         else:
-            self._found.add_unsupported(path, f"Argosy's {process} has no flag --{name} with {value!r}")
+            self._found.add_unsupported(path, f"Argosy's {_PROGRAMS[component]} does not support --{name}={value}")
 
     def _file(self, path: FieldPath, name: str, value: str) -> None:
         """Apply a component flag whose value is a file path inside the kind node.

@@ -60,6 +60,8 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
         requestheader_client_ca=flags.get_string("requestheader-client-ca-file"),
         service_account_key=signing,
         service_account_issuer=issuer or defaults.service_account_issuer,
+        service_account_max_token_expiration=flags.get_duration_s("service-account-max-token-expiration", 0.0),
+        service_account_extend_token_expiration=flags.get_bool("service-account-extend-token-expiration", True),
         api_audiences=flags.get_strings("api-audiences"),
         token_auth_file=flags.get_string("token-auth-file"),
         authentication_config=flags.get_string("authentication-config"),

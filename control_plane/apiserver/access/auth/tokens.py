@@ -102,9 +102,20 @@ class ServiceAccountTokens:
         self._verified: OrderedDict[str, _VerifiedClaims] = OrderedDict()
 
     def sign(
-        self, namespace: str, name: str, uid: str, audiences: Sequence[str], expiration_s: int, bound: BoundObject
+        self,
+        namespace: str,
+        name: str,
+        uid: str,
+        audiences: Sequence[str],
+        expiration_s: int,
+        bound: BoundObject,
+        *,
+        extended_s: int = 0,
     ) -> tuple[str, float]:
-        """Return a new signed token and its expiry time in Unix seconds."""
+        """Return a new signed token and the time, in Unix seconds, by which it should be replaced.
+
+        It expires at that time, unless `extended_s` gives it a longer lifetime.
+        """
         import jwt
 
         now = int(self._host.clock.now())
@@ -113,9 +124,11 @@ class ServiceAccountTokens:
             private[bound.kind.lower()] = {"name": bound.name, "uid": bound.uid}
         if bound.node_name and bound.kind == "Pod":
             private["node"] = {"name": bound.node_name, **({"uid": bound.node_uid} if bound.node_uid else {})}
+        if extended_s:
+            private["warnafter"] = now + expiration_s
         claims: JsonObject = {
             "aud": list(audiences or self.audiences),
-            "exp": now + expiration_s,
+            "exp": now + (extended_s or expiration_s),
             "iat": now,
             "iss": self.issuer,
             "jti": self._host.rng.uuid(),

@@ -13,6 +13,7 @@ from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttribute
 from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node_user, node_name
 from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
+from argosy.control_plane.apiserver.pipeline.admission.plugins.service_account import TOKEN_EXPIRATION_S
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
@@ -24,13 +25,19 @@ TOKEN_REQUEST_KIND: Final = body.ExpectedKind("authentication.k8s.io", "v1", "To
 DEFAULT_EXPIRATION_S: Final = 3600
 MIN_EXPIRATION_S: Final = 600
 MAX_EXPIRATION_S: Final = 1 << 32
+EXTENDED_EXPIRATION_S: Final = 365 * 86400
 
 
 class TokenRequestHandler:
     """Serves the `serviceaccounts/token` subresource, which issues ServiceAccount tokens."""
 
-    def __init__(self, tokens: ServiceAccountTokens | None) -> None:
+    def __init__(self, tokens: ServiceAccountTokens | None, max_expiration_s: int = 0, extends: bool = True) -> None:
+        """Create the handler. A `max_expiration_s` of 0 sets no limit. With `extends`, the default token of a pod
+        stays valid for a year, although the kubelet is told to replace it within the hour.
+        """
         self._tokens = tokens
+        self._max_expiration_s = max_expiration_s or MAX_EXPIRATION_S
+        self._extends = extends
 
     async def create(self, context: HandlerContext, request: ApiRequest) -> ObjectResult:
         """Handle POST serviceaccounts/NAME/token. Raises ApiError if the request is invalid or forbidden."""
@@ -64,7 +71,6 @@ class TokenRequestHandler:
             raise errors.invalid("authentication.k8s.io", "TokenRequest", request.name, [failure])
         bound = self._bind(context, request, spec.get("boundObjectRef"), account)
         audiences = spec.get("audiences") or list(self._tokens.audiences)
-        token, ends = self._tokens.sign(request.namespace, request.name, uid, audiences, expiration_s, bound)
         if (
             expiration_s == MAX_EXPIRATION_S
             and not spec.get("audiences")
@@ -72,6 +78,17 @@ class TokenRequestHandler:
         ):
             # This is how the token controller, which has no signing key, asks for a Secret's token.
             token = self._tokens.sign_legacy(request.namespace, request.name, uid, bound)
+            ends = context.host.clock.now() + expiration_s
+        else:
+            if expiration_s > (limit_s := self._max_expiration_s):
+                request.warn(f"requested expiration of {expiration_s} seconds shortened to {limit_s} seconds")
+                expiration_s = limit_s
+            is_default = (bound.kind, expiration_s) == ("Pod", TOKEN_EXPIRATION_S)
+            is_extended = self._extends and is_default and set(audiences) <= set(self._tokens.audiences)
+            valid_s = EXTENDED_EXPIRATION_S if is_extended else 0
+            token, ends = self._tokens.sign(
+                request.namespace, request.name, uid, audiences, expiration_s, bound, extended_s=valid_s
+            )
         spec |= {"audiences": audiences, "expirationSeconds": expiration_s}
         spec.setdefault("boundObjectRef", None)
         response: JsonObject = {

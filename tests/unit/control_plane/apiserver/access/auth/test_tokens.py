@@ -9,6 +9,7 @@ import pytest
 
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
 from argosy.host import real_host
+from argosy.objects.times import parse_rfc3339
 from argosy.wire import pki
 from tests.scene import real_time, scene
 from tests.unit.control_plane.apiserver.api_cases import OffsetClock, assert_rejected, make_object, pod
@@ -149,3 +150,34 @@ async def test_new_keys_sign_with_rs256_and_stored_ec_keys_with_es256(api) -> No
         token, _ = tokens.sign("default", "default", "uid", (), 600, BoundObject())
         published = jwt.PyJWK(tokens.jwks()["keys"][0])
         assert jwt.decode(token, published.key, [algorithm], audience="api")["iss"] == "issuer"
+
+
+async def request_lifetimes_s(api, **spec):
+    """Request a token, and return its lifetime according to the response and according to its own claims."""
+    request = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": spec}
+    accounts = api.client().resource("", "v1", "serviceaccounts")
+    answer = await accounts.create(request, namespace="default", name="default", subresource="token")
+    claims = jwt.decode(answer["status"]["token"], options={"verify_signature": False})
+    told_s = parse_rfc3339(answer["status"]["expirationTimestamp"]) - claims["iat"]
+    assert told_s == answer["spec"]["expirationSeconds"]
+    return told_s, claims["exp"] - claims["iat"]
+
+
+@scene("with_api")
+async def test_only_the_default_token_of_a_pod_outlives_its_stated_expiry(api) -> None:
+    await api.account()
+    await api.client().resource("", "v1", "pods").create(pod("p"))
+    default = {"expirationSeconds": 3607, "boundObjectRef": {"apiVersion": "v1", "kind": "Pod", "name": "p"}}
+    assert await request_lifetimes_s(api, **default) == (3607, 365 * 86400)
+    for other in ({"expirationSeconds": 3608}, {"audiences": ["vault"]}, {"boundObjectRef": None}):
+        told_s, valid_s = await request_lifetimes_s(api, **(default | other))
+        assert told_s == valid_s
+
+
+@scene("with_api", service_account_max_token_expiration=7200.0, service_account_extend_token_expiration=False)
+async def test_flags_limit_the_lifetime_of_tokens(api) -> None:
+    await api.account()
+    await api.client().resource("", "v1", "pods").create(pod("p"))
+    bound = {"apiVersion": "v1", "kind": "Pod", "name": "p"}
+    assert await request_lifetimes_s(api, expirationSeconds=3607, boundObjectRef=bound) == (3607, 3607)
+    assert await request_lifetimes_s(api, expirationSeconds=86400) == (7200, 7200)
