@@ -53,6 +53,7 @@ COMMANDS: Final = {
     "kind-shim": "machines",
     "chaos": "faults",
     "explore": "faults",
+    "simulate": "faults",
     "operator": "operators",
     "version": "about",
     "help": "about",

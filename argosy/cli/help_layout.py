@@ -17,7 +17,7 @@ COMMAND_HEADINGS: Final = {
     "Clusters": "up stop start down clusters backup restore",
     "Cluster components": "node addons store image",
     "Troubleshooting": "status why logs ui export",
-    "Testing": "chaos explore record recording envtest-assets kind-shim",
+    "Testing": "chaos explore simulate record recording envtest-assets kind-shim",
     "Operators": "operator",
     "Multi-machine clusters and host access": "server join token service",
     "Setup and help": "setup doctor examples version help",

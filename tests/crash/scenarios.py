@@ -59,6 +59,7 @@ NOT_SWEPT = {
     "operator manifests": "It only prints.",
     "operator image": "It builds an archive; `--load` then does what `image load` does.",
     "explore": "Its clusters are in memory, and it changes no other.",
+    "simulate": "Its clusters are in memory, and it changes no other.",
     "setup": "It installs packages, and no cluster is involved.",
     "image from-packages": "It builds an archive; `--load` then does what `image load` does.",
     "node exec": "It becomes the user's command.",

@@ -1,0 +1,210 @@
+"""`argosy simulate`: runs manifests under load on the real control plane, in virtual time."""
+
+from __future__ import annotations
+
+import os
+import sys
+import traceback
+from dataclasses import dataclass
+from pathlib import Path
+from typing import TYPE_CHECKING, Annotated, Final
+
+import typer
+
+from argosy.base.errors import UserError
+from argosy.cli.help_layout import grouped_by
+from argosy.cli.options import command_from_dataclass, format_error
+
+if TYPE_CHECKING:
+    from argosy.simulation.inputs.flags import InputFlags
+    from argosy.simulation.result import Study
+
+FAILED_ASSERTION, BAD_INPUT = 1, 2
+MAX_SEEDS: Final = 100
+MAX_SEED: Final = (1 << 32) - 1
+MAX_JOBS: Final = 64
+MAX_DEFAULT_JOBS: Final = 4
+"""A large run takes up to 1 GiB, so more than this many at a time must be asked for."""
+DEFAULT_HTML: Final = "simulation.html"
+FLAG_HEADINGS: Final = {
+    "Scenario options": "--filename --namespace --load --model --hours --start --nodes --node-group "
+    "--cpu-per-request --startup --flag",
+    "Load file options": "--column --load-shape --values --decimal --date-order --time-unit --time-zone --duplicates",
+    "Run options": "--compare --name --assert --seed --seeds --jobs",
+    "Output options": "--html --json --recording --help",
+}
+Repeated = list[str] | None
+
+
+def _option(metavar: str, text: str, *names: str) -> typer.models.OptionInfo:
+    option: typer.models.OptionInfo = typer.Option(*names, metavar=metavar, help=text, show_default=False)
+    return option
+
+
+@dataclass(frozen=True)
+class Options:
+    files: Annotated[
+        list[str],
+        _option(
+            "PATH", "Manifests: a file, a directory, a kustomization or - for stdin. Repeatable.", "-f", "--filename"
+        ),
+    ]
+    namespace: Annotated[str, _option("NAME", "Namespace of objects that have none.", "-n", "--namespace")] = ""
+    load: Annotated[Repeated, _option("[WORKLOAD=]FILE", "CSV file or Prometheus range export. Repeatable.")] = None
+    model: Annotated[str, _option("FILE", "YAML file with workloads' behavior, node groups and events.")] = ""
+    hours: Annotated[str, _option("N", "Time to simulate, such as 24 or 90m. Default: the load's, at least 1.")] = ""
+    start: Annotated[str, _option("TIME", "Date and time to start at. Default: the load's first.")] = ""
+    nodes: Annotated[
+        str, _option("N|MIN:MAX", "A fixed number of nodes, or a range to autoscale. Default: 3:100.")
+    ] = ""
+    node_group: Annotated[Repeated, _option("GROUP", "Add a node group, as for `argosy up`. Repeatable.")] = None
+    cpu_per_request: Annotated[str, _option("DURATION", "CPU time of a request. Default: 5ms.")] = ""
+    startup: Annotated[str, _option("DURATION", "Time that an application takes to start. Default: 10s.")] = ""
+    flag: Annotated[Repeated, _option("FLAG", "Autoscaler flag, such as --flag=--scan-interval=5s. Repeatable.")] = (
+        None
+    )
+    column: Annotated[
+        Repeated, _option("WORKLOAD=COLUMN", "The column or series with a workload's load. Repeatable.")
+    ] = None
+    load_shape: Annotated[str, _option("SHAPE", "Load between two points: linear (default) or step.")] = ""
+    values: Annotated[
+        str, _option("KIND", "What values are: per-second, per-minute, per-hour, per-row or counter.")
+    ] = ""
+    decimal: Annotated[str, _option("MARK", "Decimal mark: point or comma.")] = ""
+    date_order: Annotated[str, _option("ORDER", "Order of day, month and year: dmy, mdy or ymd.")] = ""
+    time_unit: Annotated[str, _option("UNIT", "Unit of times that are plain numbers: ms, s, m, h, d or excel.")] = ""
+    time_zone: Annotated[str, _option("ZONE", "Zone of times that have none. Default: UTC.")] = ""
+    duplicates: Annotated[str, _option("RULE", "What two values for one time mean: step, sum or last.")] = ""
+    compare: Annotated[
+        Repeated, _option("[NAME=]PATH", "Also run a variant with these manifests and model changes. Repeatable.")
+    ] = None
+    name: Annotated[str, _option("NAME", "What a comparison calls the unchanged scenario. Default: base.")] = ""
+    assertions: Annotated[
+        Repeated, _option("CHECK", "Exit with 1 unless this holds, such as 'lost<0.1%'. Repeatable.", "--assert")
+    ] = None
+    seed: Annotated[int, _option("N", "Seed of the first run. Default: 1.")] = 1
+    seeds: Annotated[int, _option("N", "Run this many seeds and report the spread. Default: 1.")] = 1
+    jobs: Annotated[int, _option("N", "Most runs at a time. Default: one per CPU, up to 4.")] = 0
+    html: Annotated[
+        str, _option("FILE", f"Where to write the HTML report, or '' for none. Default: {DEFAULT_HTML}.")
+    ] = DEFAULT_HTML
+    as_json: Annotated[bool, typer.Option("--json", help="Print the results as JSON.")] = False
+    recording: Annotated[str, _option("FILE", "Record the first seed's run, for `argosy ui`.")] = ""
+
+
+def register(app: typer.Typer) -> None:
+    app.command("simulate", cls=grouped_by(FLAG_HEADINGS))(command_from_dataclass(Options, simulate))
+
+
+def simulate(options: Options) -> None:
+    """Simulate how your workloads and nodes scale under load.
+
+    The real API server, controllers, scheduler and autoscalers run in virtual time, so this needs no root and no
+    cluster. The exit code is 1 if an --assert fails, and 2 if the simulation cannot run.
+    """
+    try:
+        study = _run(options)
+    except (UserError, ValueError, OSError) as error:
+        print(f"argosy: {format_error(error)}", file=sys.stderr)
+        raise typer.Exit(BAD_INPUT) from None
+    except Exception:  # Exit code 1 would claim that an assertion failed.
+        traceback.print_exc()
+        raise typer.Exit(BAD_INPUT) from None
+    failed = [(variant, check) for variant in study.variants for check in variant.checks if not check.passed]
+    for variant, check in failed:
+        where = f" for {variant.name}" if len(study.variants) > 1 else ""
+        print(f"argosy: --assert {check.assertion} failed{where}: it was {check.observed}", file=sys.stderr)
+    raise typer.Exit(FAILED_ASSERTION if failed else 0)
+
+
+def _run(options: Options) -> Study:
+    from argosy.base.optional_dependencies import require_cluster_extra
+
+    require_cluster_extra()
+    from argosy.host import RealClock
+    from argosy.simulation.inputs.build import build_scenarios, list_side_paths
+    from argosy.simulation.study.assertions import parse_assertion
+    from argosy.simulation.study.plan import Plan
+    from argosy.simulation.study.progress import ProgressLine
+    from argosy.simulation.study.runner import run_jobs
+
+    limits = {"--seed": (0, MAX_SEED), "--seeds": (1, MAX_SEEDS), "--jobs": (0, MAX_JOBS)}
+    for flag, (least, most) in limits.items():
+        if not least <= (number := getattr(options, flag[2:])) <= most:
+            raise ValueError(f"{flag} {number}: must be between {least} and {most}")
+    assertions, flags = [parse_assertion(text) for text in options.assertions or ()], _read_input_flags(options)
+    scenarios = build_scenarios(flags)
+    for scenario in scenarios:
+        for assertion in assertions:
+            assertion.validate(scenario)
+    plan = Plan(scenarios, range(options.seed, options.seed + options.seeds), assertions, options.recording)
+    jobs, html = plan.list_jobs(), options.html
+    recordings = [job.recording for job in jobs if job.recording]
+    taken = [*flags.files, *list_side_paths(flags)]
+    if html == DEFAULT_HTML and not _is_writable(Path(html)):
+        print(f"Note: {html} cannot be written here. For an HTML report, pass --html FILE.", file=sys.stderr)
+        html = ""
+    for flag, path in [*[("--html", html)] * bool(html), *(("--recording", path) for path in recordings)]:
+        _prepare_output(flag, path, taken)
+        taken.append(path)
+    print(plan.describe(), file=sys.stderr)
+    with ProgressLine(sys.stderr, RealClock()) as progress:
+        results = run_jobs(jobs, options.jobs or min(os.cpu_count() or 1, MAX_DEFAULT_JOBS), progress.show)
+    study = plan.build_study(results)
+    _write_reports(study, html, as_json=options.as_json)
+    for path in [*[html] * bool(html), *recordings]:
+        print(f"Wrote {path}.", file=sys.stderr)
+    return study
+
+
+def _read_input_flags(options: Options) -> InputFlags:
+    from argosy.simulation.inputs.flags import InputFlags
+    from argosy.simulation.inputs.load.series import CHOICES
+
+    return InputFlags(
+        files=options.files,
+        namespace=options.namespace,
+        model=options.model,
+        loads=options.load or (),
+        columns=options.column or (),
+        load_format={name: getattr(options, name) for name in CHOICES},
+        time_zone=options.time_zone,
+        start=options.start,
+        hours=options.hours,
+        nodes=options.nodes,
+        node_groups=options.node_group or (),
+        cpu_per_request=options.cpu_per_request,
+        startup=options.startup,
+        autoscaler_flags=options.flag or (),
+        name=options.name,
+        compare=options.compare or (),
+    )
+
+
+def _is_writable(path: Path) -> bool:
+    return not path.is_dir() and os.access(path if path.exists() else path.parent, os.W_OK)
+
+
+def _prepare_output(flag: str, path: str, taken: list[str]) -> None:
+    """Create an output file's directory, so that a path that cannot be written fails before the run."""
+    if os.path.realpath(path) in map(os.path.realpath, taken):
+        raise ValueError(f"{flag} {path}: this command already reads or writes that path; choose another")
+    Path(path).parent.mkdir(parents=True, exist_ok=True)
+    if not _is_writable(Path(path)):
+        raise ValueError(f"{flag} {path}: it is a directory or cannot be written; choose another file")
+
+
+def _write_reports(study: Study, html: str, *, as_json: bool) -> None:
+    from rich.console import Console
+
+    from argosy.simulation.report.json_output import render_json
+    from argosy.simulation.report.page import render_html
+    from argosy.simulation.report.terminal import print_report
+
+    if html:  # It comes first, because a closed pipe ends the command.
+        Path(html).write_text(render_html(study), encoding="utf-8")
+    if as_json:
+        sys.stdout.buffer.write(render_json(study))
+    else:
+        print_report(study, Console())
+    sys.stdout.flush()

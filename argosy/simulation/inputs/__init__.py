@@ -1,0 +1,1 @@
+"""Turns manifests, load files, the model file and flags into scenarios."""

@@ -1,0 +1,193 @@
+"""Builds the scenarios of one `argosy simulate`: the base and its variants, with the same clock and duration."""
+
+from __future__ import annotations
+
+import os
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from argosy.config_file import documents as config_documents
+from argosy.config_file.documents import STANDARD_INPUT, display_name
+from argosy.objects.names import check_dns_label
+from argosy.simulation.inputs import workloads
+from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.documents import read_documents
+from argosy.simulation.inputs.events import build_events
+from argosy.simulation.inputs.flags import InputFlags
+from argosy.simulation.inputs.load.files import read_series
+from argosy.simulation.inputs.load.rates import Rates, add_up, read_rates
+from argosy.simulation.inputs.load.series import LoadFormat
+from argosy.simulation.inputs.load.targets import LoadFile, assign_series
+from argosy.simulation.inputs.load.timeline import Timeline, build_timeline
+from argosy.simulation.inputs.model_file import Model, read_model
+from argosy.simulation.inputs.node_groups import build_node_groups, read_node_flags
+from argosy.simulation.inputs.objects import SIMULATED_KINDS, Key, ObjectSet, collect_objects
+from argosy.simulation.inputs.references import resolve_references
+from argosy.simulation.inputs.values import MAX_DURATION_S, format_duration, list_names, read_bytes, split_name
+from argosy.simulation.inputs.variants import Setup, apply_removals, read_variant, split_variant
+from argosy.simulation.result import Note
+from argosy.simulation.scenario import Scenario, ScenarioError
+
+MAX_VARIANTS: Final = 8
+MAX_LOAD_POINTS: Final = 2_000_000
+SHORTEST_DEFAULT_S: Final = 3600.0
+AFTER_LAST_EVENT_S: Final = 1800.0
+_DEFAULTS: Final = Scenario(duration_s=0)
+
+
+@dataclass(frozen=True)
+class _Draft:
+    """A scenario before the clock and the duration are known."""
+
+    setup: Setup
+    catalog: Catalog
+    fields: workloads.WorkloadFields
+    rates: dict[Key, Rates]
+
+
+def build_scenarios(flags: InputFlags) -> list[Scenario]:
+    """Read all input, and return the base scenario and one for each `--compare`. Raises UserError."""
+    options, namespace = flags.read_load_format(), flags.namespace or "default"
+    if check_dns_label(namespace):
+        raise ScenarioError(f"--namespace {namespace}: a namespace has lower-case letters, digits and dashes only")
+    if len(flags.compare) >= MAX_VARIANTS:
+        raise ScenarioError(f"--compare can be given at most {MAX_VARIANTS - 1} times")
+    base = _read_base(flags, namespace)
+    setups = [base, *(read_variant(text, base, namespace) for text in flags.compare)]
+    names = [setup.name for setup in setups]
+    if repeated := [name for name in names if names.count(name) > 1]:
+        raise ScenarioError(f"two variants are called {repeated[0]}; name them with `--compare NAME=PATH`")
+    files = []
+    for text in flags.loads:
+        workload, path = split_name(text)
+        files.append(LoadFile(f"--load {text}", read_series(path, options), workload))
+    drafts: list[_Draft] = []
+    for setup in setups:
+        drafts.append(_build_draft(setup, files, options, drafts[0].catalog if drafts else None))
+    loads = [rates for draft in drafts for rates in draft.rates.values()]
+    timeline = build_timeline(loads, flags.start, options)
+    shared = [Note("run", timeline.assumption)] if timeline.assumption else []
+    duration_s = options.duration_s or _choose_duration_s(setups, [timeline.end_s(rates) for rates in loads], shared)
+    return [_build_scenario(draft, timeline, duration_s, shared) for draft in drafts]
+
+
+def list_side_paths(flags: InputFlags) -> list[str]:
+    """Return the paths of the model file, the load files and the variants."""
+    paths = [flags.model, *(split_name(text)[1] for text in flags.loads)]
+    return [path for path in (*paths, *(path for text in flags.compare for path in split_variant(text)[1])) if path]
+
+
+def _read_base(flags: InputFlags, namespace: str) -> Setup:
+    side_paths = list_side_paths(flags)
+    if [*flags.files, *side_paths].count(STANDARD_INPUT) > 1:
+        raise ScenarioError("only one input can come from standard input (`-`); save the others to files")
+    models = _read_model_file(flags.model) if flags.model else []
+    models += [*read_node_flags(flags.nodes, flags.node_groups, models), *flags.read_models()]
+    skipped = {os.path.realpath(path) for path in side_paths}
+    documents = []
+    for path in flags.files:
+        if not (found := read_documents(path, skipped)):
+            hint = "check the command before the pipe" if path == STANDARD_INPUT else "pass YAML or JSON files"
+            raise ScenarioError(f"there are no manifests in {display_name(path)}; {hint}")
+        documents += found
+    objects, kept = collect_objects(documents, namespace), list[Model]()
+    for model in models:
+        kept = [*apply_removals(model, objects, kept), model]
+    return Setup(flags.name or _DEFAULTS.name, objects, kept)
+
+
+def _read_model_file(file: str) -> list[Model]:
+    text = config_documents.decode_text(file, read_bytes(file))
+    return [read_model(document) for document in config_documents.parse_documents(file, text)]
+
+
+def _build_draft(setup: Setup, files: Sequence[LoadFile], options: LoadFormat, base: Catalog | None) -> _Draft:
+    objects = setup.objects
+    resolve_references(objects)
+    catalog = Catalog(objects, base)
+    if not catalog.objects:
+        ignored = list_names(note.subject for note in objects.ignored)
+        raise ScenarioError(
+            f"{'the manifests have' if base is None else f'the variant {setup.name} has'} no Deployment, "
+            f"Job or other workload to simulate; add one{f' (ignored: {ignored})' if ignored else ''}"
+        )
+    workloads.check_pod_count(catalog)
+    fields = workloads.merge_workload_fields(setup.models, catalog)
+    loads = {key: given["load"] for key, given in fields.items() if "load" in given}
+    assignment = assign_series(files, {key: load for key, load in loads.items() if isinstance(load, str)}, catalog)
+    objects.assumptions += assignment.assumptions
+    objects.ignored += assignment.ignored
+    used = dict.fromkeys(series for parts in assignment.series.values() for series in parts)
+    parsed = {series: read_rates(series, options) for series in used}
+    rates = {
+        key: add_up([parsed[series] for series in parts], is_stepped=options.load_shape == "step")
+        for key, parts in assignment.series.items()
+    }
+    for key, load in loads.items():
+        if isinstance(load, dict):
+            if key in rates:
+                objects.ignored.append(Note(f"load file for {catalog.labels[key]}", "The model file sets this load."))
+            rates[key] = Rates(times_s=list(load), rates_per_s=list(load.values()))
+    if (points := sum(len(each.times_s) for each in rates.values())) > MAX_LOAD_POINTS:
+        raise ScenarioError(
+            f"the load has {points:,} points, but the limit is {MAX_LOAD_POINTS:,}; use a longer step"
+        )
+    return _Draft(setup, catalog, fields, rates)
+
+
+def _choose_duration_s(setups: Sequence[Setup], load_ends_s: Sequence[float], assumptions: list[Note]) -> float:
+    """Return a duration that covers the load and the events, for a run without `--hours`."""
+    events = [event for setup in setups for model in setup.models for event in model.data.get("events", ())]
+    duration_s = max([SHORTEST_DEFAULT_S, *load_ends_s, *(event["at"] + AFTER_LAST_EVENT_S for event in events)])
+    if duration_s > MAX_DURATION_S:
+        raise ScenarioError(
+            f"the load and events last {duration_s / 86_400:,.1f} days, but the limit is "
+            f"{MAX_DURATION_S // 86_400}; check their times, or choose a part with --start and --hours"
+        )
+    assumptions.append(Note("run", f"The run lasts {format_duration(duration_s)}. Change this with --hours."))
+    return duration_s
+
+
+def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared: Sequence[Note]) -> Scenario:
+    objects, models, catalog = draft.setup.objects, draft.setup.models, draft.catalog
+    assumptions = list(shared)
+    if not draft.rates:
+        assumptions.append(Note("run", "No workload gets any load. Add it with --load."))
+    defaults, settings, built = _merge(models, "defaults"), _merge(models, "settings"), []
+    for key, label in catalog.labels.items():
+        fields, load = {**defaults, **draft.fields[key]}, None
+        if key in draft.rates:
+            load = timeline.fit(label, draft.rates[key], duration_s, fields.get("loadScale", 1.0), assumptions)
+        elif draft.rates:
+            assumptions.append(Note(label, "It gets no load. Add some with `--load WORKLOAD=FILE`."))
+        built.append(workloads.build_workload(key, catalog, fields, load, assumptions))
+    groups = build_node_groups(models, catalog, assumptions)
+    events = build_events(models, catalog, groups, duration_s, assumptions)
+    ordered = _sort_for_creation(objects)
+    return Scenario(
+        name=draft.setup.name,
+        duration_s=duration_s,
+        start_unix_s=timeline.start_unix_s,
+        objects=tuple(objects.manifests[key].obj for key in ordered),
+        sources=tuple(objects.manifests[key].where for key in ordered),
+        workloads=tuple(built),
+        node_groups=groups,
+        events=events,
+        autoscaler_flags=tuple(
+            flag for each in models for flag in each.data.get("settings", {}).get("autoscaler", ())
+        ),
+        metrics_resolution_s=settings.get("metricsResolution", _DEFAULTS.metrics_resolution_s),
+        warm_up_s=settings.get("warmUp", _DEFAULTS.warm_up_s),
+        assumptions=tuple(dict.fromkeys([*objects.assumptions, *assumptions])),
+        ignored=tuple(dict.fromkeys(objects.ignored)),
+    )
+
+
+def _merge(models: Sequence[Model], section: str) -> dict[str, Any]:
+    return {name: value for model in models for name, value in model.data.get(section, {}).items()}
+
+
+def _sort_for_creation(objects: ObjectSet) -> list[Key]:
+    """Sort by kind and name, so that the order of the files cannot change the result."""
+    return sorted(objects.manifests, key=lambda key: (SIMULATED_KINDS.index(key.kind), key))

@@ -1,0 +1,190 @@
+"""Finds the table in a CSV file: its separator, its header, its time column and its rows."""
+
+from __future__ import annotations
+
+import csv
+import re
+import unicodedata
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass
+from itertools import islice
+from typing import Final, NamedTuple
+
+from argosy.simulation.inputs.load.dates import read_moment
+from argosy.simulation.inputs.load.numbers import is_load_unit, read_number
+from argosy.simulation.inputs.load.series import split_words
+from argosy.simulation.inputs.load.times import is_time, is_unix_time
+from argosy.simulation.inputs.values import SECONDS_PER_UNIT, quote
+from argosy.simulation.scenario import ScenarioError
+
+MAX_LINES: Final = 200_000
+MAX_CELLS: Final = 2_000_000
+SAMPLE_ROWS: Final = 100
+_SEPARATORS: Final = ("\t", ";", "|", ",", " ")
+_SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t ]*', re.IGNORECASE)
+_COMMENT: Final = re.compile(r'\s*"?(#(?!N/A|[A-Z/0]+[!?]|##+[,;\t])|//|```)')
+_RULE: Final = re.compile(r"[-=+|:\s]*")
+_TIME_WORDS: Final = frozenset(
+    "t ts time timestamp stamp date datetime offset elapsed epoch unix utc local zeit datum uhrzeit".split()  # noqa: SIM905
+)
+_EXAMPLE: Final = "Each row needs a time and a number, such as `2026-03-14 09:00,120` or `5m,120`"
+
+
+class Row(NamedTuple):
+    """The cells of one row, without spaces around them."""
+
+    line: int
+    cells: list[str]
+
+    def get(self, column: int) -> str:
+        """Return the cell in a column, or an empty string if the row is shorter."""
+        return self.cells[column] if column < len(self.cells) else ""
+
+
+@dataclass(frozen=True)
+class Table:
+    """The rows of a CSV file below its header. There is at least one."""
+
+    separator: str
+    names: list[str]
+    """The name of each column, which is empty if the header has none."""
+    time_columns: tuple[int, ...]
+    """The column with the time, or the two with the date and the time of day."""
+    rows: list[Row]
+    skipped_lines: list[int]
+    """The lines above the header that have a number."""
+
+
+def read_table(file: str, text: str) -> Table:
+    """Find the table in `text`, whose lines end with a line feed. Raises ScenarioError."""
+    if text.count("\n") > MAX_LINES:
+        raise ScenarioError(f"{file} has more than {MAX_LINES:,} lines; export it with a longer step")
+    written = text.split("\n")
+    lines = ["" if _COMMENT.match(line) or _RULE.fullmatch(line) else line.partition(" # ")[0] for line in written]
+    if declared := _SEPARATOR_LINE.fullmatch(lines[0]):
+        separator, lines[0] = declared[1], ""
+    else:
+        separator = _choose_separator(lines)
+    if separator != " " and text.count(separator) > MAX_CELLS:
+        raise ScenarioError(f"{file} has more than {MAX_CELLS:,} cells; export fewer series, or use a longer step")
+    rows = list(_split_rows(file, lines, separator))
+    first = next((index for index, row in enumerate(rows[: 10 * SAMPLE_ROWS]) if _is_data(row.cells)), None)
+    if first is None:
+        place = (
+            f"{file} line {rows[:2][-1].line}: cannot read {quote(written[rows[:2][-1].line - 1])}" if rows else file
+        )
+        raise ScenarioError(f"{place if len(rows) > 1 else f'{file} has no rows of data'}. {_EXAMPLE}")
+    above = rows[:first] or _read_commented_header(written, rows[0], separator)
+    time_columns = _find_time_columns(file, above[-SAMPLE_ROWS:], rows[first])
+    while first and is_time(rows[first - 1].get(time_columns[0])):  # These rows have a time but no valid number.
+        first -= 1
+        above.pop()
+    names = _take_header(file, above, time_columns[0])
+    body = [row for row in rows[first:] if not above or row.cells != names]
+    width = len(names) or max(len(row.cells) for row in body)
+    if wide := next((row for row in body if len(row.cells) > width), None):
+        raise ScenarioError(
+            f"{file} line {wide.line} has {len(wide.cells)} cells, but the header has {width}. Name every column, "
+            "and put numbers that contain the separator in quotes"
+        )
+    skipped = [row.line for row in above if row.cells != names and any(map(read_number, row.cells))]
+    return Table(separator, names or [""] * width, time_columns, body, skipped)
+
+
+def _choose_separator(lines: Sequence[str]) -> str:
+    """Return the separator with which the most lines have a time and a number."""
+    filled = [line[:4096] for line in lines if line]
+    sample = filled[: SAMPLE_ROWS // 2] + filled[-SAMPLE_ROWS // 2 :]
+
+    def count_data(separator: str) -> int:
+        return sum(_is_data(_clean(next(_reader([line], separator, is_strict=False)))) for line in sample)
+
+    # A space also separates words, so it is the last resort.
+    best = max(_SEPARATORS[:-1], key=count_data)
+    return best if count_data(best) or any(mark in "".join(sample[-1:]) for mark in ";|") else " "
+
+
+def _reader(lines: Sequence[str], separator: str, *, is_strict: bool) -> Iterator[list[str]]:
+    if separator == " ":
+        lines = [line.strip() for line in lines]
+    space_after_quote = re.compile(rf'" +(?={re.escape(separator)}|$)')
+    ended = (f"""{space_after_quote.sub('"', line)}\n""" for line in lines)
+    return csv.reader(ended, delimiter=separator, skipinitialspace=True, strict=is_strict)
+
+
+def _clean(cells: Sequence[str]) -> list[str]:
+    """Return the cells with plain spaces and digits, and without empty ones at the end."""
+    cleaned = [(cell if cell.isascii() else unicodedata.normalize("NFKC", cell)).strip() for cell in cells]
+    while cleaned and not cleaned[-1]:
+        cleaned.pop()
+    return cleaned
+
+
+def _split_rows(file: str, lines: Sequence[str], separator: str) -> Iterator[Row]:
+    line = 1
+    try:
+        for written in _reader(lines, separator, is_strict=True):
+            if cells := _clean(written):
+                yield Row(line, cells)
+            line += 1 + sum(cell.count("\n") for cell in written)
+    except csv.Error:
+        raise ScenarioError(f"{file} line {line}: a quoted cell does not end properly; check its quotes") from None
+
+
+def _is_data(cells: Sequence[str]) -> bool:
+    """Return whether one cell is a time and another is a number."""
+    times = list(islice((index for index, cell in enumerate(cells) if is_time(cell)), 2))
+    if not times or any(map(_is_time_name, cells[:1])):  # A header can have numbers, such as `Time,200,500`.
+        return False
+    return any(read_number(cell) and times != [index] for index, cell in enumerate(cells))
+
+
+def _read_commented_header(lines: Sequence[str], first: Row, separator: str) -> list[Row]:
+    """Return the comment right above the first row if it is a header, such as `# time,web`."""
+    comment = lines[first.line - 2].lstrip("#/ ")[:4096] if first.line > 1 else ""
+    cells = _clean(next(_reader([comment], separator, is_strict=False)))
+    is_header = len(cells) == len(first.cells) and any(map(_is_time_name, cells))
+    return [Row(first.line - 1, cells)] if is_header else []
+
+
+def _is_time_name(name: str) -> bool:
+    words = set(split_words(name)) - {"in", "of", "since", "start", "hh", "mm", "ss"}
+    return bool(words) and all(word in _TIME_WORDS or word in SECONDS_PER_UNIT for word in words)
+
+
+def _find_time_columns(file: str, above: Sequence[Row], first: Row) -> tuple[int, ...]:
+    """Return the column with the time, or those with the date and the time of day."""
+    candidates = [column for column, cell in enumerate(first.cells) if is_time(cell)]
+    headers = [row for row in above if not any(map(is_time, row.cells[:1]))][-2:]
+    named = [column for column in candidates if any(_is_time_name(row.get(column)) for row in headers)]
+    moments = {column: moment for column in named + candidates if (moment := read_moment(first.cells[column]))}
+    dates = [column for column, moment in moments.items() if moment.time_s is None]
+    clocks = [column for column, moment in moments.items() if not moment.dates]
+    if dates and clocks:
+        return dates[0], clocks[0]
+    complete = [column for column in moments if column not in dates]
+    complete += [column for column in named or candidates if is_unix_time(first.cells[column])]
+    if not complete and len(named) > 1:
+        raise ScenarioError(
+            f"{file} line {first.line}: several columns hold parts of the time; combine them into one"
+        )
+    return ((complete or named or dates or candidates)[0],)
+
+
+def _take_header(file: str, above: Sequence[Row], time_column: int) -> list[str]:
+    """Return the columns' names from the rows above the data, or an empty list if there is no header."""
+    if not above or len(above[-1].cells) == 1:
+        return []
+    last = above[-1]
+    if not _is_time_name(last.get(time_column)) and any(map(read_number, last.cells)):
+        raise ScenarioError(
+            f"{file} line {last.line}: {quote(last.get(time_column))} is not a time. Correct it, or call the column "
+            "`time` if this is the header"
+        )
+    if len(above) == 1 or len(names := above[-2].cells) < len(last.cells) or any(map(read_number, names)):
+        return last.cells
+    has_lost_time = _is_time_name(above[-2].get(time_column)) and not _is_time_name(last.get(time_column))
+    has_units = all(is_load_unit(cell) for column, cell in enumerate(last.cells) if cell and column != time_column)
+    if has_lost_time or (has_units and all(names)):
+        return [f"{name} ({last.get(column)})" if last.get(column) else name for column, name in enumerate(names)]
+    return last.cells

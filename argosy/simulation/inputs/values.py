@@ -1,0 +1,84 @@
+"""Reads the files and single values that several kinds of input share, and formats values for messages."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.config_file.documents import STANDARD_INPUT, display_name
+from argosy.simulation.scenario import ScenarioError
+
+MAX_FILE_BYTES: Final = 32 << 20
+MAX_DURATION_S: Final = 31 * 86_400
+MAX_RATE_PER_S: Final = 10_000_000
+MAX_NAMES_LISTED: Final = 8
+SECONDS_PER_UNIT: Final = {
+    word: seconds
+    for words, seconds in (
+        ("us", 1e-6),
+        ("ms millis millisecond milliseconds", 0.001),
+        ("s sec secs second seconds", 1.0),
+        ("m min mins minute minutes", 60.0),
+        ("h hr hrs hour hours", 3600.0),
+        ("d day days", 86_400.0),
+    )
+    for word in words.split()
+}
+_DURATION_PART: Final = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?|\.[0-9]{1,9}) ?([a-z]+) ?")
+
+
+def read_bytes(file: str) -> bytes:
+    """Read a file, or standard input for `-`. Raises ScenarioError if it is too large or cannot be read."""
+    try:
+        if file != STANDARD_INPUT:
+            with open(file, "rb") as opened:
+                data = opened.read(MAX_FILE_BYTES + 1)
+        elif sys.stdin is None or sys.stdin.isatty():
+            raise ScenarioError("`-` reads standard input, but nothing is piped to it; pass a file instead")
+        else:
+            data = sys.stdin.buffer.read(MAX_FILE_BYTES + 1)
+    except OSError as error:
+        raise ScenarioError(f"cannot read {display_name(file)}: {error.strerror}") from None
+    if len(data) > MAX_FILE_BYTES:
+        raise ScenarioError(f"{display_name(file)} is larger than the limit of {MAX_FILE_BYTES >> 20} MiB")
+    return data
+
+
+def parse_duration(text: str) -> float:
+    """Parse a duration with units, such as `1h30m`, `5 min` or `2d`, into seconds. Raises ValueError."""
+    written, seconds, end = text.strip().lower(), 0.0, 0
+    while (part := _DURATION_PART.match(written, end)) and part[2] in SECONDS_PER_UNIT:
+        seconds, end = seconds + float(part[1]) * SECONDS_PER_UNIT[part[2]], part.end()
+    if written != "0" and not 0 < end == len(written):
+        raise ValueError(f"{quote(text)} is not a duration such as 200ms, 90s or 1h30m")
+    return round(seconds, 9)
+
+
+def format_duration(seconds: float) -> str:
+    """Format seconds in the way that `parse_duration` reads them, such as `5ms` or `1h30m`."""
+    if seconds < 60:
+        return f"{seconds * 1000:g}ms" if 0 < seconds < 1 else f"{seconds:g}s"
+    minutes, rest = divmod(round(seconds), 60)
+    parts = ((minutes // 60, "h"), (minutes % 60, "m"), (rest, "s"))
+    return "".join(f"{count}{unit}" for count, unit in parts if count)
+
+
+def quote(text: str) -> str:
+    """Quote the user's text for a message, shortened and with control characters escaped."""
+    return repr(text if len(text) <= 80 else f"{text[:77]}...")
+
+
+def list_names(names: Iterable[str]) -> str:
+    """Join the first few names for a message, and say how many more there are."""
+    listed = list(names)
+    more = f" and {len(listed) - MAX_NAMES_LISTED} more" if len(listed) > MAX_NAMES_LISTED else ""
+    return ", ".join(listed[:MAX_NAMES_LISTED]) + more
+
+
+def split_name(text: str) -> tuple[str, str]:
+    """Split `[NAME=]PATH` into the name, which may be empty, and the path. An existing path may contain `=`."""
+    name, equals, path = text.partition("=")
+    return (name, os.path.expanduser(path)) if equals and not os.path.exists(text) else ("", text)

@@ -1,0 +1,135 @@
+"""Builds the model of each workload from the model file, with defaults that suit its manifest."""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from collections.abc import Sequence
+from typing import Any, Final
+
+from argosy.objects import quantity
+from argosy.objects.effective_resources import effective_resources
+from argosy.objects.types import JsonObject
+from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.model_file import MAX_PODS, Model
+from argosy.simulation.inputs.objects import Key, dig, pod_template
+from argosy.simulation.inputs.values import format_duration
+from argosy.simulation.result import Note
+from argosy.simulation.scenario import Load, ScenarioError, Workload
+
+DEFAULTS: Final = Workload(name="")
+DEFAULT_RUN_TIME_S: Final = 60.0
+_QUEUE_TRIGGER: Final = re.compile(
+    r"redis|rabbitmq|kafka|sqs|kinesis|queue|servicebus|eventhub|pubsub|nats|pulsar|activemq|postgresql|mysql"
+)
+
+WorkloadFields = dict[Key, dict[str, Any]]
+"""The fields of the model file for each workload."""
+
+
+def merge_workload_fields(models: Sequence[Model], catalog: Catalog) -> WorkloadFields:
+    """Return each workload's fields from all models. Entries for a workload that a variant removed are skipped."""
+    merged: WorkloadFields = defaultdict(dict)
+    for model in models:
+        for name, fields in model.data.get("workloads", {}).items():
+            if catalog.base and catalog.base.match(name) and not catalog.match(name):
+                continue
+            try:
+                merged[catalog.find(name)].update(fields)
+            except ValueError as error:
+                raise model.error(("workloads", name), error) from None
+    return merged
+
+
+def check_pod_count(catalog: Catalog) -> None:
+    """Raise ScenarioError if the manifests ask for more pods than can be simulated."""
+    total = 0
+    for key, obj in catalog.objects.items():
+        counts = [dig(obj, "spec", name, default=1) for name in ("replicas", "parallelism")]
+        counts += [
+            dig(catalog.scalers.get(key), "spec", name, default=1) for name in ("minReplicas", "minReplicaCount")
+        ]
+        total += max(counts)
+    if total > MAX_PODS:
+        raise ScenarioError(
+            f"the manifests ask for {total:,} pods, but the limit is {MAX_PODS:,}; lower the replicas"
+        )
+
+
+def build_workload(
+    key: Key, catalog: Catalog, fields: dict[str, Any], load: Load | None, assumptions: list[Note]
+) -> Workload:
+    """Return a workload's model, and add each default that matters for it to `assumptions`."""
+    label, spec = catalog.labels[key], dig(pod_template(catalog.objects[key]), "spec", default={})
+
+    def choose(name: str, default: Any, text: str, flag: str = "") -> Any:
+        if name not in fields:
+            how = f"{flag}, or {name}" if flag else name
+            assumptions.append(Note(label, f"{text} Change this with {how} in the model file."))
+        return fields.get(name, default)
+
+    cpu_per_request_s, serves = fields.get("cpuPerRequest", DEFAULTS.cpu_per_request_s), fields.get("serves")
+    if load is not None:
+        text = f"A request takes {format_duration(cpu_per_request_s)} of CPU time."
+        choose("cpuPerRequest", None, text, "--cpu-per-request")
+    if _has_queue_trigger(key, catalog):
+        serves = choose("serves", "queue", "The load is messages that wait in the queue that the trigger reads.")
+    startup_s = _fit_startup_s(spec)
+    startup_s = choose("startup", startup_s, f"A pod takes {format_duration(startup_s)} to start.", "--startup")
+    text = f"Setting up a pod and pulling its images takes {format_duration(DEFAULTS.pod_setup_s)}."
+    pod_setup_s = choose("podSetup", DEFAULTS.pod_setup_s, text)
+    cpu_request = (_read_amount(spec, "cpu") or 0) / 1000
+    idle_cpu = min(DEFAULTS.idle_cpu_cores, cpu_request / 10 or 1)
+    idle_cpu = choose("idleCpu", idle_cpu, "An idle pod uses 5m of CPU, or a tenth of its request if that is less.")
+    memory_request = (_read_amount(spec, "memory") or 0) // 1000
+    memory_bytes = memory_request // 2 or DEFAULTS.memory_bytes
+    memory_bytes = choose("memory", memory_bytes, "A pod uses half of its memory request, or 64Mi without one.")
+    run_time_s = fields.get("runTime")
+    if key.kind.endswith("Job") or (key.kind == "Pod" and spec.get("restartPolicy") in ("Never", "OnFailure")):
+        run_time_s = choose("runTime", DEFAULT_RUN_TIME_S, f"A pod runs for {format_duration(DEFAULT_RUN_TIME_S)}.")
+    return Workload(
+        name=key.name,
+        namespace=key.namespace,
+        kind=key.kind,
+        label=label,
+        load=load,
+        serves=serves or "requests",
+        cpu_per_request_s=cpu_per_request_s,
+        idle_cpu_cores=idle_cpu,
+        max_rate_per_pod_per_s=fields.get("maxRatePerPod"),
+        startup_s=startup_s,
+        pod_setup_s=pod_setup_s,
+        memory_bytes=memory_bytes,
+        run_time_s=run_time_s,
+        metrics=fields.get("metrics", {}),
+    )
+
+
+def _has_queue_trigger(key: Key, catalog: Catalog) -> bool:
+    triggers = dig(catalog.scalers.get(key), "spec", "triggers", default=[])
+    return key.kind == "ScaledJob" or any(_QUEUE_TRIGGER.search(dig(each, "type", default="")) for each in triggers)
+
+
+def _read_amount(spec: JsonObject, resource: str) -> int | None:
+    """Return a pod's request for a resource, or else its limit, in thousandths."""
+
+    def read(amounts: Any) -> dict[str, int]:
+        return {resource: quantity.parse_milli(amounts[resource])} if resource in amounts else {}
+
+    running = {"spec": {"containers": spec.get("containers"), "resources": spec.get("resources")}}
+    try:
+        amounts = effective_resources(running, "requests", read) or effective_resources(running, "limits", read)
+    except (AttributeError, TypeError, ValueError):
+        return None  # The API server says what is wrong with the manifest.
+    return amounts.get(resource)
+
+
+def _fit_startup_s(spec: JsonObject) -> float:
+    """Return the default start-up time, shortened so that no probe restarts a container before it has started."""
+    startup_s = DEFAULTS.startup_s
+    for container in dig(spec, "containers", default=[]):
+        if probe := dig(container, "startupProbe") or dig(container, "livenessProbe"):
+            retries_s = dig(probe, "periodSeconds", default=0) or 10
+            retries_s *= (dig(probe, "failureThreshold", default=0) or 3) - 1
+            startup_s = min(startup_s, max(0, dig(probe, "initialDelaySeconds", default=0) + retries_s - 1))
+    return float(startup_s)

@@ -1,0 +1,37 @@
+"""Defines the lines of JSON that `argosy simulate` and its worker processes exchange."""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from argosy.simulation.result import Result
+from argosy.simulation.scenario import Scenario
+
+
+class Job(Struct, frozen=True):
+    """The one run that a worker process performs."""
+
+    scenario: Scenario
+    seed: int
+    recording: str = ""
+
+
+class Advanced(Struct, frozen=True, tag=True):
+    """The run has reached this time."""
+
+    time_s: float
+
+
+class Finished(Struct, frozen=True, tag=True):
+    """The run is over."""
+
+    result: Result
+
+
+class Rejected(Struct, frozen=True, tag=True):
+    """The run found that the input is wrong, such as a manifest that the API server rejects."""
+
+    message: str
+
+
+Message = Advanced | Finished | Rejected

@@ -1,0 +1,63 @@
+"""Turns scenarios and seeds into jobs, and their results into a study."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+from pathlib import Path
+
+from argosy.simulation.report.units import format_time
+from argosy.simulation.result import Result, Study, Variant
+from argosy.simulation.scenario import Scenario
+from argosy.simulation.study.assertions import Assertion
+from argosy.simulation.study.messages import Job
+
+
+@dataclass(frozen=True)
+class Plan:
+    """Everything that one `argosy simulate` runs and checks."""
+
+    scenarios: Sequence[Scenario]
+    seeds: range
+    assertions: Sequence[Assertion] = ()
+    recording: str = ""
+    """Where to record the base's first seed. The variants' recordings get their names as a suffix."""
+
+    def describe(self) -> str:
+        """Return a sentence that says what is about to run."""
+        base = self.scenarios[0]
+        nodes = sum(group.initial_size for group in base.node_groups)
+        text = f"Simulating {format_time(base.duration_s)} of {_count(len(base.workloads), 'workload')}"
+        text += f", starting with {_count(nodes, 'node')}"
+        if len(self.scenarios) * len(self.seeds) > 1:
+            text += f" ({_count(len(self.scenarios), 'variant')}, {_count(len(self.seeds), 'seed')})"
+        return f"{text}."
+
+    def list_jobs(self) -> list[Job]:
+        """Return one job for each scenario and seed."""
+        return [
+            Job(scenario, seed, self._recording_path(scenario) if seed == self.seeds[0] else "")
+            for scenario in self.scenarios
+            for seed in self.seeds
+        ]
+
+    def build_study(self, results: Sequence[Result]) -> Study:
+        """Group the results of `list_jobs` by variant, and check the assertions."""
+        variants = []
+        for index, scenario in enumerate(self.scenarios):
+            runs = tuple(results[index * len(self.seeds) : (index + 1) * len(self.seeds)])
+            variants.append(
+                Variant(scenario.name, runs, tuple(each.check(scenario, runs) for each in self.assertions))
+            )
+        return Study(tuple(variants))
+
+    def _recording_path(self, scenario: Scenario) -> str:
+        if not self.recording or scenario is self.scenarios[0]:
+            return self.recording
+        path, name = Path(self.recording), re.sub(r"[/\0]", "-", scenario.name)
+        return str(path.with_stem(f"{path.stem}-{name}"))
+
+
+def _count(number: int, noun: str) -> str:
+    return f"{number} {noun}{'s' * (number != 1)}"

@@ -1,0 +1,59 @@
+"""`python -m argosy.simulation.study.worker` reads a job from standard input, runs it, and prints messages.
+
+It exits as soon as its standard input closes, so it never outlives the command, however that ends.
+"""
+
+from __future__ import annotations
+
+import os
+import sys
+import threading
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from argosy.base.errors import UserError, describe_error
+from argosy.simulation.study.messages import Advanced, Finished, Job, Message, Rejected
+
+PROGRESS_STEPS: Final = 500
+
+
+def main() -> None:
+    """Run the job on standard input."""
+    output = os.fdopen(os.dup(1), "wb")
+    os.dup2(2, 1)  # A stray print must not corrupt the messages.
+    if not (line := sys.stdin.buffer.readline()).endswith(b"\n"):
+        return
+    threading.Thread(target=_exit_with_parent, daemon=True).start()
+    job, reported_s = msgspec.json.decode(line, type=Job), 0.0
+
+    def send(message: Message) -> None:
+        output.write(msgspec.json.encode(message) + b"\n")
+        output.flush()
+
+    def report_progress(time_s: float) -> None:
+        nonlocal reported_s
+        if time_s - reported_s >= job.scenario.duration_s / PROGRESS_STEPS:
+            reported_s = time_s
+            send(Advanced(time_s))
+
+    from argosy.simulation.model.run import run_scenario
+
+    try:
+        send(
+            Finished(
+                run_scenario(job.scenario, job.seed, report_progress, Path(job.recording) if job.recording else None)
+            )
+        )
+    except UserError as error:
+        send(Rejected(describe_error(error)))
+
+
+def _exit_with_parent() -> None:
+    os.read(0, 1)
+    os._exit(1)
+
+
+if __name__ == "__main__":
+    main()
