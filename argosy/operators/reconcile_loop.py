@@ -122,6 +122,8 @@ class ReconcileLoop(Controller[Any]):
         self.terminal_errors = 0
         self._reconciler = self.reconciler_class._create(self)
         self.enqueue_changes(self.primary.informer)
+        # In a long queue, waiting for the key's next run would keep a second copy of every written object.
+        self.primary.informer.add_handler(updated=lambda _old, new: self._drop_outdated_write(meta.key(new)))
         for each in self._owned:
             self._follow_owned(each)
         for number, each in enumerate(self._all[1:]):
@@ -224,12 +226,14 @@ class ReconcileLoop(Controller[Any]):
         This is normally the informer's cached copy. If the cache has not yet seen this controller's last write to the
         object, it is the result of that write.
         """
-        obj, ahead = self.primary.informer.get(key), self._ahead.get(key)
-        if ahead is not None:
-            if obj is not None and meta.resource_version(obj) in ahead[0]:
-                return ahead[1]
+        self._drop_outdated_write(key)
+        return self._ahead[key][1] if key in self._ahead else self.primary.informer.get(key)
+
+    def _drop_outdated_write(self, key: str) -> None:
+        """Forget the result of this controller's last write to an object, if the cache has caught up with it."""
+        ahead = self._ahead.get(key)
+        if ahead is not None and meta.resource_version(self.primary.informer.get(key) or {}) not in ahead[0]:
             del self._ahead[key]
-        return obj
 
     async def reconcile(self, key: str) -> float | None:
         """Call the Reconciler's `reconcile` for the object with this key, or its `finalize` if it is being deleted.
