@@ -54,6 +54,7 @@ C = TypeVar("C")
 
 STARTUP_S: Final = 30.0
 """The virtual time that a cluster takes to start. Components start at random moments within it."""
+_INITIAL_NODE_AGE_S: Final = 86_400.0
 _API_ADDRESS: Final = "api:6444"
 _ETCD_ADDRESS: Final = "api:2379"
 
@@ -152,12 +153,22 @@ class SimulatedCluster:
         await install_crds(client, (SCALED_OBJECT_CRD, *KEDA_CRDS))
         self.spawn(run_controllers(self._context, [volumes.VolumeProvisioner]), "nodes")
         self._closing.callback(self.nodes.close)
-        for group in self.settings.node_groups:
-            for _ in range(group.initial_size):
-                self.nodes.add_node(group.name, boot_s=0.0)
+        await self._register_initial_nodes()
         for run in (self._run_controllers, self._run_scheduler, self._run_autoscalers, _collect_garbage):
             self.spawn(run(), run.__name__)
         await asyncio.sleep(ready_s - self.clock.monotonic())
+
+    async def _register_initial_nodes(self) -> None:
+        """Create the initial nodes with the clock set back.
+
+        The node autoscaler takes a young node that is not ready for one that is still starting, and waits for it.
+        """
+        self.clock.skew_s = -_INITIAL_NODE_AGE_S
+        for group in self.settings.node_groups:
+            for _ in range(group.initial_size):
+                self.nodes.add_node(group.name, boot_s=0.0)
+        await asyncio.sleep(1.0 + self.settings.latency_s)
+        self.clock.skew_s = 0.0
 
     def _network(self, name: str) -> DirectNetwork:
         random, latency_s = self.host(f"network/{name}").rng.random, self.settings.latency_s
