@@ -32,7 +32,7 @@ class PodCpu:
     """Infinite if the pod has no limit."""
     max_rate_per_s: float
     """What the pod can serve regardless of CPU. It may be infinite."""
-    returns_errors: bool = False
+    error_fraction: float = 0.0
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +58,7 @@ class Flow:
     to_starting: list[float]
     errors: list[float]
     capacity: list[float]
-    """What the workload's healthy endpoints could serve, given what the other workloads use."""
+    """What the workload's live endpoints could serve, given what the other workloads use."""
     is_node_bound: list[bool]
     """Whether a node gave one of the workload's pods less CPU than the pod wanted and its limit allows."""
     pod_cores: Floats
@@ -73,8 +73,8 @@ class PodTable:
         self._node_indexes: dict[str, int] = {}
         self._node_cores = np.zeros(0)
         self._integers = np.zeros((2, 0), np.intp)
-        self._floats = np.zeros((4, 0))
-        self._flags = np.zeros((5, 0), np.bool_)
+        self._floats = np.zeros((5, 0))
+        self._flags = np.zeros((4, 0), np.bool_)
         self.cpu_s = np.zeros(0)
         """The CPU time that each row has used."""
         self._layout: _Layout | None = None
@@ -94,20 +94,16 @@ class PodTable:
             self._node_cores = np.append(self._node_cores, node_cores)
         row = self._free.pop()
         self._integers[:, row] = workload, self._node_indexes[node]
-        self.set_cpu(row, cpu)
-        return row
-
-    def set_cpu(self, row: int, cpu: PodCpu) -> None:
-        """Change how a pod uses CPU, as a resize does."""
         cost_s = max(cpu.per_request_s, TOLERANCE)
         ceiling = min(cpu.limit_cores, cpu.idle_cores + cpu.max_rate_per_s * cost_s)
-        self._floats[:, row] = cost_s, cpu.idle_cores, max(cpu.request_cores, MIN_WEIGHT_CORES), ceiling
-        self._flags[4, row] = cpu.returns_errors
+        weight = max(cpu.request_cores, MIN_WEIGHT_CORES)
+        self._floats[:, row] = cost_s, cpu.idle_cores, weight, ceiling, cpu.error_fraction
         self._layout = None
+        return row
 
     def set_activity(self, row: int, activity: PodActivity) -> None:
         """Change whether a pod runs, serves and gets traffic."""
-        self._flags[:4, row] = activity.is_running, activity.is_serving, activity.is_ready, activity.is_terminating
+        self._flags[:, row] = activity.is_running, activity.is_serving, activity.is_ready, activity.is_terminating
         self._layout = None
 
     def remove(self, row: int) -> None:
@@ -142,8 +138,8 @@ class _Layout:
     ) -> None:
         self._workloads, self._node_cores = workloads, node_cores
         self._workload, self._node = integers
-        self._cost_s, self._idle, self._weight, ceiling = floats
-        running, serving, ready, terminating, failing = flags
+        self._cost_s, self._idle, self._weight, ceiling, self._error_fraction = floats
+        running, serving, ready, terminating = flags
         # As in kube-proxy, terminating pods that are still ready get traffic only if no other pod is ready.
         has_others = self._by_workload(ready & ~terminating) > 0
         listed = ready & ~(terminating & has_others[self._workload])
@@ -151,13 +147,12 @@ class _Layout:
         part = listed / np.maximum(endpoints, 1)[self._workload]
         self._ceiling = np.where(running, ceiling, 0.0)
         self._accepted_part = part * serving
-        self._healthy = listed & serving & ~failing
-        self._failing = failing * 1.0
+        self._is_available = listed & serving
         self._no_endpoint = endpoints == 0
         self._dead_part = self._by_workload(part * ~running)
         self._starting_part = self._by_workload(part * (running & ~serving))
         _, pair = np.unique(self._workload * len(node_cores) + self._node, return_inverse=True)
-        self._siblings = np.maximum(np.bincount(pair, self._healthy)[pair], 1)
+        self._siblings = np.maximum(np.bincount(pair, self._is_available)[pair], 1)
         weights = np.maximum(self._by_node(self._weight * running), MIN_WEIGHT_CORES)
         self._guaranteed = (node_cores / weights)[self._node] * self._weight
 
@@ -167,7 +162,7 @@ class _Layout:
         demand = np.minimum(wanted, self._ceiling)
         used = self._share_nodes(demand)
         done = np.where(used < wanted * (1 - TOLERANCE), self._rate_for(used), accepted)
-        failed = done * self._failing
+        failed = done * self._error_fraction
         spare = np.maximum(self._node_cores - self._by_node(used), 0.0)[self._node] / self._siblings
         possible = np.minimum(np.maximum(used + spare, self._guaranteed), self._ceiling)
         return Flow(
@@ -177,7 +172,7 @@ class _Layout:
             to_dead=(rates * self._dead_part).tolist(),
             to_starting=(rates * self._starting_part).tolist(),
             errors=self._by_workload(failed).tolist(),
-            capacity=self._by_workload(self._rate_for(possible) * self._healthy).tolist(),
+            capacity=self._by_workload(self._rate_for(possible) * self._is_available).tolist(),
             is_node_bound=(self._by_workload(used < demand) > 0).tolist(),
             pod_cores=used,
         )

@@ -114,7 +114,7 @@ class PodTracker:
         is_ready, is_terminating = conditions.is_true(pod, "Ready"), meta.is_deleting(pod)
         is_serving = state.process is ProcessState.SERVING
         # A consumer pulls from its queue as soon as it has started, whatever its readiness probe says.
-        gets_load = is_serving and state.version.failure != "never-ready" if state.workload.has_queue else is_ready
+        gets_load = is_serving and not state.version.never_serves if state.workload.has_queue else is_ready
         stage: Stage | None
         if is_terminating or meta.status(pod).get("phase") in ("Succeeded", "Failed"):
             stage = None
@@ -122,7 +122,7 @@ class PodTracker:
             stage = "pending"
         elif self._nodes.is_down(node):
             stage = "stranded"
-        elif state.version.failure != "none":
+        elif state.version.never_serves:
             stage = "failing"
         else:
             stage = "available" if is_serving and gets_load else "starting"

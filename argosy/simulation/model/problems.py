@@ -98,7 +98,7 @@ class ProblemFinder:
 
 
 def _explain_unready(state: PodState) -> str:
-    if state.version.failure != "none":
+    if state.version.never_serves:
         return "they run the bad version"
     if any(each.get("restartCount") for each in meta.status(state.pod).get("containerStatuses") or ()):
         return f"a probe restarts them before their startup of {state.version.model.startup_s:g} s is over"

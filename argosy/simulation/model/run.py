@@ -33,8 +33,9 @@ def run_scenario(
 ) -> Result:
     """Simulate a scenario and return its measurements. The same scenario and seed give the same result.
 
-    `progress` is called often with the simulated seconds since time 0. If `recording` is given, a recording for
-    `argosy ui` is written there. Raises ScenarioError if the API server rejects an object or an event.
+    `progress` is called often with the simulated seconds since time 0, which are negative during the warm-up. If
+    `recording` is given, a recording for `argosy ui` is written there. Raises ScenarioError if the API server rejects
+    an object or an event.
     """
     return virtual.run(_simulate(scenario, seed, progress or (lambda _: None), recording))
 
@@ -100,7 +101,7 @@ class _Sampler:
         model.traffic.advance_to(time_s)
         if time_s >= 0:
             model.problems.check(time_s)
-        self._progress(max(time_s, 0.0))
+        self._progress(time_s)
 
 
 def _build_result(model: Model, events: EventRunner, seed: int) -> Result:

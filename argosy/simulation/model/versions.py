@@ -27,6 +27,12 @@ class Version:
 
     model: Workload
     failure: str = "none"
+    error_fraction: float = 0.0
+
+    @property
+    def never_serves(self) -> bool:
+        """Whether the pods of this version never become ready."""
+        return self.failure in ("crash", "never-ready")
 
     def to_behavior(self) -> PodBehavior:
         """Return what the kubelet needs to know about this version."""
@@ -52,7 +58,7 @@ class Version:
             request_cores=requests.get("cpu", 0) / 1000,
             limit_cores=min(_cpu_limit(spec), _cpu_limit(spec["containers"][0])),
             max_rate_per_s=math.inf if model.max_rate_per_pod_per_s is None else model.max_rate_per_pod_per_s,
-            returns_errors=self.failure == "errors",
+            error_fraction=self.error_fraction,
         )
 
 
@@ -63,7 +69,8 @@ def find_version(pod: JsonObject, model: Workload, events: Sequence[Event]) -> V
     if not isinstance(rollout, Rollout):
         return Version(model)
     changes = {name: getattr(rollout, name) for name in ("cpu_per_request_s", "startup_s", "memory_bytes")}
-    return Version(replace(model, **{name: new for name, new in changes.items() if new is not None}), rollout.failure)
+    model = replace(model, **{name: new for name, new in changes.items() if new is not None})
+    return Version(model, rollout.failure, rollout.error_fraction if rollout.failure == "errors" else 0.0)
 
 
 def _cpu_limit(holder: JsonObject) -> float:

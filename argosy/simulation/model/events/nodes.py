@@ -48,7 +48,7 @@ class NodeEvents:
         self._log(f"Zone {event.zone} is back.")
         for machine in [each for each in self._pool.machines.values() if each.zone == event.zone]:
             self._pool.restore_node(machine.name, boot_s=machine.group.boot_s)
-            self._model.set_node_lost(machine.name, is_lost=False)
+            self._cluster.spawn(self._note_reboot(machine), f"reboot of {machine.name}")
 
     async def fail_nodes(self, event: NodeFailure) -> None:
         """Cut the power of random nodes. They do not come back."""
@@ -81,6 +81,14 @@ class NodeEvents:
             if drain.refusal:
                 self._warn_blocked(name, drain, "it was still blocked when the run ended")
 
+    async def _note_reboot(self, machine: Machine) -> None:
+        await asyncio.sleep(machine.group.boot_s)
+        if machine.task is not None:
+            self._model.set_node_lost(machine.name, is_lost=False)
+
+    def _has_zone(self, group: NodeGroup) -> bool:
+        return any(zone not in self._outages for zone in group.zones)
+
     async def _replace_in_turn(self, old: list[Machine], event: Upgrade, *, surge: bool) -> None:
         """Replace the machines that this takes from `old`, booting each new one before or after the drain."""
         while old:
@@ -99,7 +107,7 @@ class NodeEvents:
                 await self._boot_replacement(machine)
 
     async def _boot_replacement(self, machine: Machine) -> None:
-        while not self._pool.next_zone(machine.group):
+        while not self._has_zone(machine.group):
             self._zone_restored.clear()
             await self._zone_restored.wait()
         self._pool.add_node(machine.group.name, "" if machine.zone in self._outages else machine.zone)
@@ -113,7 +121,7 @@ class NodeEvents:
         group = machine.group
         # The cloud keeps a group at its minimum size. Beyond that, the node autoscaler decides.
         size = sum(each.group is group for each in self._pool.machines.values())
-        if size < group.min_size and self._pool.next_zone(group):
+        if size < group.min_size and self._has_zone(group):
             self._pool.add_node(group.name)
 
     async def _drain(self, machine: Machine, timeout_s: float) -> tuple[bool, NodeDrain]:
