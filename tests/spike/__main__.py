@@ -1,68 +1,104 @@
 """`make spike`: load comes, pods become more, a node is started for them, traffic spreads; then all of it goes back.
 
-    python -m tests.spike [--hpa] [--ahead] [--queue] [--load-s 60] [--rate 40] [--svg spike.svg]
+    python -m tests.spike [--hpa] [--ahead] [--queue] [--load-s 60] [--rate 40] [--svg spike.svg] [--name NAME]
+    python -m tests.spike --replay spike.json
 
 Three ways, all of them unless some are named: `--hpa`, pods follow the CPU; `--ahead`, a schedule has the pods there
 before the load; `--queue`, workers follow the length of a queue in Redis, from none and to none. Each has a cluster
 of its own with shortened times, which is removed at its end. At last the lag of all is printed side by side.
+
+The same scenarios then run in the simulator, with inputs that were measured on one more cluster, and the two are
+compared. The real measurements are saved beside the charts, and `--replay` repeats the comparison from that file.
 """
 
 from __future__ import annotations
 
 import argparse
+import contextlib
 import os
 import sys
+from collections.abc import Iterator, Sequence
 from pathlib import Path
 
+import msgspec
+
+from argosy.testing import Cluster
 from tests.e2e import clients
+from tests.spike.agreement import SEEDS, Measurements, compare
+from tests.spike.calibration import calibrate
 from tests.spike.chain import SpikeRun, start_cluster
 from tests.spike.picture import svg, text
-from tests.spike.strategies import ScalingStrategy, Skipped, all_strategies
-from tests.spike.timeline import Timeline, comparison
+from tests.spike.simulated import simulate
+from tests.spike.strategies import QueueScaling, ScalingStrategy, Skipped, all_strategies
+from tests.spike.timeline import comparison
 
 
-def run(way: ScalingStrategy, rate: float, load_s: float) -> Timeline:
-    """Raises Skipped."""
-    way.check_prerequisites()
-    cluster = start_cluster(clients.newest_kubectl())
+@contextlib.contextmanager
+def new_cluster(name: str) -> Iterator[Cluster]:
+    cluster = start_cluster(clients.newest_kubectl(), name)
     try:
-        return SpikeRun(cluster, way, rate, load_s).go()
+        yield cluster
     finally:
         cluster.stop()
 
 
-def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.spike", description=__doc__.partition("\n")[0])
-    ways = all_strategies()
+def measure(ways: Sequence[ScalingStrategy], options: argparse.Namespace) -> Measurements:
+    """Run the strategies that this machine can run on real clusters, and save their charts and measurements."""
+    possible = []
     for way in ways:
+        try:
+            way.check_prerequisites()
+            possible.append(way)
+        except Skipped as reason:
+            print(f"{way.title}: skipped, {reason}\n", flush=True)
+    with new_cluster(options.name) as cluster:
+        queue = next((way for way in possible if isinstance(way, QueueScaling)), None)
+        measured = Measurements(options.rate, options.load_s, calibrate(cluster, options.rate, queue))
+    for way in possible:
+        with new_cluster(options.name) as cluster:
+            timeline = measured.timelines[way.name] = SpikeRun(cluster, way, options.rate, options.load_s).go()
+        print(f"{way.title}: load for {options.load_s:.0f} s\n\n{text(timeline)}\n")
+        picture = options.svg.with_stem(f"{options.svg.stem}-{way.name}")
+        picture.write_text(svg(timeline, way.title), encoding="utf-8")
+        options.svg.with_suffix(".json").write_bytes(msgspec.json.encode(measured))
+        print(f"{picture} has the picture\n", flush=True)
+    return measured
+
+
+def parse_options() -> argparse.Namespace:
+    parser = argparse.ArgumentParser(prog="python -m tests.spike", description=__doc__.partition("\n")[0])
+    for way in all_strategies():
         parser.add_argument(f"--{way.name}", action="append_const", dest="names", const=way.name, help=way.title)
     parser.add_argument("--load-s", type=float, default=60.0, help="seconds of load")
     parser.add_argument("--rate", type=float, default=40.0, help="requests per second; 3/8 as many items of a queue")
     parser.add_argument(
         "--svg", type=Path, default=Path("spike.svg"), help="base name of the charts: spike-hpa.svg, …"
     )
+    parser.add_argument("--name", default="", help="name of the clusters (default: a random one)")
+    parser.add_argument("--replay", type=Path, help="compare the simulator with the real runs saved in this file")
     options = parser.parse_args()
     if options.load_s < 1 or options.rate <= 0:
         parser.error("--load-s must be at least 1, and --rate must be greater than 0")
-    if os.geteuid() != 0:
+    return options
+
+
+def main() -> int:
+    options = parse_options()
+    ways = [way for way in all_strategies() if not options.names or way.name in options.names]
+    if options.replay:
+        measured = msgspec.json.decode(options.replay.read_bytes(), type=Measurements)
+    elif os.geteuid() == 0:
+        measured = measure(ways, options)
+    else:
         print("a real cluster needs root", file=sys.stderr)
         return 2
-    runs: list[tuple[str, Timeline]] = []
-    for way in ways:
-        if options.names and way.name not in options.names:
-            continue
-        try:
-            timeline = run(way, options.rate, options.load_s)
-        except Skipped as reason:
-            print(f"{way.title}: skipped, {reason}\n", flush=True)
-            continue
-        runs.append((way.title, timeline))
-        print(f"{way.title}: load for {options.load_s:.0f} s\n\n{text(timeline)}\n")
-        picture = options.svg.with_stem(f"{options.svg.stem}-{way.name}")
-        picture.write_text(svg(timeline, way.title), encoding="utf-8")
-        print(f"{picture} has the picture\n", flush=True)
+    runs = [(way, measured.timelines[way.name]) for way in ways if way.name in measured.timelines]
     if runs:
-        print(comparison(runs).text())
+        print(comparison([(way.title, timeline) for way, timeline in runs]).text())
+        print(f"the simulator's inputs: {measured.calibration}\n", flush=True)
+    for way, timeline in runs:
+        simulated = [simulate(way.name, measured.rate, measured.load_s, measured.calibration, seed) for seed in SEEDS]
+        print(compare(way.title, timeline, simulated).text(), flush=True)
     missing = [
         step.what for _, timeline in runs for step in timeline.steps() if step.at_s is None and not step.optional
     ]

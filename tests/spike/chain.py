@@ -14,9 +14,11 @@ from tests.spike.observer import Observer
 from tests.spike.strategies import ScalingStrategy
 from tests.spike.timeline import LoadSample, Outcome, Timeline
 
+NODE_CPUS = 0.9
+METRIC_RESOLUTION_S = 3
 FLAGS = (
-    *("--node-cpus", "0.9", "--node-group", "burst=0:2,cpus=1,memory=1Gi"),
-    *("--flag", "metrics:--metric-resolution=3"),
+    *("--node-cpus", str(NODE_CPUS), "--node-group", "burst=0:2,cpus=1,memory=1Gi"),
+    *("--flag", f"metrics:--metric-resolution={METRIC_RESOLUTION_S}"),
     *("--flag", "autoscaler:--horizontal-pod-autoscaler-sync-period=3"),
     *("--flag", "autoscaler:--horizontal-pod-autoscaler-cpu-initialization-period=5"),
     *("--flag", "autoscaler:--event-driven-scaling"),
@@ -34,8 +36,8 @@ LOAD_BEGINS_S = 60.0
 LOAD_ENDS_S = 120.0
 
 
-def start_cluster(kubectl: str) -> Cluster:
-    return Cluster.start(nodes=1, stores=1, flags=FLAGS, kubectl=kubectl)
+def start_cluster(kubectl: str, name: str = "") -> Cluster:
+    return Cluster.start(name, nodes=1, stores=1, flags=FLAGS, kubectl=kubectl)
 
 
 class SpikeRun:
@@ -71,6 +73,15 @@ class SpikeRun:
         finally:
             observer.stop()
         return timeline
+
+    def send_load(self) -> Timeline:
+        """Only send the load, to a workload that is already there."""
+        self._observer.start()
+        try:
+            self._under_load()
+        finally:
+            self._observer.stop()
+        return self._observer.timeline
 
     def _under_load(self) -> None:
         timeline, observer = self._observer.timeline, self._observer

@@ -83,6 +83,7 @@ class ScheduledScaling(CpuScaling):
 
     def before_load(self, cluster: Cluster, observer: Observer, load_s: float) -> None:
         start_s, end_s = window(time.time(), load_s)
+        observer.timeline.schedule_from_s = observer.now_s() + start_s - time.time()
         cluster.apply(schedule(start_s, end_s))
         # The clock alone says when load comes; whether pods are there by then is what is measured.
         observer.wait(lambda _: False, timeout_s=end_s - load_s - time.time())

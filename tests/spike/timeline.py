@@ -89,6 +89,8 @@ class Timeline:
     load_from_s: float = 0.0
     load_to_s: float = 0.0
     outcome: Outcome | None = None
+    schedule_from_s: float | None = None
+    """When the schedule that adds pods ahead of the load began, if there is one."""
 
     @property
     def first(self) -> State:
