@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -22,7 +22,7 @@ from argosy.simulation.inputs.load.targets import LoadFile, assign_series
 from argosy.simulation.inputs.load.timeline import Timeline, build_timeline
 from argosy.simulation.inputs.model_file import Model, read_model
 from argosy.simulation.inputs.node_groups import build_node_groups, read_node_flags
-from argosy.simulation.inputs.objects import SIMULATED_KINDS, Key, ObjectSet, collect_objects
+from argosy.simulation.inputs.objects import SIMULATED_KINDS, Key, ObjectSet, collect_objects, list_triggers
 from argosy.simulation.inputs.references import resolve_references
 from argosy.simulation.inputs.values import MAX_DURATION_S, format_duration, list_names, read_bytes, split_name
 from argosy.simulation.inputs.variants import Setup, apply_removals, read_variant, split_variant
@@ -67,7 +67,7 @@ def build_scenarios(flags: InputFlags) -> list[Scenario]:
         drafts.append(_build_draft(setup, files, options, drafts[0].catalog if drafts else None))
     loads = [rates for draft in drafts for rates in draft.rates.values()]
     timeline = build_timeline(loads, flags.start, options)
-    shared = [Note("run", timeline.assumption)] if timeline.assumption else []
+    shared: list[Note] = []
     duration_s = options.duration_s or _choose_duration_s(setups, [timeline.end_s(rates) for rates in loads], shared)
     return [_build_scenario(draft, timeline, duration_s, shared) for draft in drafts]
 
@@ -151,10 +151,8 @@ def _choose_duration_s(setups: Sequence[Setup], load_ends_s: Sequence[float], as
 
 def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared: Sequence[Note]) -> Scenario:
     objects, models, catalog = draft.setup.objects, draft.setup.models, draft.catalog
-    assumptions = list(shared)
-    if not draft.rates:
-        assumptions.append(Note("run", "No workload gets any load. Add it with --load."))
     defaults, settings, built = _merge(models, "defaults"), _merge(models, "settings"), []
+    assumptions = [*shared, *(Note("run", text) for text in _describe_run(draft, timeline, settings))]
     for key, label in catalog.labels.items():
         fields, load = {**defaults, **draft.fields[key]}, None
         if key in draft.rates:
@@ -182,6 +180,20 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         assumptions=tuple(dict.fromkeys([*objects.assumptions, *assumptions])),
         ignored=tuple(dict.fromkeys(objects.ignored)),
     )
+
+
+def _describe_run(draft: _Draft, timeline: Timeline, settings: dict[str, Any]) -> Iterator[str]:
+    """Yield the assumptions about the whole run that can affect its result."""
+    if not draft.rates:
+        yield "No workload gets any load. Add it with --load."
+    owners = [*draft.catalog.objects.values(), *draft.catalog.scalers.values()]
+    if timeline.assumption and any(obj["kind"] == "CronJob" or "cron" in list_triggers(obj) for obj in owners):
+        yield timeline.assumption
+    if draft.catalog.scalers and "metricsResolution" not in settings:
+        yield (
+            f"Metrics are sampled every {format_duration(_DEFAULTS.metrics_resolution_s)}, and the autoscalers' flags "
+            "have upstream's defaults. Change this with settings in the model file."
+        )
 
 
 def _merge(models: Sequence[Model], section: str) -> dict[str, Any]:

@@ -17,6 +17,14 @@ from argosy.simulation.scenario import NodeGroup, ScenarioError
 
 DEFAULTS: Final = NodeGroup(name="default", initial_size=3, min_size=3, max_size=100)
 NODE_GROUP_SYNTAX: Final = "NAME=MIN:MAX[,cpus=4,memory=16Gi,labels=a=b;c=d,taints=k=v:NoSchedule,price=0.2]"
+_DEFAULT_TEXTS: Final = {
+    "cpus": f"has {DEFAULTS.cpus:g} CPUs",
+    "memory": f"has {quantity.format_bytes(DEFAULTS.memory_bytes)} of memory",
+    "maxPods": f"runs up to {DEFAULTS.max_pods} pods",
+    "zones": f"is in {' or '.join(DEFAULTS.zones)}",
+    "bootTime": f"boots in {format_duration(DEFAULTS.boot_s)}",
+    "price": f"costs {DEFAULTS.price_per_hour:g} an hour",
+}
 _ZONE_LABEL: Final = "topology.kubernetes.io/zone"
 _PER_NODE_LABELS: Final = (_ZONE_LABEL, "kubernetes.io/hostname", "kubernetes.io/os")
 
@@ -95,42 +103,42 @@ def _collect_selected_labels(catalog: Catalog, assumptions: list[Note]) -> dict[
 
 
 def _build_group(fields: dict[str, Any], assumptions: list[Note]) -> NodeGroup:
-    def choose(name: str, default: Any, text: str, how: str = "") -> Any:
-        if name not in fields:
-            how = how or f"{name} in the model file"
-            assumptions.append(Note(f"node group {fields['name']}", f"{text} Change this with {how}."))
-        return fields.get(name, default)
-
+    subject = f"node group {fields['name']}"
     least = fields.get("min", fields.get("count", min(DEFAULTS.min_size, fields.get("max", MAX_NODES))))
     count = fields.get("count", least)
-    how = "`--nodes MIN:MAX`, or min and max in the model file"
-    if "count" in fields and "min" not in fields:
-        most = choose("max", count, f"There are always {count} nodes, without autoscaling.", how)
-    else:
-        most = max(DEFAULTS.max_size, count)
-        most = choose("max", most, f"The cluster autoscaler keeps {least} to {most} nodes.", how)
+    is_fixed = "count" in fields and "min" not in fields
+    most = fields.get("max", count if is_fixed else max(DEFAULTS.max_size, count))
     if not least <= count <= most:
         raise ValueError(f"{count} nodes at the start do not fit min {least} and max {most}; change one of them")
+    if "min" not in fields or "max" not in fields:
+        size = f"is fixed at {count}" if least == most else f"is autoscaled from {least} to {most}"
+        how = "`--nodes MIN:MAX`, or min and max in the model file"
+        assumptions.append(Note(subject, f"The number of nodes {size}. Change this with {how}."))
     labels = dict(fields.get("labels", {}))
     if _ZONE_LABEL in labels:
         fields.setdefault("zones", [labels.pop(_ZONE_LABEL)])
-    zones = choose("zones", DEFAULTS.zones, f"Nodes are spread over {', '.join(DEFAULTS.zones)}.")
-    if not zones or not all(zones):
+    if not all(zones := fields.get("zones", DEFAULTS.zones)) or not zones:
         raise ValueError("zones is empty; name at least one, or remove the field")
-    memory = quantity.format_bytes(DEFAULTS.memory_bytes)
+    if missing := [name for name in _DEFAULT_TEXTS if name not in fields]:
+        text = f"A node {_join([_DEFAULT_TEXTS[name] for name in missing])}."
+        assumptions.append(Note(subject, f"{text} Change this with {_join(missing)} in the model file."))
     return NodeGroup(
         name=fields["name"],
         initial_size=count,
         min_size=least,
         max_size=most,
-        cpus=choose("cpus", DEFAULTS.cpus, f"A node has {DEFAULTS.cpus:g} CPUs for pods."),
-        memory_bytes=choose("memory", DEFAULTS.memory_bytes, f"A node has {memory} of memory for pods."),
-        max_pods=choose("maxPods", DEFAULTS.max_pods, f"A node runs at most {DEFAULTS.max_pods} pods."),
+        cpus=fields.get("cpus", DEFAULTS.cpus),
+        memory_bytes=fields.get("memory", DEFAULTS.memory_bytes),
+        max_pods=fields.get("maxPods", DEFAULTS.max_pods),
         extended_resources=fields.get("resources", {}),
         zones=tuple(dict.fromkeys(zones)),
         labels=labels,
         taints=tuple(fields.get("taints", ())),
-        boot_s=choose("bootTime", DEFAULTS.boot_s, f"A new node is ready after {format_duration(DEFAULTS.boot_s)}."),
-        price_per_hour=choose("price", DEFAULTS.price_per_hour, f"A node costs {DEFAULTS.price_per_hour:g} an hour."),
+        boot_s=fields.get("bootTime", DEFAULTS.boot_s),
+        price_per_hour=fields.get("price", DEFAULTS.price_per_hour),
         is_spot=fields.get("spot", False),
     )
+
+
+def _join(parts: Sequence[str]) -> str:
+    return " and ".join(filter(None, (", ".join(parts[:-1]), parts[-1])))

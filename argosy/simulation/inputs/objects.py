@@ -104,6 +104,11 @@ def scale_target(key: Key, scaler: JsonObject) -> Key:
     return Key(dig(reference, "kind", default="") or "Deployment", key.namespace, dig(reference, "name", default=""))
 
 
+def list_triggers(obj: JsonObject | None) -> list[str]:
+    """Return the types of an object's KEDA triggers."""
+    return [dig(trigger, "type", default="") for trigger in dig(obj, "spec", "triggers", default=[])]
+
+
 def collect_objects(documents: Iterable[Document], namespace: str) -> ObjectSet:
     """Return the documents' objects, with `namespace` for those that need one. Raises UserError."""
     found = ObjectSet()

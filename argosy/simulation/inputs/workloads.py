@@ -12,7 +12,7 @@ from argosy.objects.effective_resources import effective_resources
 from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.model_file import MAX_PODS, Model
-from argosy.simulation.inputs.objects import Key, dig, pod_template
+from argosy.simulation.inputs.objects import Key, dig, list_triggers, pod_template
 from argosy.simulation.inputs.values import format_duration
 from argosy.simulation.result import Note
 from argosy.simulation.scenario import Load, ScenarioError, Workload
@@ -72,7 +72,7 @@ def build_workload(
     if load is not None:
         text = f"A request takes {format_duration(cpu_per_request_s)} of CPU time."
         choose("cpuPerRequest", None, text, "--cpu-per-request")
-    if _has_queue_trigger(key, catalog):
+    if key.kind == "ScaledJob" or any(map(_QUEUE_TRIGGER.search, list_triggers(catalog.scalers.get(key)))):
         serves = choose("serves", "queue", "The load is messages that wait in the queue that the trigger reads.")
     startup_s = _fit_startup_s(spec)
     startup_s = choose("startup", startup_s, f"A pod takes {format_duration(startup_s)} to start.", "--startup")
@@ -103,11 +103,6 @@ def build_workload(
         run_time_s=run_time_s,
         metrics=fields.get("metrics", {}),
     )
-
-
-def _has_queue_trigger(key: Key, catalog: Catalog) -> bool:
-    triggers = dig(catalog.scalers.get(key), "spec", "triggers", default=[])
-    return key.kind == "ScaledJob" or any(_QUEUE_TRIGGER.search(dig(each, "type", default="")) for each in triggers)
 
 
 def _read_amount(spec: JsonObject, resource: str) -> int | None:

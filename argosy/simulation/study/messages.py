@@ -17,9 +17,9 @@ class Job(Struct, frozen=True):
 
 
 class Advanced(Struct, frozen=True, tag=True):
-    """The run has reached this time."""
+    """This much of the simulated time, including the warm-up, has passed."""
 
-    time_s: float
+    fraction: float
 
 
 class Finished(Struct, frozen=True, tag=True):

@@ -42,13 +42,13 @@ async def _run_all(jobs: Sequence[Job], max_workers: int, on_progress: Callable[
     has_variants = len({job.scenario.name for job in jobs}) > 1
 
     async def run(index: int, job: Job) -> Result:
-        def advance(time_s: float) -> None:
-            done[index] = time_s / job.scenario.duration_s
+        def advance(fraction: float) -> None:
+            done[index] = fraction
             on_progress(sum(done) / len(jobs))
 
         async with slots:
             result = await _run_worker(job, advance, f"{job.scenario.name}: " * has_variants)
-        advance(job.scenario.duration_s)
+        advance(1.0)
         return result
 
     try:
@@ -75,7 +75,7 @@ async def _run_worker(job: Job, advance: Callable[[float], None], prefix: str) -
         while (line := await process.stdout.readline()).endswith(b"\n"):
             message = _MESSAGE.decode(line)
             if isinstance(message, Advanced):
-                advance(message.time_s)
+                advance(message.fraction)
             elif isinstance(message, Finished):
                 return message.result
             else:

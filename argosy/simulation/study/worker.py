@@ -16,7 +16,7 @@ import msgspec
 from argosy.base.errors import UserError, describe_error
 from argosy.simulation.study.messages import Advanced, Finished, Job, Message, Rejected
 
-PROGRESS_STEPS: Final = 500
+PROGRESS_STEP: Final = 0.002
 
 
 def main() -> None:
@@ -26,17 +26,19 @@ def main() -> None:
     if not (line := sys.stdin.buffer.readline()).endswith(b"\n"):
         return
     threading.Thread(target=_exit_with_parent, daemon=True).start()
-    job, reported_s = msgspec.json.decode(line, type=Job), 0.0
+    job, reported = msgspec.json.decode(line, type=Job), 0.0
+    warm_up_s = job.scenario.warm_up_s
 
     def send(message: Message) -> None:
         output.write(msgspec.json.encode(message) + b"\n")
         output.flush()
 
     def report_progress(time_s: float) -> None:
-        nonlocal reported_s
-        if time_s - reported_s >= job.scenario.duration_s / PROGRESS_STEPS:
-            reported_s = time_s
-            send(Advanced(time_s))
+        nonlocal reported
+        fraction = (warm_up_s + time_s) / (warm_up_s + job.scenario.duration_s)
+        if fraction - reported >= PROGRESS_STEP:
+            reported = fraction
+            send(Advanced(fraction))
 
     from argosy.simulation.model.run import run_scenario
 

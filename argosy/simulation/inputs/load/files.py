@@ -20,6 +20,7 @@ _OTHER_FORMATS: Final = {
     b"\xd0\xcf\x11\xe0": "is an Excel workbook; save the sheet as CSV",
     b"\x1f\x8b": "is compressed; unpack it with gunzip",
 }
+_COMMENT_LINE: Final = re.compile(r"^(#|//|```).*", re.MULTILINE)
 _JSON_START: Final = re.compile(r'\s*(\{\s*["}]|\[\s*[]{[0-9])')
 
 
@@ -33,8 +34,8 @@ def read_series(path: str, options: LoadFormat) -> list[Series]:
         raise ScenarioError(f"{file} is HTML or XML, perhaps a login page; pass CSV or a Prometheus range export")
     if prometheus.PROMTOOL_HEADING.search(text[:8192]):
         found = prometheus.read_promtool(file, text)
-    elif _JSON_START.match(text):
-        found = prometheus.read_json(file, text)
+    elif _JSON_START.match(uncommented := _COMMENT_LINE.sub("", text)):
+        found = prometheus.read_json(file, uncommented)
     else:
         found = CsvSeries(file, read_table(file, text), options).split()
     if len(found) > MAX_SERIES:

@@ -29,8 +29,8 @@ _CELL: Final = re.compile(
 )
 _DIGITS: Final = {
     name: re.compile(
-        rf"([-+]?(?:[0-9]*|[1-9][0-9]{{0,2}}(?:[{group} '’][0-9]{{2,3}})*[{group} '’][0-9]{{3}}))"
-        rf"(?:[{mark}]([0-9]*))?"
+        rf"(?P<whole>[-+]?(?:[0-9]*|[1-9][0-9]{{0,2}}(?P<gap>[{group} '’])(?:[0-9]{{2,3}}(?P=gap))*[0-9]{{3}}))"
+        rf"(?:[{mark}](?P<fraction>[0-9]*))?"
     )
     for name, mark, group in (("point", ".", ","), ("comma", ",", "."))
 }
@@ -58,7 +58,8 @@ def read_number(cell: str) -> Number | None:
     readings = {}
     for name, pattern in _DIGITS.items():
         if digits := pattern.fullmatch(match["digits"]):
-            plain = f"{re.sub(r'[^-0-9]', '', digits[1])}.{digits[2] or 0}{match['exponent'] or ''}"
+            whole = digits["whole"].replace(digits["gap"] or " ", "")
+            plain = f"{whole}.{digits['fraction'] or 0}{match['exponent'] or ''}"
             readings[name] = float(plain) * _MULTIPLIERS[match["multiplier"]]
     has_suffix = bool(unit or match["multiplier"])
     return Number(readings, find_period_s(unit) if unit else None, has_suffix) if readings else None

@@ -162,6 +162,9 @@ def _find_time_columns(file: str, above: Sequence[Row], first: Row) -> tuple[int
     clocks = [column for column, moment in moments.items() if not moment.dates]
     if dates and clocks:
         return dates[0], clocks[0]
+    for column, cell in enumerate(first.cells) if clocks else ():
+        if column not in moments and any(row.get(column).lower() in ("date", "day", "datum") for row in headers):
+            raise ScenarioError(f"{file} line {first.line}: {quote(cell)} is not a date; write it as 2026-03-14")
     complete = [column for column in moments if column not in dates]
     complete += [column for column in named or candidates if is_unix_time(first.cells[column])]
     if not complete and len(named) > 1:
@@ -178,8 +181,8 @@ def _take_header(file: str, above: Sequence[Row], time_column: int) -> list[str]
     last = above[-1]
     if not _is_time_name(last.get(time_column)) and any(map(read_number, last.cells)):
         raise ScenarioError(
-            f"{file} line {last.line}: {quote(last.get(time_column))} is not a time. Correct it, or call the column "
-            "`time` if this is the header"
+            f"{file} line {last.line}: {quote(last.get(time_column))} is not a time; correct it. If this line is the "
+            "header, call that column `time`"
         )
     if len(above) == 1 or len(names := above[-2].cells) < len(last.cells) or any(map(read_number, names)):
         return last.cells

@@ -1,5 +1,6 @@
 """Tests the model file, the flags that stand for parts of it, and the defaults."""
 
+import re
 from typing import Any
 
 import msgspec
@@ -56,8 +57,9 @@ def test_a_complete_model_leaves_nothing_to_assume_about_workloads_and_nodes() -
 
 def test_each_default_is_reported_with_the_field_that_overrides_it() -> None:
     text = notes(build(deployment("web"), manifest("batch/v1", "CronJob", "report"), load="0,1").assumptions)
-    fields = "cpuPerRequest startup idleCpu memory runTime max cpus maxPods zones bootTime price"
-    assert [field for field in fields.split() if f" {field} in the model file" not in text] == []
+    advice = re.findall(r"\w+", " ".join(re.findall("Change this with (.*)", text)))
+    fields = "cpuPerRequest startup podSetup idleCpu memory runTime max cpus maxPods zones bootTime price start hours"
+    assert set(fields.split()) - set(advice) == set()
 
 
 def test_defaults_suit_the_manifests() -> None:
