@@ -191,7 +191,7 @@ def _describe_run(draft: _Draft, timeline: Timeline, settings: dict[str, Any]) -
         yield timeline.assumption
     if draft.catalog.scalers and "metricsResolution" not in settings:
         yield (
-            f"Metrics are sampled every {format_duration(_DEFAULTS.metrics_resolution_s)}, and the autoscalers' flags "
+            f"Metrics are sampled every {format_duration(_DEFAULTS.metrics_resolution_s)}, and the autoscalers "
             "have upstream's defaults. Change this with settings in the model file."
         )
 

@@ -35,18 +35,21 @@ class Catalog:
         """The shortest unique name of each workload."""
         self._by_name: dict[str, list[Key]] = defaultdict(list)
         self._by_alias: dict[str, list[Key]] = defaultdict(list)
-        self._behind_service: set[Key] = set()
+        self._service_types: dict[Key, set[str]] = {}
         selectors = defaultdict(list)
         for key, service in objects.of_kinds("Service"):
             if selector := dig(service, "spec", "selector", default={}):
-                selectors[key.namespace].append((key.name, selector))
+                selectors[key.namespace].append((key.name, dig(service, "spec", "type", default=""), selector))
         for key, obj in self.objects.items():
             for name in (*_list_labels(key), f"{key.kind}/{key.name}"):
                 self._by_name[name.casefold()].append(key)
             labels = dig(pod_template(obj), "metadata", "labels", default={})
-            services = [name for name, selector in selectors[key.namespace] if selector.items() <= labels.items()]
-            if services:
-                self._behind_service.add(key)
+            services = {
+                name: type_
+                for name, type_, selector in selectors[key.namespace]
+                if selector.items() <= labels.items()
+            }
+            self._service_types[key] = set(services.values())
             for alias in {*services, *(dig(labels, label, default="") for label in _NAME_LABELS)} - {""}:
                 self._by_alias[alias.casefold()].append(key)
         # Every variant must get the same load, even if it adds or removes autoscalers.
@@ -80,8 +83,9 @@ class Catalog:
         deployments = [key for key in self.objects if key.kind == "Deployment"]
         return (
             [key for key in self.objects if key in self.scalers or key.kind == "ScaledJob"]
-            or [key for key in deployments if key in self._behind_service]
-            or [key for key in self.objects if key in self._behind_service]
+            or [key for key in self.objects if self._service_types[key] & {"LoadBalancer", "NodePort"}]
+            or [key for key in deployments if self._service_types[key]]
+            or [key for key in self.objects if self._service_types[key]]
             or deployments
             or [key for key in self.objects if key.kind not in ("Job", "CronJob")]
         )

@@ -8,6 +8,7 @@ from argosy.simulation.scenario import ScenarioError
 from tests.unit.argosy.simulation.inputs.samples import build, deployment, hpa, manifest, notes, rates_at, write
 
 APPS = (deployment("web"), deployment("api-server"), manifest("v1", "Service", "front", selector={"app": "web"}))
+PUBLIC = manifest("v1", "Service", "public", type="LoadBalancer", selector={"app": "api-server"})
 
 
 def promtool(rates: dict[str, int]) -> str:
@@ -41,7 +42,10 @@ def test_a_flag_names_the_workload_of_a_whole_file() -> None:
     assert rates_at(build(*APPS, loads=loads), 0) == {"api-server": [1], "web": [3]}
 
 
-@pytest.mark.parametrize(("objects", "target"), [(APPS, "web"), ((*APPS, hpa("api-server")), "api-server")])
+@pytest.mark.parametrize(
+    ("objects", "target"),
+    [(APPS, "web"), ((*APPS, hpa("api-server")), "api-server"), ((*APPS, PUBLIC), "api-server")],
+)
 def test_unnamed_load_goes_to_autoscaled_workloads_or_else_those_with_a_service(objects: Any, target: str) -> None:
     scenario = build(*objects, load="time,rps\n0,7")
     assert rates_at(scenario, 0) == {target: [7]}

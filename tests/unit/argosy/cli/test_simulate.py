@@ -1,0 +1,66 @@
+"""Tests `argosy simulate` from its flags to its reports and exit code."""
+
+import json
+from pathlib import Path
+
+import pytest
+from typer.testing import CliRunner
+
+from argosy.cli.app import build_app
+from tests.unit.argosy.simulation.inputs.samples import deployment, write
+
+RUN = ("simulate", "-f", "app.yaml", "--load", "load.csv", "--model", "model.yaml", "--hours", "1m", "--nodes", "1")
+
+
+@pytest.fixture(autouse=True)
+def _files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    write("app.yaml", deployment("web"))
+    write("load.csv", "time,rps\n0,200\n")
+    write("model.yaml", "settings: {warmUp: 30s}")
+    write("fast.yaml", "workloads: {web: {cpuPerRequest: 1ms}}")
+
+
+def invoke(*arguments: str):
+    return CliRunner().invoke(build_app(["simulate"]), [*RUN, *arguments])
+
+
+def test_a_comparison_fails_for_the_variant_that_breaks_an_assertion() -> None:
+    done = invoke("--compare", "fast.yaml", "--assert", "lost<0.1%", "--json", "--recording", "out/run.rec")
+    assert done.exit_code == 1, done.stderr
+    assert [variant["name"] for variant in json.loads(done.stdout)["variants"]] == ["base", "fast"]
+    # A pod with a limit of 500m and an idle use of 5m serves 99 requests of 5ms per second.
+    assert done.stderr.endswith("\nargosy: --assert lost<0.1% failed for base: it was 50.5%\n")
+    assert "lost&lt;0.1%" in Path("simulation.html").read_text(encoding="utf-8")
+    assert sorted(path.name for path in Path("out").iterdir()) == ["run-fast.rec", "run.rec"]
+
+
+@pytest.mark.soak
+def test_a_seed_gives_the_same_bytes_however_the_runs_are_spread() -> None:
+    first, second = (invoke("--seeds", "3", "--json", "--jobs", jobs, "--html", jobs) for jobs in "13")
+    assert (first.exit_code, first.stdout_bytes) == (0, second.stdout_bytes)
+    assert Path("1").read_bytes() == Path("3").read_bytes()
+
+
+@pytest.mark.soak
+def test_a_manifest_that_the_api_server_rejects_is_bad_input() -> None:
+    write("app.yaml", deployment("web", restartPolicy="Sometimes"))
+    done = invoke()
+    assert done.exit_code == 2
+    assert "app.yaml line 1" in done.stderr and "Sometimes" in done.stderr
+
+
+@pytest.mark.parametrize(
+    ("arguments", "message"),
+    [
+        (("--assert", "lost"), "--assert lost: expected"),
+        (("--seeds", "1000"), "--seeds 1000: must be between 1 and 100"),
+        (("--html", "load.csv"), "--html load.csv: this command already reads"),
+        (("--recording", "."), "--recording .: it is a directory"),
+        (("-f", "missing.yaml"), "cannot read missing.yaml"),
+    ],
+)
+def test_bad_input_exits_with_2_before_anything_runs(arguments: tuple[str, ...], message: str) -> None:
+    done = invoke(*arguments)
+    assert (done.exit_code, done.stdout) == (2, "")
+    assert done.stderr.startswith(f"argosy: {message}")
