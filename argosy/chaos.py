@@ -1,4 +1,4 @@
-"""Fault injection for clusters on this machine. All faults but those of `Chaos.api` and `Chaos.pod` need root.
+"""Fault injection for clusters on this machine. Most faults need the user who started the cluster.
 
     from argosy.chaos import Chaos
 

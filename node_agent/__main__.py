@@ -117,6 +117,7 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
         metrics=metrics,
         local_path_dir=config.local_path_dir,
         pod_cgroup_dirs=cgroups.pod_cgroup_dirs,
+        lacks_cgroups=not cgroups.is_mounted,
         plugins=plugins,
         image_pull_store=FileCheckpointStore(os.path.join(config.root_dir, "image_manager")),
         keyrings=[DockerConfigKeyring(os.path.join(config.root_dir, "config.json"))],
@@ -142,7 +143,7 @@ def _managers(
     )
     if machine.plugins is not None:
         machine.plugins.add_handler(device_plugins.PLUGIN_TYPE, lambda: managers.devices.plugins)
-    if reserved := reservations.parse_settings(config).reserved.get("memory"):
+    if (reserved := reservations.parse_settings(config).reserved.get("memory")) and cgroups.is_mounted:
         cgroups.set_pods_memory_limit(
             (config.node_memory_bytes or machine.facts.capacity().memory_bytes) - reserved.value
         )

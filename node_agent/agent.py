@@ -131,7 +131,7 @@ class NodeAgent:
             self.pods.workers,
             self._fault_informer,
             client.resource(*pod_faults.RESOURCE),
-            Planner(self.context.settings, machine.pod_cgroup_dirs, bool(config.other_cni)),
+            Planner(self.context.settings, machine.pod_cgroup_dirs, bool(config.other_cni), machine.lacks_cgroups),
             injector or HollowInjector(),
         )
         self._pod_cidrs: list[str] = []
@@ -225,6 +225,7 @@ class NodeAgent:
             allowed_sysctls=build_allowlist(config.allowed_unsafe_sysctls),
             masked_paths=machine.facts.masked_paths(),
             user_namespaces_handler=config.user_namespaces_handler,
+            rootless_id_count=config.rootless_id_count,
         )
         return PodContext(
             host=self._host,

@@ -115,6 +115,7 @@ class Config:
         "runtime handler for hostUsers: false pods without a RuntimeClass, if it supports user "
         "namespaces; empty: the default",
     )
+    rootless_id_count: int = option(0, "number of user and group IDs that a rootless node has; 0: it is not rootless")
     sandbox_check_file: str = option(
         "", "report Ready only after a sandbox has started, and record that in this file; empty: no check"
     )

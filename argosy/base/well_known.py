@@ -30,15 +30,32 @@ KUBERNETES_VERSION: Final = (1, 36)
 """The Kubernetes version that is served. It sets /version, the nodes' version and the schemas, even if newer schemas
 are installed.
 """
+ROOTLESS_ID_COUNT: Final = 65536
+"""The number of user and group IDs in a rootless cluster, which is as many as `useradd` assigns."""
+ROOTLESS_MARKER_FILE: Final = "/run/argosy-rootless"
+"""The file that exists only in the mount namespace of a rootless cluster. It holds the cluster's state directory."""
+
+
+def is_in_rootless_cluster() -> bool:
+    """Return whether this process is in the namespaces of a rootless cluster, where its user appears to be root."""
+    return os.path.exists(ROOTLESS_MARKER_FILE)
+
+
+def is_host_root() -> bool:
+    """Return whether this process runs as the root of a Linux host, and not just as that of a rootless cluster."""
+    return sys.platform == "linux" and hasattr(os, "geteuid") and os.geteuid() == 0 and not is_in_rootless_cluster()
 
 
 def _user_state_dir(kind: str) -> str:
     """Return `$XDG_STATE_HOME/argosy/KIND`, where a non-root user's clusters keep their files."""
+    if is_in_rootless_cluster():  # The cluster's processes do not inherit the user's environment.
+        with open(ROOTLESS_MARKER_FILE, "rb") as file:
+            return os.path.join(os.path.dirname(os.path.dirname(os.fsdecode(file.read()))), kind)
     state = os.environ.get("XDG_STATE_HOME") or os.path.expanduser("~/.local/state")
     return os.path.join(state, "argosy", kind)
 
 
-_IS_ROOT: Final = sys.platform == "linux" and hasattr(os, "geteuid") and os.geteuid() == 0  # Only Linux has /run.
+_IS_ROOT: Final = is_host_root()
 STATE_ROOT: Final = "/var/lib/argosy" if _IS_ROOT else _user_state_dir("clusters")
 RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _user_state_dir("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _user_state_dir("logs")

@@ -7,13 +7,16 @@ import os
 import shutil
 import sys
 from collections.abc import Callable
-from typing import Annotated, Any, TypeVar
+from typing import TYPE_CHECKING, Annotated, Any, TypeVar
 
 import typer
 
 from argosy.base.errors import describe_error
 from argosy.base.well_known import CLUSTER_NAME_ENV_VAR as CLUSTER_NAME_ENV_VAR
 from argosy.base.well_known import KUBECONFIG_ENV_VAR
+
+if TYPE_CHECKING:
+    from argosy.deploy.spec.layout import Layout
 
 OptionsT = TypeVar("OptionsT")
 
@@ -103,11 +106,21 @@ def command_from_dataclass(options: Callable[..., OptionsT], run: Callable[[Opti
     return command
 
 
-def check_root() -> None:
-    """Raise PreflightError unless the user is root. It can serve as the callback of a command group."""
-    from argosy.deploy.machine import preflight
+def enter_cluster(name: str) -> Layout:
+    """Return the layout of a cluster with nodes, after entering its namespaces if it is rootless.
 
-    preflight.check_root()
+    Raises ConfigError if a user other than root has no such cluster, or RootlessError.
+    """
+    from argosy.deploy.rootless import namespaces
+    from argosy.deploy.spec import cluster
+    from argosy.deploy.spec.layout import Layout
+
+    layout = Layout(name)
+    if os.geteuid() != 0:
+        if cluster.require_config(layout).api_only:
+            raise cluster.ConfigError(f"cluster {name!r} is API-only, and this command needs a cluster with nodes")
+        namespaces.enter(layout)
+    return layout
 
 
 def program_name() -> str:

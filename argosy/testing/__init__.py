@@ -7,7 +7,7 @@
 pytest loads the plugin in every project that has Argosy installed. The `cluster` fixture runs `argosy up` in its own
 namespaces, without outbound network access, and removes the cluster when the test session ends, even if tests fail.
 Without root it runs `argosy up --api-only`, whose nodes only simulate containers. Tests that need real containers
-then fail, or are skipped with `--argosy-containers=skip`.
+then fail, or are skipped with `--argosy-containers=skip`. `--argosy-cluster=nodes` starts a rootless cluster instead.
 """
 
 import sys as _sys

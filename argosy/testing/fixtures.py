@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import warnings
 from collections.abc import Iterator, Sequence
@@ -14,7 +15,7 @@ from argosy.base import optional_dependencies, well_known
 from argosy.base.errors import UserError
 from argosy.testing import clusters, leftovers
 from argosy.testing.clusters import Cluster
-from argosy.testing.failures import should_hide_traceback
+from argosy.testing.failures import CommandFailed, should_hide_traceback
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.reports import add_summary_note
 
@@ -75,7 +76,10 @@ def cluster_flags() -> Sequence[str]:
 
 @pytest.fixture(scope="session")
 def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: pytest.Config) -> Iterator[Cluster]:
-    """Provide a cluster with three nodes and three etcd members for the session. Without root it is API-only."""
+    """Provide a cluster with three nodes and three etcd members for the session.
+
+    Without root it is API-only, unless `--argosy-cluster=nodes` asks for a rootless cluster.
+    """
     if lacking := optional_dependencies.missing_dependency_message():
         pytest.fail(lacking, pytrace=False)
     options, worker = (
@@ -98,12 +102,14 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         pytest.fail(
             f"pytest-xdist workers share cluster {name!r}; start it first with `argosy up --name {name}`", False
         )
-    is_rootless_fallback = options.cluster == "auto" and os.geteuid() != 0
-    if is_rootless_fallback:
+    is_api_only_fallback = options.cluster == "auto" and os.geteuid() != 0 and not exists
+    if is_api_only_fallback:
         add_summary_note(
-            pytestconfig, "not running as root, so `cluster` was API-only and its nodes only simulated containers"
+            pytestconfig,
+            "not running as root, so `cluster` was API-only and its nodes only simulated containers; "
+            "--argosy-cluster=nodes starts a rootless cluster",
         )
-    api_only = is_rootless_fallback or options.cluster == "api" or (options.cluster == "auto" and options.explores)
+    api_only = is_api_only_fallback or options.cluster == "api" or (options.cluster == "auto" and options.explores)
     with contextlib.ExitStack() as stack:
         if exists:
             running = Cluster.use(name, kubectl=cluster_kubectl)
@@ -112,6 +118,8 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
             family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
             running = Cluster.start(name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags), api_only=api_only)
         stack.callback(running.leave if exists or options.keep_cluster else running.stop)
+        if os.geteuid() != 0 and not running.api_only:
+            _note_limitation(running, pytestconfig)
         if options.keep_cluster:
             up, down = (f"`argosy {command}{well_known.cluster_name_flag(name)}`" for command in ("up", "down"))
             add_summary_note(
@@ -121,6 +129,13 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         elif not name:
             stack.enter_context(leftovers.hold_owner_lock(running.name))
         yield running
+
+
+def _note_limitation(rootless: Cluster, config: pytest.Config) -> None:
+    """Say in pytest's summary if a rootless cluster has no cgroups, because a test of limits would then mislead."""
+    with contextlib.suppress(CommandFailed):  # An existing cluster may be unhealthy, and its tests will show that.
+        if limitation := json.loads(rootless.argosy("status", "-o", "json")).get("limitation"):
+            add_summary_note(config, f"`cluster` {limitation}")
 
 
 def _cluster_exists(name: str, options: PluginOptions) -> bool:

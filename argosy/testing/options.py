@@ -15,8 +15,8 @@ from argosy.base.well_known import EXPLORE_SOCKET_ENV_VAR
 _CHOICES: Final = {
     "cluster": (
         ("auto", "nodes", "api"),
-        "Type of the `cluster` fixture: 'nodes' has real nodes and needs root, 'api' is API-only, and "
-        "'auto' (default) uses real nodes where possible.",
+        "Type of the `cluster` fixture: 'nodes' has real nodes, with or without root; 'api' is API-only; and "
+        "'auto' (default) has real nodes only for root.",
     ),
     "containers": (
         ("fail", "skip"),

@@ -53,7 +53,7 @@ class Injected:
 
 
 class Chaos:
-    """Injects faults into the named cluster on this machine. All but `api` and `pod` need root and a full cluster.
+    """Injects faults into the named cluster on this machine. All but `api` and `pod` need a cluster with nodes.
 
     Targets are named as in `argosy status`, such as `etcd-1`, `apiserver-1` or `node-1`. Each method injects its
     fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. `one_way`

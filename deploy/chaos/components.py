@@ -155,7 +155,8 @@ class LocalCluster:
         found = self.get_component(name)
         pid, ticks = self.find_process(name)
         if found.category == NODE:
-            pids = [*cgroups.list_pids(self.layout.node_cgroup(found.name)), pid]
+            # A rootless cluster may have no cgroups.
+            pids = [*(cgroups.list_pids(self.layout.node_cgroup(found.name)) or list_descendant_pids(pid)), pid]
         elif found.kind == "containerd" or found.name == SUPERVISOR:
             # Their children (containers, or the cluster) are independent of them.
             return [(pid, ticks)]

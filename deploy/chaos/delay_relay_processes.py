@@ -15,6 +15,7 @@ from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.lan import BRIDGE_NAME, veth_name
+from argosy.deploy.rootless import limits
 from argosy.deploy.spec.layout import Layout
 
 START_TIMEOUT_S: Final = 15.0
@@ -34,6 +35,8 @@ def ensure_relay(layout: Layout, member: str, flags: Mapping[str, float]) -> Non
 
     Raises FaultError, CommandError or OSError.
     """
+    if not limits.can_open_tun():
+        raise FaultError(f"without netem, a delay needs {limits.TUN_DEVICE}, which you cannot open: {limits.TUN_FIX}")
     lan = layout.netns_name("lan")
     wanted = {"flags": dict(flags), "index": _ifindex(lan, veth_name(member))}
     record = _read_record(layout, member)

@@ -1,6 +1,7 @@
 """Injects and heals faults. Each is journaled before it is applied, and one with a duration gets a healer process.
 
-Used by `argosy chaos`, `cluster.chaos` in tests (`api`), `healer` and `argosy down`. Requires root.
+Used by `argosy chaos`, `cluster.chaos` in tests (`api`), `healer` and `argosy down`.
+For a rootless cluster, a caller outside its namespaces has a helper process do the work (`rootless_calls`).
 """
 
 from __future__ import annotations
@@ -18,8 +19,10 @@ from argosy.deploy.chaos import fault_recording, journal
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.kinds import get_fault_kind
+from argosy.deploy.chaos.rootless_calls import HelperCall
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.rootless import namespaces
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
@@ -31,11 +34,8 @@ log = logs.get("deploy.chaos.inject")
 
 
 def load_cluster(layout: Layout) -> LocalCluster:
-    """Load the cluster. Raises ConfigError if it does not exist, and FaultError if it needs root."""
-    config = require_config(layout)
-    if os.geteuid() != 0 and not config.api_only:
-        raise FaultError("fault injection needs root; run the command with sudo")
-    return LocalCluster.from_config(layout, config)
+    """Load the cluster. Raises ConfigError if it does not exist."""
+    return LocalCluster.from_config(layout, require_config(layout))
 
 
 def validate_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) -> Fault:
@@ -59,6 +59,9 @@ def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) 
 
     Raises FaultError, CommandError or OSError.
     """
+    if namespaces.is_outside(cluster.config):
+        (injected,) = HelperCall(cluster.layout.name, "inject", fault=fault.as_json(), for_s=for_s).read_results()
+        return Fault.from_json(injected)
     kind = get_fault_kind(fault.kind)
     with journal.lock(cluster.layout):
         _undo_interrupted(cluster, fault)
@@ -108,6 +111,8 @@ def heal_faults(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
         if ids:
             raise FaultError(f"fault {ids[0]} is not active")
         return []
+    if namespaces.is_outside(cluster.config):
+        return list(map(Fault.from_json, HelperCall(cluster.layout.name, "heal", ids=list(ids)).read_results()))
     problems, healed = [], []
     with journal.lock(cluster.layout):
         faults = {fault.id: fault for fault in journal.list_faults(cluster.layout)}

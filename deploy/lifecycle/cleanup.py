@@ -7,7 +7,6 @@ command lines, and from the supervisor's records.
 from __future__ import annotations
 
 import contextlib
-import json
 import os
 import shutil
 import signal
@@ -162,12 +161,7 @@ def mounts_below(folders: tuple[str, ...]) -> list[str]:
 
 def recorded_child_pids(layout: Layout) -> set[int]:
     """Return the PIDs of the cluster's processes that its supervisor recorded on disk and that are still running."""
-    try:
-        with open(layout.children_file, encoding="utf-8") as file:
-            read = json.load(file)
-        return {int(item["pid"]) for item in read.values() if children.read_start_ticks(item["pid"]) == item["ticks"]}
-    except (OSError, ValueError, KeyError, TypeError, AttributeError):
-        return set()
+    return children.read_recorded_pids(layout.children_file)
 
 
 def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
@@ -178,9 +172,10 @@ def _belongs(pid: int, layout: Layout, namespaces: set[int]) -> bool:
         if os.stat(f"/proc/{pid}/ns/net").st_ino in namespaces:
             return True
     line = children.read_command_line(pid)
-    if is_supervisor(line, layout.name):
-        return True
-    return _logs_to(line, layout) or (os.path.basename(line[0]) == "slirp4netns" and layout.netns_path("lan") in line)
+    is_uplink = os.path.basename(line[0]) == "slirp4netns" and layout.netns_path("lan") in line
+    if is_uplink or is_supervisor(line, layout.name):
+        return children.shares_namespace(pid, "user")  # Another user may have a cluster with this name.
+    return _logs_to(line, layout)
 
 
 def _logs_to(line: list[str], layout: Layout) -> bool:

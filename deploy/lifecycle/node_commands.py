@@ -15,6 +15,8 @@ from argosy.deploy.linux import cgroups, programs
 from argosy.deploy.spec.cluster import require_config
 from argosy.deploy.spec.layout import Layout
 
+_NAMESPACES: Final = ("--mount", "--uts", "--ipc", "--net", "--pid", "--cgroup")
+"""A node's own namespaces. `--all` would add the host's time namespace, which a rootless cluster may not enter."""
 _COPY: Final = ("cp", "--archive", "--no-preserve=ownership")
 """Keeps holes, modes, times, links and extended attributes. As with `docker cp`, the copy belongs to root."""
 
@@ -66,7 +68,7 @@ def _inside(layout: Layout, node: str, command: Sequence[str]) -> list[str]:
         raise NodeError(
             f"node {node} is not running; run `argosy up{cluster_name_flag(layout.name)}` to start what is missing"
         )
-    return ["nsenter", "--target", str(pid), "--all", "--", *command]
+    return ["nsenter", "--target", str(pid), *_NAMESPACES, "--", *command]
 
 
 def _environment() -> dict[str, str]:

@@ -15,9 +15,9 @@ from pathlib import Path
 from typing import Final
 
 from argosy.base.errors import UserError
-from argosy.base.well_known import cluster_name_flag
+from argosy.base.well_known import cluster_name_flag, is_host_root
 from argosy.deploy.lifecycle import control_socket
-from argosy.deploy.machine.installation import SYSTEMD_RUNTIME_DIR
+from argosy.deploy.linux.programs import SYSTEMD_RUNTIME_DIR
 from argosy.deploy.spec import cluster, node_stop
 from argosy.deploy.spec.layout import Layout
 from argosy.files import atomic_file
@@ -204,6 +204,8 @@ def supervisor_pid(layout: Layout) -> int:
 
 
 def _installed_text(layout: Layout) -> str:
+    if not is_host_root():
+        return ""  # The unit would be that of root's cluster with this name.
     with contextlib.suppress(OSError), open(unit_path(layout), encoding="utf-8", errors="replace") as file:
         return file.read()
     return ""

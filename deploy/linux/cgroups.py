@@ -12,6 +12,7 @@ import signal
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import cpu_weights, time_limits
 from argosy.deploy.linux.polling import wait_until
 
@@ -45,6 +46,8 @@ def list_hierarchies(mounts: str | None = None) -> list[Hierarchy]:
         _, path, kind, options = line.split()[:4]
         if not (path == CGROUP_ROOT or path.startswith(CGROUP_ROOT + "/")):
             continue
+        if path == CGROUP_ROOT:
+            found.clear()  # This mount hides the earlier ones, as in a rootless cluster.
         if kind == "cgroup2":
             found[path] = Hierarchy(path, 2, "")
         elif kind == "cgroup":
@@ -60,6 +63,11 @@ def list_hierarchies(mounts: str | None = None) -> list[Hierarchy]:
 def is_unified(found: list[Hierarchy]) -> bool:
     """Return whether the host uses only cgroup v2. A hybrid host keeps its controllers on v1."""
     return any(item.version == 2 and item.path == CGROUP_ROOT for item in found)
+
+
+def are_unavailable() -> bool:
+    """Return whether this process is in a rootless cluster to which the host delegates no cgroups."""
+    return is_in_rootless_cluster() and not list_hierarchies()
 
 
 def node_hierarchies(found: list[Hierarchy]) -> list[Hierarchy]:

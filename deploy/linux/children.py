@@ -6,6 +6,7 @@ Each runs in its own session and is watched through a pidfd. A later supervisor 
 from __future__ import annotations
 
 import contextlib
+import json
 import os
 import signal
 import socket
@@ -103,6 +104,16 @@ def is_stopped(pid: int) -> bool:
         return False
 
 
+def read_recorded_pids(path: str) -> set[int]:
+    """Return the processes in a supervisor's list of children that are still running."""
+    try:
+        with open(path, encoding="utf-8") as file:
+            read = json.load(file)
+        return {int(item["pid"]) for item in read.values() if read_start_ticks(item["pid"]) == item["ticks"]}
+    except (OSError, ValueError, KeyError, TypeError, AttributeError):
+        return set()
+
+
 def read_parent_pid(pid: int) -> int:
     """Return a process's parent PID, or 0 if it is not running."""
     try:
@@ -110,6 +121,15 @@ def read_parent_pid(pid: int) -> int:
             return int(file.read().rpartition(b")")[2].split()[_PARENT_FIELD])
     except OSError:
         return 0
+
+
+def shares_namespace(pid: int, kind: str) -> bool:
+    """Return whether a process is in this process's namespace of a kind such as `user`. False if that is unknown."""
+    try:
+        return os.path.samefile(f"/proc/{pid}/ns/{kind}", f"/proc/self/ns/{kind}")
+    except OSError:
+        # A kernel without this kind of namespace has no such files.
+        return not os.path.exists(f"/proc/self/ns/{kind}")
 
 
 def read_command_line(pid: int) -> list[str]:

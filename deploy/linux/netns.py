@@ -15,6 +15,7 @@ from typing import Final, TypeVar
 
 from argosy.base.errors import UserError
 from argosy.base.syscalls import enter_network_namespace
+from argosy.base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import time_limits
 
 T = TypeVar("T")
@@ -58,6 +59,13 @@ def run_ip_batch(commands: Iterable[str], namespace: str = "", *, force: bool = 
                 raise
 
 
+def add_namespaces(names: Iterable[str]) -> None:
+    """Create named network namespaces. Raises CommandError."""
+    # `ip` returns to its first network namespace after each, and only the host's root may enter the host's.
+    prefix = ["unshare", "--net"] if is_in_rootless_cluster() else []
+    run_command([*prefix, "ip", "-batch", "-"], stdin="".join(f"netns add {name}\n" for name in names))
+
+
 def list_namespaces() -> list[str]:
     """Return this machine's named network namespaces."""
     with contextlib.suppress(FileNotFoundError):
@@ -67,7 +75,10 @@ def list_namespaces() -> list[str]:
 
 @contextlib.contextmanager
 def enter_namespace(namespace: str) -> Iterator[None]:
-    """Move this thread into the network namespace at this path, if any, during the block. Raises OSError."""
+    """Move this thread into the network namespace at this path, if any, during the block. Raises OSError.
+
+    In a rootless cluster the thread stays there afterwards, because it may not enter the host's namespace.
+    """
     if not namespace:
         yield
         return
@@ -76,7 +87,8 @@ def enter_namespace(namespace: str) -> Iterator[None]:
         try:
             yield
         finally:
-            enter_network_namespace(own.fileno())
+            if not is_in_rootless_cluster():
+                enter_network_namespace(own.fileno())
 
 
 def run_in_namespace(path: str, action: Callable[[], T]) -> T:

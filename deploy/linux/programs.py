@@ -7,6 +7,8 @@ import shutil
 from typing import Final
 
 SYSTEM_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin"
+SYSTEMD_RUNTIME_DIR: Final = "/run/systemd/system"
+"""The directory that exists if systemd is this machine's init."""
 _EXTRA_PATH: Final = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/sbin"
 """The system directories that are often missing from PATH."""
 

@@ -16,6 +16,7 @@ from typing import Final
 
 from argosy.base.errors import UserError
 from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.linux.programs import SYSTEMD_RUNTIME_DIR
 from argosy.deploy.machine.packages import INSTALL_COMMAND_BY_FAMILY, SERVICE_BY_PACKAGE
 
 POLICY_RC_PATH: Final = "/usr/sbin/policy-rc.d"
@@ -23,8 +24,6 @@ POLICY_RC_PATH: Final = "/usr/sbin/policy-rc.d"
 POLICY_HEADER: Final = "#!/bin/sh\n# Temporary, written by `argosy setup`.\n"
 LOCK_WAIT_S: Final = 600.0
 LOCK_POLL_S: Final = 5.0
-SYSTEMD_RUNTIME_DIR: Final = "/run/systemd/system"
-"""The directory that exists when systemd is the machine's init (sd_booted(3))."""
 REMOVABLE_PACKAGES: Final = {"busybox"}
 """The packages that apt may remove. busybox-static fully replaces busybox."""
 

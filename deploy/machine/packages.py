@@ -42,6 +42,7 @@ PACKAGES_BY_REQUIREMENT: Final[dict[str, tuple[str, ...]]] = {
     "the CNI plugins": (*["containernetworking-plugins"] * 2, *["cni-plugins"] * 3),
     "a static busybox": ("busybox-static", "busybox", "busybox", "busybox-static", "busybox-static"),
     "slirp4netns": ("slirp4netns",),
+    "newuidmap": ("uidmap", "shadow-utils", "shadow", "shadow-subids", "shadow"),
     "mkfs.ext4": ("e2fsprogs",),
     "nginx": ("nginx-light", "nginx", "nginx", "nginx", "nginx"),
     "nginx's stream module": ("libnginx-mod-stream",),
@@ -70,7 +71,7 @@ OPTIONAL_REQUIREMENTS: Final = ("mkfs.ext4", "nginx")
 OPTIONAL_DEBIAN_REQUIREMENTS: Final = ("docker-registry", "nginx's stream module")
 """The requirements of `--local-registry` and of TLS, TCP and UDP Gateways, whose names differ elsewhere."""
 TEST_REQUIREMENTS: Final = (
-    *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium"),
+    *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium", "newuidmap"),
     *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd"),
 )
 """The programs that Argosy's own tests need. Only Debian's package names are known."""

@@ -9,7 +9,7 @@ from typing import Final
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IPV6
-from argosy.base.well_known import POD_BRIDGE, STATE_ROOT
+from argosy.base.well_known import POD_BRIDGE, STATE_ROOT, is_in_rootless_cluster
 from argosy.deploy.linux import netns
 from argosy.deploy.machine.checks import all as checks
 from argosy.deploy.machine.checks import disk
@@ -23,19 +23,26 @@ from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.deploy.spec.topology import MACHINE_DNS_PORT, HostDnsConfig, build_host_topology
 
 MAX_PORT_ATTEMPTS: Final = 100
-_ROOT: Final = (
-    "a cluster needs root (namespaces, mounts, cgroups): run it with sudo, or run only the API with `argosy up "
-    "--api-only`"
-)
+_ROOT: Final = "this command changes the machine, so it needs root: run it with sudo"
+_WITHOUT_ROOTLESS: Final = "Otherwise run only the API with `argosy up --api-only`, or run the cluster with sudo"
 
 
 class PreflightError(UserError):
     """This machine lacks something. Each line of the message says what, and how to fix it."""
 
 
+def check_can_run_rootless(*, uplink: bool) -> None:
+    """Check that the host lets this user, who is not root, run nodes. Raises PreflightError if not."""
+    try:
+        _check(CheckScope(needs_uplink=uplink, is_start=True))
+    except PreflightError as error:
+        raise PreflightError(f"{error}\n{_WITHOUT_ROOTLESS}") from None
+
+
 def check_can_run_nodes(*, uplink: bool) -> None:
     """Check that the host can run nodes. Raises PreflightError if not."""
-    _check(CheckScope(needs_uplink=uplink, is_start=True))
+    if not is_in_rootless_cluster():  # `check_can_run_rootless` has run these checks.
+        _check(CheckScope(needs_uplink=uplink, is_start=True))
     try:
         pod_bridge.check_kernel_support()
     except netns.CommandError as error:
@@ -85,10 +92,8 @@ def run_all_checks() -> list[tuple[str, CheckResult]]:
 
 
 def _check(plan: CheckScope) -> None:
-    """Run the host checks for `plan` and print their warnings. Raises PreflightError listing any problems, including
-    not being root.
-    """
-    problems = [] if os.geteuid() == 0 else [_ROOT]
+    """Run the host checks for `plan` and print their warnings. Raises PreflightError listing any problems."""
+    problems = []
     for _, result in checks.run(plan):
         if result.status is CheckStatus.PROBLEM:
             problems.append(str(result))

@@ -14,6 +14,7 @@ from collections.abc import Sequence
 
 from argosy import logs
 from argosy.base.ip_families import IPV6, first_in_family, ip_family
+from argosy.base.well_known import is_in_rootless_cluster
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs, machine_link, pod_bridge, segments
 from argosy.deploy.spec.layout import (
@@ -207,7 +208,7 @@ class Lan:
 
     def _make_bridge(self) -> None:
         lan = self._layout.netns_name("lan")
-        netns.run_ip_batch([f"netns add {lan}"])
+        netns.add_namespaces([lan])
         netns.set_sysctls(self._layout.netns_path("lan"), _ROUTER | (_IPV6 | _FORWARDING if self._has_ipv6 else {}))
         refused = (*self._pods, *self._services, *((lan_ipv6_cidr(self._lan), _MAPPED) if self._has_ipv6 else ()))
         netns.run_ip_batch(
@@ -248,8 +249,9 @@ class Lan:
         """Connect the host to the cluster's private LAN with a veth, unless it is already connected.
 
         If that fails, for example because the host now uses the LAN's CIDR for something else, only log a warning.
+        A rootless cluster cannot have this link.
         """
-        if machine_link.has_host_link(self._layout):
+        if is_in_rootless_cluster() or machine_link.has_host_link(self._layout):
             return
         try:
             machine_link.create_host_link(self._layout, self._lan, BRIDGE_NAME, ipv6=self._has_ipv6)
@@ -263,7 +265,7 @@ class Lan:
         stale = [member.name for member in members if layout.netns_name(member.name) in existing]
         netns.run_ip_batch([f"link del {veth_name(member.name)}" for member in members], lan, force=True)
         self._delete(stale)
-        netns.run_ip_batch([f"netns add {layout.netns_name(member.name)}" for member in members])
+        netns.add_namespaces(layout.netns_name(member.name) for member in members)
         if self._has_ipv6:
             for member in members:  # before its link is created, which inherits the defaults
                 settings = _IPV6 | (_FORWARDING if member.is_node else {"ipv6/ip_nonlocal_bind": "1"})

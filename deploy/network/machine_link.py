@@ -18,6 +18,7 @@ import hashlib
 import socket
 
 from argosy.base.ip_families import IPV6
+from argosy.base.well_known import is_host_root
 from argosy.deploy.linux import netns
 from argosy.deploy.network import lan_cidrs
 from argosy.deploy.spec.layout import (
@@ -74,8 +75,8 @@ def host_device_name(layout: Layout) -> str:
 
 
 def has_host_link(layout: Layout) -> bool:
-    """Return whether the host has a link to this cluster's LAN."""
-    return any(name == host_device_name(layout) for _, name in socket.if_nameindex())
+    """Return whether the host has a link to this cluster's LAN. Only root's clusters have one."""
+    return is_host_root() and any(name == host_device_name(layout) for _, name in socket.if_nameindex())
 
 
 def create_host_link(layout: Layout, lan: str, bridge: str, *, ipv6: bool = False) -> None:

@@ -8,6 +8,9 @@ The root and the host's other disks are overlays: a node reads the host's files,
 survive a crash. /var is its own directory, and /run and /tmp start empty. /sys/fs/cgroup is remounted in a cgroup
 namespace whose root is the node's cgroup.
 
+A user namespace may not overlay a directory that has mounts below it, because that would show what they hide. The
+root of a rootless node is therefore a private directory, with an overlay of each host directory that has none.
+
 On a joined machine (`is_machine`), the node uses the machine's root, processes and devices. Only the kubelet's and
 containerd's own directories are mounted over them, invisibly to the host.
 """
@@ -16,6 +19,7 @@ from __future__ import annotations
 
 import contextlib
 import ctypes
+import errno
 import json
 import os
 import re
@@ -36,6 +40,8 @@ CLONE_NEWIPC, CLONE_NEWPID, CLONE_NEWNET = 0x08000000, 0x20000000, 0x40000000
 LARGE_TMPFS_OPTIONS = "size=50%,nr_inodes=0,mode=755"
 SECURITYFS = "/sys/kernel/security"
 APPARMOR_PARSER = "/sbin/apparmor_parser"
+OWN_DIRS = ("/proc", "/sys", "/dev", "/run", "/tmp", "/var")  # noqa: S108
+"""The directories in which a node sees nothing of the host's disks."""
 PRIVATE_VAR_DIRS = ("lib/containerd", "lib/kubelet", "lib/cni", "lib/local-path", "log/pods", "log/containers")
 """The directories under /var that are private to the node on a joined machine."""
 PRIVATE_RUN_DIRS = ("/run/containerd", "/run/cni", "/run/argosy")
@@ -53,11 +59,14 @@ BootSpec = dict[str, Any]
 - `hierarchies`, `unified`: how to mount the cgroups, and whether the host has only cgroup v2.
 - `folder`: the node's directory on the host, which keeps its /var and other writes across boots.
 - `is_machine`: whether the node is a joined machine.
+- `is_rootless`: whether the node is in a user namespace.
+- `writable`: further directories of the host that a rootless node must be able to write to.
 - `disks`: the mount points of the host's other disks.
 - `binds`: bind mounts as (host path, node path, writable).
 - `propagation`: HostToContainer or Bidirectional by node path, for the bind mounts that are not private.
 - `covers`: private directories as (node path, host directory with the initial contents, or empty).
-- `files`, `private`: the contents to write at each boot by path, and the paths that only root may read.
+- `files`, `private`, `executable`: the contents to write at each boot by path, and the paths that only root may read
+  or run.
 - `hostname`, `init`, `environment`: the host name, command line and environment of PID 1.
 """
 
@@ -99,13 +108,24 @@ def bind_mount(source: str, target: str, *, read_only: bool = False, tree: int |
         with open(target, "ab"):
             pass
     if tree is None:
-        mount(source, target, flags=MS_BIND)
+        try:
+            mount(source, target, flags=MS_BIND)
+        except OSError as error:
+            if error.errno != errno.EINVAL:
+                raise
+            # A user namespace may not separate a mount of the host from those below it.
+            mount(source, target, flags=MS_BIND | MS_REC)
     else:
         moved = _libc.syscall(SYS_MOVE_MOUNT, tree, b"", AT_FDCWD, target.encode(), MOVE_MOUNT_F_EMPTY_PATH)
         _check(moved, f"move_mount {source} to {target}")
         os.close(tree)
     if read_only:
-        mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY)
+        try:
+            mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY)
+        except PermissionError:
+            # Nor may it clear these flags.
+            kept = os.statvfs(target).f_flag & (MS_NOSUID | MS_NODEV | MS_NOEXEC)
+            mount("none", target, flags=MS_BIND | MS_REMOUNT | MS_RDONLY | kept)
 
 
 def enter_namespaces(spec: BootSpec) -> None:
@@ -132,18 +152,20 @@ def join_cgroup(group: str) -> None:
         file.write("0")
 
 
-def mount_overlay(lower: str, private_dir: str, target: str) -> None:
-    """Mount an overlay of `lower` at `target`, keeping its writes in the directory `private_dir`. Raises OSError."""
-    upper, work = f"{private_dir}/upper", f"{private_dir}/work"
+def mount_overlay(lower: str, private_dir: str, target: str, *, rootless: bool = False, upper: str = "") -> None:
+    """Mount an overlay of `lower` at `target`, keeping its writes in `upper` or in `private_dir`. Raises OSError."""
+    upper, work = upper or f"{private_dir}/upper", f"{private_dir}/work"
     if not os.path.isdir(upper):
         found = os.stat(lower)
         os.makedirs(upper)
-        os.chown(upper, found.st_uid, found.st_gid)
+        if not rootless:  # The host's users do not exist in a user namespace.
+            os.chown(upper, found.st_uid, found.st_gid)
         os.chmod(upper, stat.S_IMODE(found.st_mode))
     os.makedirs(work, exist_ok=True)
     lower, upper, work = (re.sub(r"([\\,:])", r"\\\1", path) for path in (lower, upper, work))
     # Turn off the index, which would reject directories that the previous boot's processes still hold.
-    mount("overlay", target, "overlay", 0, f"lowerdir={lower},upperdir={upper},workdir={work},index=off")
+    options = f"lowerdir={lower},upperdir={upper},workdir={work},index=off"
+    mount("overlay", target, "overlay", 0, options + (",userxattr" if rootless else ""))
 
 
 def mount_disk(path: str, private_dir: str, target: str) -> None:
@@ -153,6 +175,76 @@ def mount_disk(path: str, private_dir: str, target: str) -> None:
     except OSError as error:
         print(f"{path} is read-only in the node: {error}", flush=True)
         bind_mount(path, target, read_only=True)
+
+
+def overlay_work_dir(writes_dir: str, path: str) -> str:
+    """Return the private directory for the overlay of the host's directory `path`."""
+    return f"{writes_dir}/disks/{path.strip('/').replace('%', '%25').replace('/', '%2F')}"
+
+
+def mount_host_root(spec: BootSpec, writes_dir: str, root: str) -> None:
+    """Mount overlays of the host's root file system and its other disks at `root`."""
+    mount_overlay("/", writes_dir, root)
+    for path in spec["disks"]:
+        if os.path.isdir(path):
+            mount_disk(path, overlay_work_dir(writes_dir, path), root + path)
+        elif path not in spec["files"]:
+            bind_mount(path, root + path, read_only=True)
+
+
+def mount_rootless_root(spec: BootSpec, writes_dir: str, root: str) -> None:
+    """Assemble the host's files at `root` in a user namespace, keeping the node's writes in `writes_dir`."""
+    upper = f"{writes_dir}/upper"
+    with open("/proc/self/mountinfo", "rb") as file:
+        points = {os.fsdecode(line.split()[4].decode("unicode_escape").encode("latin-1")) for line in file}
+    for path in (*OWN_DIRS, *spec["writable"], *(path for path, _ in spec["covers"])):
+        claim_path(upper, path, is_dir=True)
+    for path in spec["files"]:
+        claim_path(upper, path, is_dir=False)
+    for source, target, _ in spec["binds"]:
+        claim_path(upper, target, is_dir=os.path.isdir(source))
+    mount(upper, root, flags=MS_BIND)
+    pending = [f"/{name}" for name in os.listdir("/")]
+    while pending:
+        path = pending.pop()
+        if path in OWN_DIRS or path in spec["files"]:
+            continue
+        # As with root's nodes, a mount that is not a disk, such as a network file system, appears empty.
+        is_readable = (path not in points or path in spec["disks"]) and os.access(path, os.R_OK)
+        if is_readable and not os.path.islink(path) and os.path.isfile(path):
+            bind_mount(path, root + path, read_only=True)
+        elif path not in points and os.path.islink(path):
+            with contextlib.suppress(FileExistsError):
+                os.symlink(os.readlink(path), upper + path)
+        elif path in points - {*spec["disks"]} or os.path.isdir(path):
+            os.makedirs(upper + path, exist_ok=True)
+            if is_readable and any(point.startswith(f"{path}/") for point in points):
+                pending += [f"{path}/{name}" for name in os.listdir(path)]
+            elif is_readable:
+                try:
+                    mount_overlay(
+                        path, overlay_work_dir(writes_dir, path), root + path, rootless=True, upper=upper + path
+                    )
+                except OSError as error:
+                    print(f"{path} is read-only in the node: {error}", flush=True)
+                    bind_mount(path, root + path, read_only=True)
+
+
+def claim_path(upper: str, path: str, *, is_dir: bool) -> None:
+    """Create `path` in a rootless node's writable layer, so that it and its parents belong to the node's root.
+
+    Through the overlay, the node could not write to a file or directory of the host's root.
+    """
+    parent, name = os.path.split(os.path.normpath(path))
+    path = os.path.realpath(path) if is_dir else os.path.join(os.path.realpath(parent), name)
+    walked = ""
+    for part in (path if is_dir else os.path.dirname(path)).strip("/").split("/"):
+        walked += f"/{part}"
+        os.makedirs(upper + walked, exist_ok=True)
+        if os.path.isdir(walked) and not os.access(walked, os.R_OK | os.X_OK) and walked.count("/") > 1:
+            os.setxattr(upper + walked, "user.overlay.opaque", b"y")
+    if not is_dir and not os.path.lexists(upper + path):
+        os.mknod(upper + path, 0o644)
 
 
 def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
@@ -165,7 +257,7 @@ def mount_private_dirs(spec: BootSpec, writes_dir: str, root: str) -> None:
         private_dir = f"{writes_dir}/covers/{path.strip('/').replace('/', '-')}"
         os.makedirs(private_dir, exist_ok=True)
         if first:
-            mount_overlay(first, private_dir, root + path)
+            mount_overlay(first, private_dir, root + path, rootless=spec.get("is_rootless", False))
         else:
             bind_mount(private_dir, root + path)
 
@@ -209,14 +301,7 @@ def build_root(spec: BootSpec) -> str:
     os.makedirs(root, exist_ok=True)
     os.makedirs(writes_dir, mode=0o700, exist_ok=True)
     remove_stale_files(f"{writes_dir}/upper", f"{writes_dir}/written.json", spec["files"])
-    mount_overlay("/", writes_dir, root)
-    for path in spec["disks"]:
-        if os.path.isdir(path):
-            mount_disk(
-                path, f"{writes_dir}/disks/{path.strip('/').replace('%', '%25').replace('/', '%2F')}", root + path
-            )
-        elif path not in spec["files"]:
-            bind_mount(path, root + path, read_only=True)
+    (mount_rootless_root if spec.get("is_rootless") else mount_host_root)(spec, writes_dir, root)
     for path in ("/run", "/tmp"):  # noqa: S108  # mounted here, empty
         os.makedirs(root + path, exist_ok=True)
         mount("tmpfs", root + path, "tmpfs", MS_NOSUID | MS_NODEV, LARGE_TMPFS_OPTIONS)
@@ -321,9 +406,9 @@ def mount_kernel_filesystems(root: str, spec: BootSpec) -> None:
     mount("proc", root + "/proc", "proc", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     mount("sysfs", root + "/sys", "sysfs", MS_NOSUID | MS_NODEV | MS_NOEXEC)
     # With securityfs, containerd confines every container, for which it needs the parser to load its default profile.
-    if os.path.isdir(f"{SECURITYFS}/apparmor") and os.path.exists(APPARMOR_PARSER):
+    if os.path.isdir(f"{SECURITYFS}/apparmor") and os.path.exists(APPARMOR_PARSER) and not spec.get("is_rootless"):
         mount(SECURITYFS, root + SECURITYFS, flags=MS_BIND)
-    mount("/dev", root + "/dev", flags=MS_BIND)
+    bind_mount("/dev", root + "/dev")
     mount("devpts", root + "/dev/pts", "devpts", MS_NOSUID | MS_NOEXEC, "newinstance,ptmxmode=0666,mode=620,gid=5")
     if os.path.isdir(root + "/dev/shm"):  # noqa: S108
         mount("tmpfs", root + "/dev/shm", "tmpfs", MS_NOSUID | MS_NODEV)  # noqa: S108
@@ -387,7 +472,8 @@ def become_init(spec: BootSpec) -> None:
         os.makedirs(os.path.dirname(target), exist_ok=True)
         if os.path.islink(target):
             os.unlink(target)
-        write_in_place(target, text, 0o600 if path in spec.get("private", ()) else 0o644)
+        mode = 0o600 if path in spec.get("private", ()) else 0o644
+        write_in_place(target, text, 0o700 if path in spec.get("executable", ()) else mode)
     if root:
         switch_root(root)
     # Shared propagation lets containers see the node's mounts.

@@ -8,16 +8,18 @@ share the host's network. Unused plugins are disabled to save memory and startup
 from __future__ import annotations
 
 import os
+import shlex
 import tomllib
 from collections.abc import Iterable, Mapping
 from typing import Any, Final
 from urllib.parse import urlsplit
 
 from argosy.base.ip_families import IPV6
+from argosy.base.well_known import is_in_rootless_cluster
 from argosy.deploy.config import loopback_registries, registry_hosts, registry_passwords, toml
 from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images.builtin import PAUSE_IMAGE
-from argosy.deploy.linux import programs, versions
+from argosy.deploy.linux import cgroups, programs, versions
 from argosy.deploy.nodes import oci_runtime
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
@@ -26,6 +28,8 @@ from argosy.wire.loopback import is_loopback
 SOCKET_PATH: Final = "/run/containerd/containerd.sock"
 CRI_PLUGIN: Final = "io.containerd.grpc.v1.cri"
 CONFIG_PATH: Final = "/etc/containerd/config.toml"
+CRUN_WRAPPER_PATH: Final = "/etc/argosy/crun-without-cgroups"
+"""The script that runs crun in a node without cgroups, because containerd cannot pass it the flag for that."""
 CNI_CONF_DIR: Final = "/etc/cni/net.d"
 THIRD_PARTY_CNI_BIN_DIR: Final = "/opt/cni/bin"
 """The directory in which the DaemonSets of CNI plugins install their binaries."""
@@ -45,6 +49,8 @@ _UNUSED = (
 
 def default_oci_runtime() -> str:
     """Return the OCI runtime that works with the installed containerd, which is chosen again at each boot."""
+    if cgroups.are_unavailable():
+        return "crun"  # runc cannot do without them.
     return oci_runtime.detect_runtimes().choose_runtime() or "runc"
 
 
@@ -185,6 +191,9 @@ def build_config_files(layout: Layout, config: ClusterConfig, mounts: Iterable[M
         result |= loopback_registries.build_hosts_files(hosts, saved["auth"], key)
         folders = f"{loopback_registries.LOOPBACK_HOSTS_DIR}:{HOSTS_DIR}"
         text = _patched(text, {"plugins": {CRI_PLUGIN: {"registry": {"config_path": folders}}}})
+    if cgroups.are_unavailable():
+        crun = shlex.quote(programs.find_program("crun") or "crun")
+        result[CRUN_WRAPPER_PATH] = f'#!/bin/sh\nexec {crun} --cgroup-manager=disabled "$@"\n'
     return {CONFIG_PATH: text, **result}
 
 
@@ -206,6 +215,12 @@ def _config(config_: ClusterConfig) -> str:
         default_runtime=default_oci_runtime(),
         cni_bin=cni_bin_dir() if config_.has_builtin_cni else THIRD_PARTY_CNI_BIN_DIR,
     )
+    if is_in_rootless_cluster():
+        # Only the host's root can load AppArmor profiles.
+        text = _patched(text, {"plugins": {CRI_PLUGIN: {"disable_apparmor": True}}})
+    if cgroups.are_unavailable():
+        runtimes = {"crun": {"options": {"BinaryName": CRUN_WRAPPER_PATH}}}
+        text = _patched(text, {"plugins": {CRI_PLUGIN: {"containerd": {"runtimes": runtimes}}}})
     for patch in config_.containerd:
         text = _patched(text, tomllib.loads(patch))
     return text

@@ -20,14 +20,16 @@ from typing import Any, Final
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IPV6, join_host_port
-from argosy.base.well_known import IMPORT_ROOT
+from argosy.base.well_known import IMPORT_ROOT, ROOTLESS_ID_COUNT, is_in_rootless_cluster
 from argosy.daemon import fault_controls
 from argosy.daemon.flags import FAULT_CONTROLS_FLAG
 from argosy.deploy.config import checks, loopback_registries
+from argosy.deploy.config.registry_hosts import HOSTS_DIR
 from argosy.deploy.images import builtin as builtin_images
 from argosy.deploy.linux import cgroups, children, netns, programs, time_limits
 from argosy.deploy.linux.files import write_private
 from argosy.deploy.nodes import containerd, disks, loop_devices
+from argosy.deploy.nodes.boot import OWN_DIRS
 from argosy.deploy.spec import node_stop
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import KUBELET_PORT, START_GATE_FILE, Layout
@@ -53,7 +55,6 @@ SHARED_DISK_FLAGS: Final = ("--eviction-hard", "memory.available<100Mi", "--imag
 CGROUP_ROOT: Final = "/"
 """The root of the node's cgroup namespace, which is the node's own cgroup."""
 
-_PSEUDO_ROOTS: Final = ("/proc", "/sys", "/dev", "/run", "/tmp", "/var")  # noqa: S108
 _DISK_KINDS: Final = ("ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "overlay", "erofs", "squashfs")
 
 
@@ -103,7 +104,7 @@ def compile_packages(root: str = IMPORT_ROOT) -> None:
 
 
 def _masked(path: str) -> bool:
-    return any(path == root or path.startswith(root + "/") for root in _PSEUDO_ROOTS)
+    return any(path == root or path.startswith(root + "/") for root in OWN_DIRS)
 
 
 @dataclass(frozen=True)
@@ -169,6 +170,7 @@ def _kubelet_flags(
         *("--pinned-images", ",".join(builtin_images.image_names())),
         *(SHARED_DISK_FLAGS if config.is_on_lan and not node.disk_bytes else ()),
         *(("--loopback-registry-hosts", loopback_registries.LOOPBACK_FALLBACK_DIR) if config.is_on_lan else ()),
+        *(("--rootless-id-count", str(ROOTLESS_ID_COUNT)) if is_in_rootless_cluster() else ()),
         *config.kubelet,
         *(
             ()
@@ -278,12 +280,15 @@ def build_boot_spec(
         "hostname": node.name,
         "folder": folder,
         "is_machine": not config.is_on_lan,
+        "is_rootless": is_in_rootless_cluster(),
+        "writable": [containerd.CNI_CONF_DIR, HOSTS_DIR, containerd.THIRD_PARTY_CNI_BIN_DIR, "/usr/local/bin"],
         "disks": disks,
         "binds": binds,
         "propagation": {mount.target: mount.propagation for mount in node.mounts if mount.propagation != "None"},
         "covers": [] if config.has_builtin_cni else containerd.third_party_cni_dirs(),
         "files": {**build_boot_files(config, topology, node), **private},
         "private": [*private, SERVICES_FILE],  # a proxy's address may hold a password
+        "executable": [containerd.CRUN_WRAPPER_PATH],
         "init": [sys.executable, "-s", "-S", "-P", "-m", "argosy.node_agent.init", SERVICES_FILE],
         "environment": {
             "PATH": programs.SYSTEM_PATH,

@@ -16,7 +16,7 @@ from typing import Any, Final
 
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IpFamily, ip_family, join_host_port
-from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag
+from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag, is_host_root
 from argosy.deploy.spec import restore_marker
 from argosy.deploy.spec.layout import (
     CLUSTER_CIDR,
@@ -419,10 +419,8 @@ def require_config(layout: Layout) -> ClusterConfig:
     if config is None:
         others = [name for name in list_clusters() if name != layout.name]
         there = f"; existing clusters: {', '.join(others)}" if others else ""
-        if os.geteuid() != 0:
-            raise ConfigError(
-                f"you have no cluster {layout.name!r}{there}; clusters with nodes belong to root, so try sudo"
-            )
+        if not is_host_root():
+            raise ConfigError(f"you have no cluster {layout.name!r}{there}; if root created it, try sudo")
         raise ConfigError(
             f"there is no cluster {layout.name!r}{there}; `argosy up{cluster_name_flag(layout.name)}` creates one"
         )

@@ -31,6 +31,8 @@ def kill_orphans(layout: Layout, specs: Iterable[ProcessSpec], adoptees: Collect
     def gone() -> bool:
         pids = [pid for pid in _pids() if pid not in adoptees and _is_marked(pid, marks)]
         pids = [pid for pid in pids if children.read_parent_pid(pid) not in adoptees]
+        # The uplink of another user's cluster with this name has the same command line.
+        pids = [pid for pid in pids if children.shares_namespace(pid, "user")]
         for pid in pids:
             log.warning("killed an unrecorded process of the previous supervisor", pid=pid)
             with contextlib.suppress(ProcessLookupError):

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.machine.cgroups import NEEDS_CGROUPS
 from argosy.node_agent.pod.context import PodSettings
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec.containers import find_container, is_sidecar
@@ -47,6 +48,7 @@ class Planner:
     settings: PodSettings
     pod_cgroup_dirs: Callable[[str], list[str]]
     has_other_cni: bool
+    lacks_cgroups: bool = False
 
     def plan(self, fault: JsonObject, worker: PodWorker, deadline_s: float | None) -> list[Injection]:
         """Return the injections that apply the PodFault `fault` to the pod of `worker`, or an empty list if the pod
@@ -58,6 +60,8 @@ class Planner:
         effects, key = pod_faults.effects(fault), f"{meta.uid(fault)}/{worker.uid}"
         if pod_faults.effect_name(fault) not in pod_faults.ON_CONTAINERS:
             return self._plan_network(fault, worker, key, deadline_s)
+        if self.lacks_cgroups:
+            raise NotApplicable(f"{pod_faults.effect_name(fault)} {NEEDS_CGROUPS}")
         if worker.is_stopping:  # A frozen container could not handle SIGTERM.
             return []
         injections = []

@@ -26,6 +26,7 @@ from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED
 log = logs.get("node_agent.machine.cgroups")
 
 MOUNTINFO_PATH = "/proc/self/mountinfo"
+NEEDS_CGROUPS = "needs cgroups, but this node of a rootless cluster has none; run `argosy doctor` to see why"
 _QOS_DIRS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
 SHIM_PROCESS_NAMES = ("containerd-shim", "conmon")
 """The shim process names of containerd and CRI-O, truncated as the kernel stores them."""
@@ -102,6 +103,15 @@ class NodeCgroups:
         """The node's own cgroup; empty if it is the root cgroup."""
         return self._root
 
+    @property
+    def is_mounted(self) -> bool:
+        """Whether the node has cgroups. Without them, limits are not enforced and usage cannot be measured."""
+        return bool(self._mounts)
+
+    def _check_mounted(self) -> None:
+        if not self.is_mounted:
+            raise OSError(errno.ENOTSUP, f"measuring usage {NEEDS_CGROUPS}")
+
     def container_cgroup_settings(self) -> dict[str, str]:
         """Return the extra cgroup settings for every container, as content by file name.
 
@@ -116,7 +126,7 @@ class NodeCgroups:
 
     def ensure_pod_cgroup(self, pod_uid: str, qos: str, limits: PodCgroupLimits) -> None:
         """Create the pod's cgroup if needed and apply `limits`. Does nothing if these limits were already applied."""
-        if self._made.get(pod_uid) == limits:
+        if self._made.get(pod_uid) == limits or not self.is_mounted:
             return
         path = self.pod_cgroup_path(pod_uid, qos)
         with self._timed("update" if pod_uid in self._made else "create"):
@@ -150,6 +160,7 @@ class NodeCgroups:
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
+        self._check_mounted()
         mount, file = ("unified", "memory.current") if self.is_v2 else ("memory", "memory.usage_in_bytes")
         return _number(os.path.join(self._mounts[mount] + self.pod_cgroup_path(pod_uid, qos), container_id, file))
 
@@ -218,6 +229,7 @@ class NodeCgroups:
 
         The v2 root cgroup has no memory.current, so if that is the node's cgroup, memory is read from /proc.
         """
+        self._check_mounted()
         if self.is_v2:
             directory = self._mounts["unified"] + self._root
             cpu = _pairs(f"{directory}/cpu.stat")["usage_usec"] * 1000

@@ -95,6 +95,8 @@ class Machine:
     """The directory for local-path volumes; empty disables the provisioner."""
     pod_cgroup_dirs: Callable[[str], list[str]] = field(default=lambda _pod_uid: [])
     """Returns a pod's cgroup directories in every hierarchy."""
+    lacks_cgroups: bool = False
+    """Whether real containers run without cgroups, as in a rootless cluster to which none are delegated."""
     plugins: PluginRegistry | None = None
     """The registry for volume and device plugins; None disables them."""
 

@@ -43,6 +43,8 @@ class PodSettings:
     masked_paths: Sequence[str] = ()
     """Machine-specific paths to hide from containers, in addition to the defaults."""
     user_namespaces_handler: str = ""
+    rootless_id_count: int = 0
+    """The number of user and group IDs that a rootless node has, or 0 on any other node."""
     runtime_name: str = "containerd"
     max_dead_containers: int = 1
     """How many dead instances to keep per container name, for `logs --previous` and lastState."""

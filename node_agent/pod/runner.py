@@ -21,6 +21,7 @@ from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.starter import ContainerStarter, StartError
 from argosy.node_agent.pod.status.pod_status import PodFailure, WaitingState, reported_terminations
 from argosy.node_agent.pod.terminator import PodTerminator
+from argosy.node_agent.pod_spec import rootless
 from argosy.node_agent.pod_spec.containers import container_field_path, find_container
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.pod_spec.security import has_user_namespace
@@ -69,6 +70,12 @@ class PodRunner:
         """
         local, context = self._local, self._context
         pod = local.pod
+        id_count = context.settings.rootless_id_count
+        if id_count and (unsupported := rootless.find_unsupported_setting(pod, id_count)):
+            local.warn(rootless.UNSUPPORTED_REASON, unsupported)
+            local.status.sandbox_error = (rootless.UNSUPPORTED_REASON, unsupported)
+            local.status.update(pod_state)
+            return backoff.MAX_DELAY_S
         # With no API server to supply the pod CIDR, the runtime may still have the previous one.
         is_alone = meta.is_static(pod) and context.services() is None
         if not meta.spec(pod).get("hostNetwork") and not is_alone:

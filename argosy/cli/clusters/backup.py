@@ -36,6 +36,7 @@ def backup(
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.backup import create
     from argosy.deploy.lifecycle.crash_safety import transitions
+    from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
     require_linux("creating a backup")
@@ -44,6 +45,7 @@ def backup(
         raise ValueError(f"expected one backup file, got {', '.join(words)}")
     name = names[0] if names else name
     layout = Layout(name)
+    namespaces.enter_if_rootless(layout)
     with transitions.begin_change(layout):
         config = launch.require_config(layout)
         create.check_can_back_up(config, with_disks=with_disks)

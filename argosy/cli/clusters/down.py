@@ -42,6 +42,8 @@ def down(
 
     layout = Layout(name)
     is_root = os.geteuid() == 0
+    if not is_root:
+        _enter_rootless_remains(layout)
     with unfinished.ChangeTracker(layout) as change:
         if os.path.exists(layout.config_file):
             with contextlib.suppress(OSError):  # A full disk must not keep a cluster from being removed.
@@ -66,6 +68,27 @@ def down(
             )
     # This comes last, so that a broken kubeconfig cannot prevent the deletion.
     user_kubeconfigs.remove_cluster_context(os.environ, name)
+
+
+def _enter_rootless_remains(layout: Layout) -> None:
+    """Enter a user namespace if the cluster may be rootless, because its files may then belong to subordinate IDs.
+
+    If that fails, the removal is still tried, and reports what it has to leave.
+    """
+    from argosy.base import syscalls
+    from argosy.deploy.rootless import namespaces
+    from argosy.deploy.rootless.errors import RootlessError
+    from argosy.deploy.spec import cluster
+
+    config = None
+    with contextlib.suppress(cluster.ConfigError):
+        config = cluster.load_config(layout)
+    if syscalls.IS_LINUX and os.path.exists(layout.state_dir) and not (config and config.api_only):
+        try:
+            namespaces.enter(layout)
+        except RootlessError as error:
+            if config is not None:
+                print(f"Note: {error}.")
 
 
 def _leave_etcd_cluster(layout: Layout, *, force: bool) -> None:

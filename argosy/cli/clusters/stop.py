@@ -26,9 +26,11 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
     from argosy.base.well_known import cluster_name_flag
     from argosy.deploy.lifecycle import cleanup, launch, systemd
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
     layout = Layout(name)
+    namespaces.enter_if_rootless(layout)
     was_running = launch.is_running(layout)
     if was_running:
         _delete_pod_faults(name)

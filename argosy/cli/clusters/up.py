@@ -42,7 +42,7 @@ def up(options: UpOptions) -> None:
     """Create and start a cluster on this machine.
 
     The command waits until every node is Ready and adds a context to your kubeconfig. If the cluster already exists,
-    it starts whatever is not running.
+    it starts whatever is not running. Without root, the cluster runs in a user namespace.
     """
     with _prestart_supervisor(options) as prestarted:
         _up(options, prestarted)
@@ -91,12 +91,9 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
         raise ValueError("--in-memory requires --api-only")
     require_linux("a cluster with nodes", "add --api-only, or use a Linux VM or container")
     files = external_etcd.EtcdTlsFiles(options.etcd_ca, options.etcd_certificate, options.etcd_key)
-    if os.geteuid() != 0:
-        with progress.step("check"):
-            preflight.check_root()
+    uplink = _prepare_host(layout, options, known)
     with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP) as change:
         existing = cluster.load_config(layout)
-        uplink = options.uplink if options.uplink is not None else preflight.has_default_route()
         if existing is None or existing.nodes or existing.is_on_lan:
             preflight.check_can_run_nodes(uplink=uplink and (existing is None or existing.is_on_lan))
         else:
@@ -124,6 +121,21 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
         _print_next_steps(layout, progress)
     else:
         print(f"This machine rejoined as node {config.nodes[0].name!r} after {progress.elapsed_s():.1f} s.")
+
+
+def _prepare_host(layout: Layout, options: UpOptions, known: ClusterConfig | None) -> bool:
+    """Enter the namespaces of a rootless cluster unless this is root, and return whether to give it outbound access.
+
+    Raises PreflightError or RootlessError if this user cannot run nodes.
+    """
+    from argosy.deploy.machine import preflight
+    from argosy.deploy.rootless import limits, namespaces
+
+    wanted = options.uplink if options.uplink is not None else preflight.has_default_route()
+    if os.geteuid() != 0:
+        preflight.check_can_run_rootless(uplink=known.uplink if known else wanted)
+        namespaces.enter(layout)
+    return wanted and (bool(options.uplink) or limits.can_open_tun())
 
 
 def _apply_plan(
@@ -310,6 +322,7 @@ def _new_cluster(
     from argosy.cli.cluster_config import new_cluster
     from argosy.deploy.lifecycle import cleanup
     from argosy.deploy.machine import preflight
+    from argosy.deploy.rootless import limits
     from argosy.deploy.spec import external_etcd
 
     config = new_cluster.build_cluster_config(options, file_settings, uplink=uplink)
@@ -317,6 +330,7 @@ def _new_cluster(
         raise ValueError(
             "--demo: its pods have no network with --cni none; pass a CNI plugin's manifest with --manifests"
         )
+    limits.check_config(config)
     preflight.check_vxlan_support(config)
     preflight.check_ipv6_support(config)
     external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=uplink)

@@ -12,7 +12,7 @@ import typer
 
 from argosy.base.well_known import cluster_name_flag
 from argosy.cli.cluster_config import kubelet_file
-from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, check_root
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -30,7 +30,6 @@ def register(app: typer.Typer) -> None:
     group = typer.Typer(help="Add, remove, crash and run commands in nodes.", no_args_is_help=True)
     for command in (list_, add, remove, crash, start, exec_, cp):
         group.command(command.__name__.rstrip("_"))(command)
-    group.callback()(check_root)
     app.add_typer(group, name="node")
 
 
@@ -67,10 +66,10 @@ def add(
     from argosy.cli.cluster_config.flag_values import parse_disk_size, parse_node_size
     from argosy.deploy.lifecycle import cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
+    from argosy.deploy.rootless import limits
     from argosy.deploy.spec.cluster import NodeConfig
-    from argosy.deploy.spec.layout import Layout
 
-    layout = Layout(name)
+    layout = enter_cluster(name)
     with transitions.begin_change(layout, ["node add"]) as change:
         config = launch.require_config(layout)
         cpus, memory_bytes = parse_node_size(node_cpus, node_memory, len(config.nodes) + 1)
@@ -87,6 +86,7 @@ def add(
                 config, node, cpus=cpus, memory_bytes=memory_bytes, disk_bytes=disk_bytes
             )
             node, config = new.name, config.with_node(replace(new, flags=flags))
+        limits.check_config(config)
         transitions.check_running(layout)
         change.begin("node add", node)
         launch.apply_config(config, layout)
@@ -109,9 +109,8 @@ def remove(
     from argosy.cli.options import parse_duration_flag
     from argosy.deploy.lifecycle import bring_up, cluster_nodes, launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
-    from argosy.deploy.spec.layout import Layout
 
-    layout, progress, timeout_s = Layout(name), Progress(), parse_duration_flag(timeout, "--timeout")
+    layout, progress, timeout_s = enter_cluster(name), Progress(), parse_duration_flag(timeout, "--timeout")
     config = launch.require_config(layout)
     if not config.has_control_plane:
         raise ValueError(f"run `argosy down{cluster_name_flag(name)}` to make this machine leave the cluster")
@@ -151,9 +150,8 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
     All of the node's processes die at once. Its disk is kept.
     """
     from argosy.deploy.lifecycle import cluster_nodes
-    from argosy.deploy.spec.layout import Layout
 
-    layout = Layout(name)
+    layout = enter_cluster(name)
     with _changing_power_state(layout, "node crash", node), Progress().step(f"node {node} crashed"):
         cluster_nodes.crash_node(layout, node)
 
@@ -161,9 +159,8 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
 def start(node: NodeArgument, name: NameOption = DEFAULT_NAME, wait: WaitOption = "") -> None:
     """Start a crashed node and wait until it is Ready."""
     from argosy.deploy.lifecycle import cluster_nodes
-    from argosy.deploy.spec.layout import Layout
 
-    layout = Layout(name)
+    layout = enter_cluster(name)
     with _changing_power_state(layout, "node start", node):
         cluster_nodes.start_node(layout, node)
         _wait_ready(layout, node)
@@ -197,9 +194,8 @@ def exec_(
     The command uses this terminal, and its exit code is passed on.
     """
     from argosy.deploy.lifecycle import node_commands
-    from argosy.deploy.spec.layout import Layout
 
-    node_commands.exec_in_node(Layout(name), node, command)
+    node_commands.exec_in_node(enter_cluster(name), node, command)
 
 
 def cp(
@@ -214,7 +210,6 @@ def cp(
 ) -> None:
     """Copy a file or directory to or from a node."""
     from argosy.deploy.lifecycle import node_commands
-    from argosy.deploy.spec.layout import Layout
 
     from_node, to_node = _NODE_PATH.fullmatch(source), _NODE_PATH.fullmatch(target)
     inside = from_node or to_node
@@ -226,7 +221,9 @@ def cp(
             f"- is not supported; to stream an archive, use `argosy node exec{cluster_name_flag(name)} {inside[1]} "
             "-- tar …`"
         )
-    node_commands.copy_files(Layout(name), inside[1], host_path=here, node_path=inside[2], to_node=from_node is None)
+    node_commands.copy_files(
+        enter_cluster(name), inside[1], host_path=here, node_path=inside[2], to_node=from_node is None
+    )
 
 
 def _target_state(layout: Layout) -> str:

@@ -7,7 +7,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.cli.components.store_contents import get, keys, members, watch
-from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, check_root
+from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, enter_cluster
 from argosy.cli.progress import Progress
 
 if TYPE_CHECKING:
@@ -61,10 +61,9 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.store import control_planes, store_members
-    from argosy.deploy.spec.layout import Layout, etcd_member_name
+    from argosy.deploy.spec.layout import etcd_member_name
 
-    check_root()
-    layout = Layout(name)
+    layout = enter_cluster(name)
     finishes = [command] if command == "store add" else unfinished.ETCD_MEMBER_COMMANDS
     with transitions.begin_change(layout, finishes) as change, Progress().step(step):
         config = launch.require_config(layout)

@@ -126,10 +126,12 @@ def _state(status: pb.StatusResponse | None) -> tuple[str, ...]:
 
 def _read(name: str, work: Callable[[EtcdReader], Awaitable[None]]) -> None:
     from argosy.deploy.lifecycle.store import store_reader
+    from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
+    namespaces.enter_if_rootless(layout := Layout(name))
     try:
-        store_reader.run_with_reader(Layout(name), work)
+        store_reader.run_with_reader(layout, work)
         sys.stdout.flush()
     except BrokenPipeError:  # The reader, such as `head`, has closed the pipe.
         signal.signal(signal.SIGPIPE, signal.SIG_DFL)

@@ -41,6 +41,8 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     from argosy.deploy.lifecycle.crash_safety import transitions, unfinished
     from argosy.deploy.lifecycle.credentials import certificates
     from argosy.deploy.lifecycle.store import store_health
+    from argosy.deploy.linux import cgroups
+    from argosy.deploy.rootless import limits, namespaces
     from argosy.deploy.spec.layout import Layout
     from argosy.host import real_host
     from argosy.objects.times import rfc3339
@@ -51,9 +53,12 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     if not launch.is_running(layout):
         unfinished.check_not_interrupted(layout)
     report = launch.get_status(layout)
+    namespaces.enter_if_rootless(layout)
     faults = journal.list_active_faults(layout)
     report["faults"] = [fault_to_json(fault) for fault in faults]
     _add_node_states(layout, config, report)
+    if cgroups.are_unavailable():
+        report["limitation"] = f"has no cgroups, so it {limits.NO_CGROUPS_EFFECT}; run `argosy doctor` to see why"
     report["firewall"] = _firewall_problem(config)
     _add_etcd_problems(report, store_health.find_problems(layout, config))
     if config.endpoint is not None:
@@ -71,6 +76,8 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
         _print(report)
         _print_network_problems(report)
         _print_expiring_certificates(report["ending_certificates"])
+        if "limitation" in report:
+            print(f"\nThis cluster {report['limitation']}.")
         if faults:
             print()
             print_faults(faults, name)

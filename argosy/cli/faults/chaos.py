@@ -341,10 +341,12 @@ def _inject(name: str, kind: str, targets: list[str], settings: dict[str, Any], 
     from argosy.deploy.chaos import inject
     from argosy.deploy.chaos.fault import Fault
     from argosy.deploy.chaos.kinds import get_fault_kind
+    from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
     for_s = parse_duration_flag(for_, "--for") if for_ else 0.0
-    cluster = inject.load_cluster(Layout(name))
+    namespaces.enter_if_rootless(layout := Layout(name))
+    cluster = inject.load_cluster(layout)
     fault = Fault(kind, tuple(targets), settings)
     if dry_run:
         checked = inject.validate_fault(cluster, fault, for_s)

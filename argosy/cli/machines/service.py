@@ -63,7 +63,7 @@ def print_service_urls(
 
     from argosy.deploy.lifecycle import launch
     from argosy.deploy.lifecycle.host_access import service_urls
-    from argosy.deploy.machine import preflight
+    from argosy.deploy.rootless import namespaces
     from argosy.deploy.spec.layout import Layout
 
     as_json = is_json_output(output)
@@ -71,7 +71,7 @@ def print_service_urls(
     config = launch.require_config(layout)
     if config.api_only:
         raise ValueError(f"cluster {name!r} is API-only (`up --api-only`), so it has no pods to connect to")
-    preflight.check_root()
+    namespaces.enter(layout)
     if not config.has_control_plane:
         raise ValueError(
             f"this machine is only a node of cluster {name!r}; run this on the machine that runs `argosy server`"

@@ -7,7 +7,7 @@ import contextlib
 import math
 import threading
 from collections import Counter
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from concurrent.futures import Future
 from dataclasses import dataclass
 from typing import Final
@@ -15,7 +15,10 @@ from typing import Final
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.deploy.chaos.pods.probe_route import Route, find_route
+from argosy.deploy.chaos.rootless_calls import HelperCall
 from argosy.deploy.linux import netns
+from argosy.deploy.rootless import namespaces
+from argosy.deploy.spec.cluster import load_config
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealClock
 from argosy.wire import http
@@ -82,16 +85,30 @@ class TrafficProbe:
     """A running traffic probe. Use it as a context manager, or call `stop`; then read `report`."""
 
     def __init__(
-        self, cluster: str, target: str, *, source: str, namespace: str, rate: float, timeout_s: float
+        self,
+        cluster: str,
+        target: str,
+        *,
+        source: str,
+        namespace: str,
+        rate: float,
+        timeout_s: float,
+        on_sample: Callable[[Sample], None] = lambda _: None,
     ) -> None:
         if not 0 < rate <= MAX_RATE or not 0 < timeout_s <= MAX_IN_FLIGHT / rate:
             raise FaultError(
                 f"invalid rate {rate:g} or timeout {timeout_s:g} s: both must be positive, the rate at most "
                 f"{MAX_RATE:g} per second, and their product at most {MAX_IN_FLIGHT}"
             )
-        self._route = FaultObjects.of_cluster(cluster).call(
-            lambda client: find_route(client, Layout(cluster), target, source, namespace)
-        )
+        config, self._helper = load_config(Layout(cluster)), None
+        if config is not None and namespaces.is_outside(config):
+            options = {"source": source, "namespace": namespace, "rate": rate, "timeout_s": timeout_s}
+            self._helper = HelperCall(cluster, "probe", target=target, **options)
+        else:
+            self._route = FaultObjects.of_cluster(cluster).call(
+                lambda client: find_route(client, Layout(cluster), target, source, namespace)
+            )
+        self._on_sample = on_sample
         self._interval_s, self._timeout_s = 1 / rate, timeout_s
         self._clock = RealClock()
         self._samples: list[Sample] = []
@@ -119,6 +136,8 @@ class TrafficProbe:
     def stop(self) -> ProbeReport:
         """Stop sending, wait for the requests in flight, and return the report."""
         self._stopping.set()
+        if self._helper is not None:
+            self._helper.stop()
         running.discard(self)
         self._ended.result()
         return self.report
@@ -131,8 +150,12 @@ class TrafficProbe:
 
     def _run(self) -> None:
         try:
-            with netns.enter_namespace(self._route.netns_path):
-                asyncio.run(self._send_steadily())
+            if self._helper is not None:
+                for sample in self._helper.read_results():
+                    self._record(Sample(**sample))
+            else:
+                with netns.enter_namespace(self._route.netns_path):
+                    asyncio.run(self._send_steadily())
         except BaseException as error:
             self._ended.set_exception(error)
         else:
@@ -161,8 +184,12 @@ class TrafficProbe:
             error = "timed out"
         except (OSError, http.HttpError) as failure:
             error = http.describe_connection_error(failure).rpartition(": ")[2]
+        self._record(Sample(sent_s, self._clock.monotonic() - sent_s, error))
+
+    def _record(self, sample: Sample) -> None:
+        self._on_sample(sample)
         with self._answered:
-            self._samples.append(Sample(sent_s, self._clock.monotonic() - sent_s, error))
+            self._samples.append(sample)
             self._answered.notify_all()
 
 

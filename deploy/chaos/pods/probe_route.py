@@ -13,7 +13,7 @@ from urllib.parse import SplitResult, urlsplit
 from argosy.client import Client, Resource
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
-from argosy.deploy.linux import children
+from argosy.deploy.linux import cgroups, children
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -96,8 +96,6 @@ async def _find_source(client: Client, layout: Layout, source: str, namespace: s
     real = [meta.name(node) for node in nodes if meta.status(node).get("nodeInfo", {}).get("osImage") != "Hollow"]
     if not real:
         raise FaultError("this cluster has only hollow nodes, which carry no traffic to probe")
-    if os.geteuid() != 0:
-        raise FaultError("a probe needs root to send requests from inside the cluster; run it with sudo")
     if not source or source.removeprefix("node/") in real:
         path = layout.netns_path(source.removeprefix("node/") or real[0])
         # On a cluster of several machines, this machine is itself a node.
@@ -112,10 +110,12 @@ def _pod_netns(pod: JsonObject) -> str:
 
     The path is that of the pod's oldest process, which belongs to the pod sandbox.
     """
-    pids = []
-    for path in Path("/proc").glob("[0-9]*/cgroup"):
+    pids, file, mark = [], "cgroup", f"/pod{meta.uid(pod)}/"
+    if cgroups.are_unavailable():
+        file, mark = "mountinfo", f"/pods/{meta.uid(pod)}/etc-hosts /etc/hosts "
+    for path in Path("/proc").glob(f"[0-9]*/{file}"):
         with contextlib.suppress(OSError):
-            if f"/pod{meta.uid(pod)}/".encode() in path.read_bytes():
+            if mark.encode() in path.read_bytes():
                 pids.append(int(path.parent.name))
     if not pids:
         raise FaultError(f"cannot probe from pod {meta.key(pod)}: it is not running on this machine")

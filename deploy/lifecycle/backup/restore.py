@@ -26,6 +26,7 @@ from argosy.deploy.network import host_addresses, machine_network
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.nodes import disks
+from argosy.deploy.rootless import limits, namespaces
 from argosy.deploy.spec import cluster, processes, restore_marker
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
@@ -72,6 +73,10 @@ def restore_files(backup: BackupReader, layout: Layout) -> ClusterConfig:
     if earlier is not None and earlier.has_all_files:
         return cluster.require_config(layout)
     saved = _saved_configuration(backup)
+    if namespaces.is_outside(saved):
+        preflight.check_can_run_rootless(uplink=saved.uplink)
+        namespaces.enter(layout)
+        limits.check_config(saved)
     marker = RestoreMarker(os.path.abspath(backup.path), backup.digest)
     try:
         if earlier is not None:

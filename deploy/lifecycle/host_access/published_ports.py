@@ -160,6 +160,9 @@ def _problem(item: PublishedPort) -> str:
             return f"this machine does not have the address {item.address}"
         if error.errno == errno.EADDRINUSE:
             return f"cannot listen on {where}: it is in use"
+        if error.errno == errno.EACCES:
+            allow = f"sudo sysctl net.ipv4.ip_unprivileged_port_start={item.port}"
+            return f"cannot listen on {where}: only root may use this port, unless you run `{allow}`"
         return f"cannot listen on {where}: {error.strerror}"
     return ""
 

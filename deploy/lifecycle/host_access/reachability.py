@@ -5,7 +5,7 @@ from __future__ import annotations
 import sys
 
 from argosy.base.ip_families import IPV6
-from argosy.base.well_known import cluster_name_flag
+from argosy.base.well_known import cluster_name_flag, is_host_root
 from argosy.deploy.network import lan_cidrs, machine_link
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
@@ -30,11 +30,11 @@ def unreachable_reason(layout: Layout, config: ClusterConfig) -> str:
     """Return why the host cannot reach the cluster's addresses, or an empty string if it can."""
     if not config.is_on_lan or machine_link.has_host_link(layout):
         return ""
+    instead = f"use published ports (-p) or `argosy service url{cluster_name_flag(layout.name)}` to reach it"
+    if not is_host_root():
+        return f"this machine cannot reach the addresses of a rootless cluster; {instead}"
     try:
         lan_cidrs.check_cidr_is_free(config.lan, ipv6=IPV6 in config.ip_families)
     except lan_cidrs.CidrInUseError as error:
-        return (
-            f"this machine cannot reach the cluster's addresses: {error}. The cluster itself works; use published "
-            f"ports (-p) or `argosy service url{cluster_name_flag(layout.name)}` to reach it"
-        )
+        return f"this machine cannot reach the cluster's addresses: {error}. The cluster itself works; {instead}"
     return "this machine cannot reach the cluster's addresses; see the supervisor's log for the reason"

@@ -20,6 +20,7 @@ from argosy.deploy.machine.checks import (
     nginx,
     ports,
     programs,
+    rootless,
     runtime,
 )
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
@@ -42,6 +43,7 @@ HOST_CHECKS: Final = (
     HostCheck("kernel", kernel.check, runs_at_start=True),
     HostCheck("namespaces", namespaces.check),
     HostCheck("cgroups", cgroups.check, runs_at_start=True, is_for_nodes=False),
+    HostCheck("rootless", rootless.check, runs_at_start=True),
     HostCheck("runtime", runtime.check, runs_at_start=True),
     HostCheck("cni", cni.check, runs_at_start=True),
     HostCheck("disk", disk.check, runs_at_start=True, is_for_nodes=False),

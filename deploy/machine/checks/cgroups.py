@@ -7,6 +7,7 @@ from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
+from argosy.base.well_known import is_host_root
 from argosy.deploy.linux import cgroups
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
@@ -17,6 +18,8 @@ def check(plan: CheckScope) -> Iterator[CheckResult]:
     """Report the host's cgroup version, or a problem if cgroups are unmounted, read-only or lack controllers that
     nodes need.
     """
+    if plan.is_start and not is_host_root():
+        return  # The `rootless` check covers the cgroups that such a cluster gets.
     found = cgroups.node_hierarchies(cgroups.list_hierarchies())
     if not found:
         fix = f"run `sudo mount -t cgroup2 none {cgroups.CGROUP_ROOT}`"

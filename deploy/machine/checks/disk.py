@@ -6,10 +6,10 @@ import os
 from collections.abc import Iterator
 from typing import Final
 
+from argosy.base.well_known import STATE_ROOT
 from argosy.deploy.machine.checks.result import CheckResult, CheckScope, CheckStatus
 
-STATE_DIR: Final = "/var/lib/argosy"
-"""Clusters with nodes are root's, whoever runs the check."""
+STATE_DIR: Final = STATE_ROOT
 MIN_FREE_BYTES: Final = 256 << 20
 """A cluster of three nodes writes 50 MiB at first; with less than this its nodes are under disk pressure soon."""
 OVERLAY_PROBLEM: Final = CheckResult(

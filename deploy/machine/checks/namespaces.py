@@ -14,7 +14,9 @@ def check(_plan: CheckScope) -> Iterator[CheckResult]:
     unshare = programs.find_program("unshare")
     if os.geteuid() != 0:
         yield CheckResult(
-            CheckStatus.NOT_CHECKED, "only root can try to create a node's namespaces", "run it with sudo"
+            CheckStatus.NOT_CHECKED,
+            "only root can try the namespaces of a cluster that root runs",
+            "run it with sudo",
         )
     elif unshare is None:
         yield CheckResult(CheckStatus.NOT_CHECKED, "unshare, from util-linux, is not installed")

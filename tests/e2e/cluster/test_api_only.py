@@ -85,7 +85,7 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[UnprivilegedUser]
 
 
 def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None:
-    assert user.argosy_expecting_error("up").startswith("a cluster needs root")
+    assert user.argosy_expecting_error("up").startswith("a cluster cannot run without root, because")
     assert "3 hollow nodes are Ready" in user.argosy("up", "--api-only", "--hollow-nodes", "3")
     user.argosy("record", "start")
     user.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
@@ -97,7 +97,7 @@ def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None
     key = "/registry/apps/deployments/default/web"
     assert json.loads(user.argosy("store", "get", key))["spec"]["replicas"] == 2
     assert "created  /registry/pods/default/web-" in user.argosy("store", "watch", "--since", key, "--for", "1s")
-    assert user.argosy_expecting_error("store", "add").startswith("a cluster needs root")
+    assert user.argosy_expecting_error("store", "add").startswith(f"cluster {NAME!r} is API-only")
 
     user.argosy("stop")
     assert json.loads(user.run_command(sys.executable, "-m", "argosy.cli", "clusters", "-o", "json").stdout) == [

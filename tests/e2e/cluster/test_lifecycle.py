@@ -276,7 +276,7 @@ def test_up_without_root_suggests_sudo(one: Cluster) -> None:
     if run([*nobody, "test", "-r", __file__], check=False).returncode:
         pytest.skip("nobody but root can read this checkout")
     said = run_up_expecting_error(one, *nobody)
-    assert "argosy: a cluster needs root" in said and "sudo" in said
+    assert "argosy: a cluster cannot run without root" in said and "sudo" in said
 
 
 def test_up_names_missing_programs(one: Cluster, tmp_path: Path) -> None:

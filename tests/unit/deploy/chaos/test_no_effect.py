@@ -2,7 +2,6 @@
 
 import os
 from dataclasses import replace
-from types import SimpleNamespace
 
 import pytest
 
@@ -31,7 +30,7 @@ SETTINGS = {
 @pytest.mark.parametrize("uid", [0, 1000])
 def test_an_api_only_cluster_rejects_every_fault(layout, config, monkeypatch, kind: str, uid: int) -> None:
     save_config(replace(config, api_only=True, nodes=()), layout)
-    monkeypatch.setattr(inject, "os", SimpleNamespace(geteuid=lambda: uid))
+    monkeypatch.setattr("os.geteuid", lambda: uid)
     with pytest.raises(FaultError, match=f"^{kind} is not possible .* --api-only"):
         inject.inject_fault(inject.load_cluster(layout), Fault(kind, ("etcd-1",), SETTINGS))
     assert journal.list_faults(layout) == []

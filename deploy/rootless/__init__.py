@@ -1,0 +1,1 @@
+"""Runs a cluster with nodes for a user who is not root, in a user namespace."""

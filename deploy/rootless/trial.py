@@ -1,0 +1,78 @@
+"""Tries, in temporary namespaces, what a rootless cluster needs from the kernel, and prints what failed as JSON.
+
+It is a process of its own because no process can leave a user namespace. `machine/checks/rootless.py` runs it.
+"""
+
+from __future__ import annotations
+
+import json
+import os
+import tempfile
+from typing import Final
+
+from argosy.base.well_known import STATE_ROOT
+from argosy.deploy.linux import netns
+from argosy.deploy.nodes import boot
+from argosy.deploy.rootless import namespaces, user_namespace
+from argosy.deploy.rootless.errors import RootlessError
+from argosy.deploy.spec.layout import Layout
+
+_COMMAND_BY_MODULES: Final = {
+    "veth": ("ip", "link", "add", "type", "veth"),
+    "bridge": ("ip", "link", "add", "type", "bridge"),
+    "nf_tables nft_chain_nat": ("nft", "add table ip t; add chain ip t c { type nat hook output priority 0; }"),
+}
+_MOVE_STATE: Final = "set XDG_STATE_HOME to a directory of yours on ext4, XFS, Btrfs or tmpfs"
+
+
+def _try_overlay() -> None:
+    """Mount an overlay on the file system that holds the user's clusters. Raises RootlessError."""
+    parent = STATE_ROOT
+    while not os.path.isdir(parent):
+        parent = os.path.dirname(parent)
+    if not os.access(parent, os.W_OK):
+        raise RootlessError(f"you cannot create {STATE_ROOT}", _MOVE_STATE)
+    with tempfile.TemporaryDirectory(prefix=".argosy-", dir=parent) as scratch:
+        os.mkdir(lower := f"{scratch}/lower")
+        try:
+            boot.mount_overlay(lower, scratch, lower, rootless=True)
+        except OSError as error:
+            raise RootlessError(
+                f"an overlay cannot be mounted in {parent} ({os.strerror(error.errno or 0)})",
+                f"run `sudo modprobe overlay`, or {_MOVE_STATE}",
+            ) from None
+        netns.run_command(["umount", "--no-mtab", lower])
+
+
+def _try_node_namespaces() -> None:
+    """Create a node's namespaces with their own /proc and /sys, and its network devices. Raises RootlessError."""
+    unshare = ["unshare", "--net", "--mount", "--uts", "--ipc", "--cgroup", "--pid", "--fork", "--mount-proc"]
+    with user_namespace.explain_denial("a node's namespaces cannot be created"):
+        try:
+            netns.run_command([*unshare, "mount", "--no-mtab", "-t", "sysfs", "sysfs", "/sys"])
+        except netns.CommandError as error:
+            raise OSError(0, str(error)) from None
+    for modules, command in _COMMAND_BY_MODULES.items():
+        try:
+            netns.run_command(["unshare", "--net", *command])
+        except netns.CommandError as error:
+            raise RootlessError(
+                f"a kernel module is not loaded ({error})", f"run `sudo modprobe -a {modules}`"
+            ) from None
+
+
+def main() -> None:
+    """Print a (problem, fix) pair under `cluster` if none can run, and under `cgroups` if it would have none."""
+    found = {}
+    try:
+        if no_cgroups := namespaces.create(Layout("trial")):
+            found["cgroups"] = (no_cgroups.problem, no_cgroups.fix)
+        _try_overlay()
+        _try_node_namespaces()
+    except RootlessError as error:
+        found["cluster"] = (error.problem, error.fix)
+    print(json.dumps(found))
+
+
+if __name__ == "__main__":
+    main()
