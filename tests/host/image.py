@@ -25,7 +25,7 @@ SUITE = "trixie"
 KEYRING = "/usr/share/keyrings/debian-archive-keyring.gpg"
 PACKAGES = (
     *("linux-image-cloud-amd64", "systemd-sysv", "systemd-resolved", "libpam-systemd", "dbus", "udev", "kmod"),
-    *("apparmor", "docker.io", "docker-cli", "ufw", "crun"),
+    *("apparmor", "docker.io", "docker-cli", "ufw", "crun", "uidmap", "dbus-user-session"),
     *("openssh-server", "sudo", "ca-certificates", "curl", "procps", "python3-venv"),
 )
 VENV = "/opt/argosy"

@@ -24,6 +24,8 @@ DIRECTORY = image.CACHE / "vm"
 RESULTS = ROOT / "argosy-results" / "host"
 ADDRESS = "10.0.2.15"
 USER = "tester"
+DEVELOPER = "developer"
+"""An ordinary account, without sudo."""
 BOOT_S = 600.0
 COMMAND_S = 300.0
 POLL_S = 5.0
@@ -41,6 +43,7 @@ FILES = {
 }
 CONFIGURE = f"""
 id {USER} || useradd --create-home --shell /bin/bash {USER}
+id {DEVELOPER} || useradd --create-home --shell /bin/bash {DEVELOPER}
 systemctl enable systemd-networkd systemd-resolved ufw docker
 systemctl mask apt-daily.timer apt-daily-upgrade.timer e2scrub_all.timer fstrim.timer dpkg-db-backup.timer
 """
@@ -70,8 +73,9 @@ tar -cz --ignore-failed-read -C /tmp diagnosis -C /var/log argosy
 class Vm:
     """The one VM of this machine. Its state is in files, so another process can go on with a VM that was kept."""
 
-    def __init__(self, directory: Path = DIRECTORY) -> None:
-        self.directory = directory
+    def __init__(self, directory: Path = DIRECTORY, user: str = USER) -> None:
+        """Run commands as `user`: with sudo for `USER`, and without it for `DEVELOPER`."""
+        self.directory, self._user = directory, user
         self._key = directory / "key"
         self._port_file = directory / "port"
         self._pid_file = directory / "qemu.pid"
@@ -114,6 +118,7 @@ class Vm:
         image.chroot(root, "sh", "-ec", CONFIGURE)
         files = FILES | {
             f"home/{USER}/.ssh/authorized_keys": self._key.with_suffix(".pub").read_text(),
+            f"home/{DEVELOPER}/.ssh/authorized_keys": self._key.with_suffix(".pub").read_text(),
             "etc/systemd/system/allow-ssh.service": ALLOW_SSH,
         }
         for name, text in files.items():
@@ -141,20 +146,21 @@ class Vm:
             *("BatchMode=yes", "StrictHostKeyChecking=no", "UserKnownHostsFile=/dev/null", "LogLevel=ERROR"),
             *("ConnectTimeout=30", "ServerAliveInterval=10", "ServerAliveCountMax=6", "IdentitiesOnly=yes"),
             # All commands share one login session, like those typed into one terminal.
-            *("ControlMaster=auto", f"ControlPath={self.directory}/ssh", "ControlPersist=1h"),
+            *("ControlMaster=auto", f"ControlPath={self.directory}/ssh-%r", "ControlPersist=1h"),
         )
-        target = ("-i", str(self._key), "-p", self._port_file.read_text(), f"{USER}@127.0.0.1")
+        target = ("-i", str(self._key), "-p", self._port_file.read_text(), f"{self._user}@127.0.0.1")
         return ["ssh", "-F", "/dev/null", *(f"-o{option}" for option in options), *target]
 
     def attempt(
         self, script: str, *, stdin: bytes = b"", timeout_s: float = COMMAND_S
     ) -> subprocess.CompletedProcess[bytes]:
-        """Run a shell script with sudo, and return its result whether or not it succeeds."""
-        command = [*self.ssh_command(), shlex.join(["sudo", "bash", "-c", script])]
+        """Run a shell script, and return its result whether or not it succeeds."""
+        sudo = ["sudo"] if self._user == USER else []
+        command = [*self.ssh_command(), shlex.join([*sudo, "bash", "-c", script])]
         return subprocess.run(command, input=stdin, capture_output=True, timeout=timeout_s, check=False)
 
     def run(self, script: str, *, stdin: bytes = b"", timeout_s: float = COMMAND_S, quiet: bool = False) -> str:
-        """Run a shell script with sudo and return its output. Every command in it must succeed."""
+        """Run a shell script and return its output. Every command in it must succeed."""
         print(f"$ {script}", flush=True)
         done = self.attempt(f"set -e -o pipefail\n{script}", stdin=stdin, timeout_s=timeout_s)
         output, errors = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
