@@ -333,6 +333,13 @@ class Client(BuiltinResources[Resource]):
             if channel is not None:
                 await channel.close()
 
+    def use_namespace(self, namespace: str) -> None:
+        """Make a client that was given gRPC addresses treat calls without a namespace as one from `connect` does."""
+        from argosy.sdk.scopes import ResourceScopes
+
+        self._scopes = ResourceScopes(self.get_raw)
+        self.namespace = self.implied_namespace = namespace
+
     async def default_namespace(self, group: str, version: str, plural: str) -> str:
         """Return the client's namespace if a resource is namespaced, and otherwise an empty string."""
         if self._scopes is None or not await self._scopes.is_namespaced(group, version, plural):

@@ -160,6 +160,11 @@ class Operator:
             await running
 
 
+def declaration_of(operator: Operator) -> Declaration:
+    """Return what an operator was declared with, for the simulated cluster, which runs it without sockets."""
+    return operator._declared
+
+
 def check_name(name: str) -> None:
     """Raise ValueError unless `name` can name an operator's Service, Lease and other objects."""
     if names.check_dns1035_label(name) or len(name) > MAX_NAME_CHARS:

@@ -74,10 +74,11 @@ class Runtime:
             server=self._client.server,
             namespaces=",".join(self._watched) or "all",
         )
-        server = endpoints.server(self._options.http_address, self._unready_reason, self._metrics)
+        server = endpoints.server(self._options.http_address, self.unready_reason, self._metrics)
         await _until_first_ends(server.run(), self._work())
 
-    def _unready_reason(self) -> str:
+    def unready_reason(self) -> str:
+        """Return what this replica is still waiting for, or an empty string if it is ready."""
         if self._webhooks is not None and not self._webhooks.is_serving:
             return "the webhooks have no certificate yet"
         if self._registrar is not None and not self._registrar.is_done:
@@ -97,7 +98,7 @@ class Runtime:
 
     async def _work(self) -> None:
         if self._webhooks is None:
-            await self._campaign()
+            await self.campaign()
             return
         # Importing cryptography takes 8 MiB, which an operator without webhooks is spared.
         from argosy.operators.webhooks.certificates import ServingCertificate
@@ -105,7 +106,7 @@ class Runtime:
         name, options = self._declared.name, self._options
         await self._webhooks.bind(options, self._namespace, lambda: self._retry("/api", "get", self._api_address))
         certificate = ServingCertificate(self._client, self._host, name, self._namespace, self._webhooks)
-        await _until_first_ends(self._webhooks.run(), certificate.run(), self._campaign())
+        await _until_first_ends(self._webhooks.run(), certificate.run(), self.campaign())
 
     async def _api_address(self) -> str:
         """Return the `HOST:PORT` that the API server advertises in `/api`, or an empty string if it advertises none.
@@ -116,7 +117,7 @@ class Runtime:
         response.raise_for_status()
         return str((response.json().get("serverAddressByClientCIDRs") or [{}])[0].get("serverAddress", ""))
 
-    async def _campaign(self) -> None:
+    async def campaign(self) -> None:
         """Wait until every watched resource can be listed, and then run the controllers whenever this replica
         leads.
         """

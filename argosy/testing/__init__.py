@@ -22,6 +22,8 @@ if TYPE_CHECKING:
     from argosy.testing.fixtures import _containers, cluster, cluster_flags, cluster_kubectl, heal_faults
     from argosy.testing.options import pytest_addoption, pytest_load_initial_conftests
     from argosy.testing.reports import pytest_configure
+    from argosy.testing.simulated.cluster import RunningOperator, SimulatedCluster
+    from argosy.testing.simulated.plugin import simulated_cluster
 elif "pytest" in _sys.modules:
     # This hook cannot be lazy: pluggy reads its `wrapper=True` without calling the module's __getattr__.
     from argosy.testing.options import pytest_load_initial_conftests
@@ -33,6 +35,8 @@ __all__ = [
     "NoContainers",
     "NotSo",
     "Process",
+    "RunningOperator",
+    "SimulatedCluster",
     "Spawned",
     "_containers",
     "cluster",
@@ -43,6 +47,7 @@ __all__ = [
     "pytest_configure",
     "pytest_load_initial_conftests",
     "run",
+    "simulated_cluster",
 ]
 
 _lazy_names.install_lazy_attributes(
@@ -64,5 +69,8 @@ _lazy_names.install_lazy_attributes(
         "pytest_addoption": "argosy.testing.options",
         "pytest_load_initial_conftests": "argosy.testing.options",
         "pytest_configure": "argosy.testing.reports",
+        "RunningOperator": "argosy.testing.simulated.cluster",
+        "SimulatedCluster": "argosy.testing.simulated.cluster",
+        "simulated_cluster": "argosy.testing.simulated.plugin",
     },
 )

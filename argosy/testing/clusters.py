@@ -23,37 +23,22 @@ import pytest
 from argosy.base import well_known
 from argosy.base.errors import UserError
 from argosy.host import RealClock
-from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.testing import leftovers, service_accounts
+from argosy.testing.base_cluster import BaseCluster, format_like_kubectl
 from argosy.testing.blocking import BlockingClient
 from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
-from argosy.testing.failures import CommandFailed, NoContainers, NotSo, should_hide_traceback
+from argosy.testing.failures import CommandFailed, NoContainers, should_hide_traceback
 from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
     from argosy.client import Client
     from argosy.deploy.chaos.api import Chaos
     from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
-    from argosy.objects.types import JsonObject
-    from argosy.testing.kubectl_delete import DeletedObject
-    from argosy.testing.kubectl_get import GetQuery, WatchPoint
 
 T = TypeVar("T")
 Word = str | os.PathLike[str]
 
-WAIT_S = 60.0
-POLL_S = 0.1
-MAX_POLL_S = 1.0
-LEAST_PAUSE_S = 0.02
-CHECKING_SHARE = 0.2
-"""The largest fraction of time that `eventually` spends rerunning its check after changes. The rest is left for the
-cluster.
-"""
-MAX_SEEN = 8
-"""The maximum number of queries that `eventually` watches for changes between attempts."""
-_ANY: Any = object()
-"""The default for `equals`, which accepts any truthy value."""
 harmed: set[str] = set()
 """The clusters whose `chaos` was used since the last test ended."""
 api_faults: list[InjectedApiFault] = []
@@ -72,7 +57,7 @@ class Process:
     healthy: bool
 
 
-class Cluster:
+class Cluster(BaseCluster):
     """A running cluster, as the `cluster` fixture provides it.
 
     Failures raise subclasses of AssertionError, so pytest reports them at the test's own line. The attributes `name`
@@ -85,7 +70,7 @@ class Cluster:
     """Whether `start` and `use` start a recording."""
 
     def __init__(self, name: str, kubeconfig: Path, kubectl_binary: str) -> None:
-        self.name = name
+        super().__init__(name, RealClock())
         self.kubeconfig = kubeconfig
         self.kubectl_binary = kubectl_binary
         self.api_only = False
@@ -95,11 +80,8 @@ class Cluster:
         self.recording_problem = ""
         """The reason why the recording could not start, if any."""
         self._ends_recording = False
-        self._clock = RealClock()
         self._frozen_processes: dict[str, Process] = {}
         self._blocking_client = BlockingClient(self.client)
-        self._check_queries: dict[GetQuery, Sequence[WatchPoint]] = {}
-        """The queries that the current check of `eventually` has made."""
 
     def __repr__(self) -> str:
         return f"<Cluster {self.name}>"
@@ -286,98 +268,6 @@ class Cluster:
         listed = {"apiVersion": "v1", "kind": "List", "items": list(objects)}
         self.kubectl("apply", "-f", "-", stdin=json.dumps(objects[0] if len(objects) == 1 else listed))
 
-    @record_as_step("get")
-    def get(self, *arguments: str) -> dict[str, Any]:
-        """Return the parsed output of `kubectl get … -o json`. Raises CommandFailed if the request fails.
-
-        Types, names, `-n`, `-A`, `-l` and `--field-selector` are handled without starting kubectl.
-        """
-        from argosy.testing import kubectl_get
-
-        query = kubectl_get.parse_get_args(arguments)
-        if query is None:
-            result: dict[str, Any] = json.loads(self.kubectl("get", *arguments, "-o", "json") or "{}")
-            return result
-        try:
-            return self._read(query)
-        except ApiError as error:
-            raise CommandFailed(f"get {' '.join(arguments)}: {_format_like_kubectl(error)}") from None
-
-    @record_as_step("delete")
-    def delete(self, *arguments: str) -> None:
-        """Delete objects as `kubectl delete` does, and wait until they are gone. Raises CommandFailed if it is
-        rejected.
-
-        Types, names, `-n`, `-l`, `--field-selector`, `--all`, `--now`, `--grace-period`, `--cascade`,
-        `--ignore-not-found`, `--timeout` and `--wait=false` are handled without starting kubectl.
-        """
-        from argosy.testing import kubectl_delete
-
-        message = f"delete {' '.join(arguments)}"
-        deletion = kubectl_delete.parse_delete_args(arguments)
-        if deletion is None:
-            self.kubectl("delete", *arguments)
-            return
-        try:
-            deleted = self.ask(lambda client: kubectl_delete.delete_objects(client, deletion))
-        except ApiError as error:
-            raise CommandFailed(f"{message}: {_format_like_kubectl(error)}") from None
-        if deletion.should_wait:
-            self.eventually(
-                lambda: [each.name for each in deleted if self._still_exists(each)],
-                equals=[],
-                timeout_s=deletion.timeout_s or COMMAND_TIMEOUT_S,
-                what=message,
-            )
-
-    def _still_exists(self, deleted: DeletedObject) -> bool:
-        """Return whether the deleted object still exists. A new object with the same name does not count."""
-        from argosy.testing import kubectl_get
-
-        try:
-            return meta.uid(self._read(deleted.query)) == deleted.uid
-        except kubectl_get.ObjectNotFound:
-            return False
-
-    def _read(self, query: GetQuery) -> JsonObject:
-        """Run a parsed `kubectl get` query through the client, and return the object or list.
-
-        The query is remembered, so that `Cluster.eventually` can retry as soon as the result changes. Raises
-        ObjectNotFound or ApiError.
-        """
-        from argosy.testing import kubectl_get
-
-        try:
-            found = self.ask(lambda client: kubectl_get.run_query(client, query))
-        except kubectl_get.ObjectNotFound as error:
-            self._track_query(query, error.watch_points)
-            raise
-        self._track_query(query, found.watch_points)
-        return found.object
-
-    def _track_query(self, query: GetQuery, seen: Sequence[WatchPoint]) -> None:
-        if len(self._check_queries) < MAX_SEEN or query in self._check_queries:
-            self._check_queries[query] = seen
-
-    @record_as_step("wait")
-    def wait(self, target: str, condition: str = "", *flags: str, timeout_s: float = WAIT_S) -> None:
-        """Wait for a condition as `kubectl wait` does, even if the object does not exist yet.
-
-        Pass kubectl's arguments, or use the short form `wait("deployment/web", "condition=Available")`. Conditions
-        are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`. Flags other
-        than those of `get`, `--all` and `--timeout` make kubectl do the waiting.
-
-        Raises `NotSo` with a diagnosis on timeout, and ValueError for an invalid condition or duration.
-        """
-        from argosy.testing import kubectl_wait
-
-        wait = kubectl_wait.parse_wait_args([target, *([condition] if condition else ()), *flags], timeout_s)
-        if wait.query is None:
-            self.kubectl("wait", *wait.kubectl_args, timeout_s=wait.timeout_s + COMMAND_TIMEOUT_S)
-            return
-        check = kubectl_wait.build_condition_check(wait.query, wait.conditions, self._read)
-        self.eventually(check, timeout_s=wait.timeout_s, what=wait.description)
-
     def client(self) -> Client:
         """Return a new asyncio `Client` with administrator rights. Use it in one event loop and close it."""
         from argosy.client import Client
@@ -409,7 +299,7 @@ class Cluster:
         try:
             done = self.ask(lambda client: kubectl_exec.exec_in_pod(client, call, COMMAND_TIMEOUT_S))
         except ApiError as error:
-            raise CommandFailed(f"{line}: {_format_like_kubectl(error)}") from None
+            raise CommandFailed(f"{line}: {format_like_kubectl(error)}") from None
         stdout, stderr = done.stdout.decode(errors="replace"), done.stderr.decode(errors="replace")
         if done.exit_code:
             raise CommandFailed(f"{line}: exit code {done.exit_code}\n{stdout}{stderr}")
@@ -494,92 +384,14 @@ class Cluster:
         chaos.api_faults, chaos.before_component_fault = api_faults, self.need_containers
         return chaos
 
-    # ---- waiting
+    def _run_kubectl(self, *arguments: str, **options: Any) -> str:
+        return self.kubectl(*arguments, **options)
 
-    @record_as_step("eventually")
-    def eventually(
-        self,
-        check: Callable[[], T],
-        *,
-        equals: object = _ANY,
-        timeout_s: float = WAIT_S,
-        poll_s: float | None = None,
-        what: str = "",
-    ) -> T:
-        """Call `check` until it returns a truthy value, or the value `equals`, and return that value.
+    def _sleep(self, pause_s: float) -> None:
+        import threading
 
-        AssertionError, ApiError, KeyError and IndexError count as a failed attempt. Attempts are `poll_s` apart. By
-        default the interval grows from 0.1 to 1 second, and `check` is also called as soon as an object that it read
-        with `get` changes.
-
-        After `timeout_s`, raises `NotSo` with the description `what`, the last result, and a diagnosis like that of
-        `argosy why`.
-        """
-        began = self._clock.monotonic()
-        while True:
-            self._check_queries = {}
-            attempt_started_s = self._clock.monotonic()
-            problem: object
-            try:
-                value = check()
-                if value == equals if equals is not _ANY else value:
-                    return value
-                problem = repr(value) if equals is _ANY else f"got {value!r}, expected {equals!r}"
-            except (AssertionError, ApiError, KeyError, IndexError) as error:
-                problem = error if isinstance(error, AssertionError | ApiError) else repr(error)
-            now = self._clock.monotonic()
-            if now - began >= timeout_s:
-                message = f"{what or getattr(check, '__name__', 'check')}: timed out after {timeout_s:g} s: {problem}"
-                raise NotSo("\n\n".join((message, *self._diagnose_queried_objects())))
-            if poll_s is None:
-                self._wait_for_change(min(max((now - began) / 10, POLL_S), MAX_POLL_S), now - attempt_started_s)
-            else:
-                _sleep(poll_s)
-
-    def _diagnose_queried_objects(self) -> list[str]:
-        from argosy.testing import explanations
-
-        queries = list(self._check_queries)
-        try:
-            return (
-                self.ask(lambda client: explanations.diagnose_queried_objects(client, self.name, queries))
-                if queries
-                else []
-            )
-        except (ApiError, TimeoutError):  # The cluster is unreachable, which the failure already reports.
-            return []
-
-    def _wait_for_change(self, pause_s: float, checked_s: float) -> None:
-        """Pause for up to `pause_s` between two attempts of `Cluster.eventually`.
-
-        The pause ends early if an object that the last attempt read changes. `checked_s` is how long that attempt
-        took: the slower it was, the longer the minimum pause.
-        """
-        from argosy.testing import kubectl_get
-
-        seen = [each for part in self._check_queries.values() for each in part]
-        least_s = max(LEAST_PAUSE_S, checked_s * (1 / CHECKING_SHARE - 1))
-        if not seen or least_s >= pause_s:
-            _sleep(pause_s)
-            return
-        _sleep(least_s)
-        until = self._clock.monotonic() + pause_s - least_s
-        try:
-            self.ask(lambda _: kubectl_get.wait_for_change(seen, pause_s - least_s))
-        except ApiError:  # The cluster is unreachable.
-            _sleep(max(0.0, until - self._clock.monotonic()))
+        threading.Event().wait(pause_s)
 
 
 def _texts(words: Sequence[Word]) -> list[str]:
     return [os.fspath(word) for word in words]
-
-
-def _sleep(pause_s: float) -> None:
-    import threading
-
-    threading.Event().wait(pause_s)
-
-
-def _format_like_kubectl(error: ApiError) -> str:
-    """Format an error as kubectl prints it."""
-    return f"Error from server ({error.reason}): {error.message}"

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import contextlib
-import os
 import shlex
 import sys
 from collections.abc import Generator
@@ -110,23 +109,18 @@ class Exploring:
         """Return the command-line arguments of the running pytest, without the test paths and node IDs."""
         return [word for word in self._config.invocation_params.args if word not in self._config.args]
 
-    def _locate(self, item: pytest.Item) -> str:
-        return "::".join(
-            (os.path.relpath(item.path, self._config.invocation_params.dir), *item.nodeid.split("::", 1)[1:])
-        )
-
     def _build_test_command(self, item: pytest.Item) -> list[str]:
         """Return the command that runs only this test, in one process and with a cache of its own."""
         overrides = {"cacheprovider": "-ocache_dir=$TMPDIR/pytest-cache", "xdist": "-n0", "_cov": "--no-cov"}
         own = [flag for plugin, flag in overrides.items() if self._config.pluginmanager.has_plugin(plugin)]
         # `python -m pytest` adds the current directory to the import path, and the `pytest` command does not.
         safe_path = [] if str(self._config.invocation_params.dir) in sys.path else ["-P"]
-        return [sys.executable, *safe_path, "-m", "pytest", *self._list_options(), *own, self._locate(item)]
+        return [sys.executable, *safe_path, "-m", "pytest", *self._list_options(), *own, results.locate_test(item)]
 
     def _build_replay_command(self, item: pytest.Item, point: Point) -> str:
         flags = [f"--argosy-explore-patience={self._patience_s:g}s"] * (self._patience_s > 0)
         flags += [f"--argosy-explore-ignore={item}" for item in self._config.getoption("argosy_explore_ignore") or ()]
-        return shlex.join(["pytest", self._locate(item), *flags, f"--argosy-explore-replay={point}"])
+        return shlex.join(["pytest", results.locate_test(item), *flags, f"--argosy-explore-replay={point}"])
 
     def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
         """Collect a test's `--argosy-explore` summary from its report, to print it at the end of the session."""

@@ -84,6 +84,13 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         help="Use the cluster with this name as the `cluster` fixture. A cluster that already exists is never"
         " deleted. Alias: --cluster-name.",
     )
+    group.addoption("--argosy-seeds", type=int, metavar="N", help="Run each `simulated_cluster` test with N seeds.")
+    group.addoption(
+        "--argosy-seed",
+        type=int,
+        metavar="SEED",
+        help="Replay and record `simulated_cluster` tests with this seed.",
+    )
     _add_explore_options(group)
 
 

@@ -15,6 +15,7 @@ from argosy.testing import clusters, options, results
 from argosy.testing.clusters import Cluster
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.recordings import TestRecording
+from argosy.testing.simulated.plugin import SimulationPlugin
 
 RESULTS_PROPERTY: Final = "argosy_results"
 """The report property for a test's results directory. Properties reach JUnit XML and pass through pytest-xdist."""
@@ -27,6 +28,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
+    config.pluginmanager.register(SimulationPlugin(config))
     Cluster.skips = chosen.containers == "skip"
     Cluster.records = chosen.recording != "never"
     if chosen.explore_socket:

@@ -14,6 +14,8 @@ from collections.abc import Iterator, Sequence
 from pathlib import Path
 from typing import Final
 
+import pytest
+
 from argosy.testing.clusters import Cluster
 
 MARKER_FILE: Final = ".argosy"
@@ -28,6 +30,11 @@ def directory_for_test(results: Path, test: str) -> Path:
     readable = re.sub(r"[^A-Za-z0-9_]+", "-", test.partition("[")[0].rpartition("/")[2].replace(".py::", "-"))
     digest = hashlib.sha256(test.encode(errors="backslashreplace")).hexdigest()[:6]
     return results / f"{readable[:MAX_DIR_NAME_CHARS].strip('-')}-{digest}"
+
+
+def locate_test(item: pytest.Item) -> str:
+    """Return the argument that makes pytest run this test from the directory in which it was started."""
+    return "::".join((os.path.relpath(item.path, item.config.invocation_params.dir), *item.nodeid.split("::", 1)[1:]))
 
 
 def remove_test_directory(directory: Path) -> None:

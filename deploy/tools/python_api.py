@@ -18,6 +18,7 @@ INTERNAL_MEMBERS = {
     *("Client.call", "Client.stream", "Client.write_options", "Client.pause"),
     *(
         "Client.default_namespace",
+        "Client.use_namespace",
         "Client.warn",
         "Client.websocket",
         "Client.is_reachable",
@@ -28,6 +29,8 @@ INTERNAL_MEMBERS = {
     "Fault.as_json",
 }
 """Members that lack a leading underscore only because other modules of Argosy use them."""
+INTERNAL_BASES = {"BaseCluster": "argosy.testing.base_cluster"}
+"""The modules of internal base classes, whose methods are listed as those of their public subclasses."""
 PAGE_HEADER = """\
 # Python API
 
@@ -88,7 +91,7 @@ def public_entries(module: str) -> Iterator[ApiEntry]:
 
 
 def _class(node: ast.ClassDef) -> Iterator[ApiEntry]:
-    bases = ", ".join(map(ast.unparse, node.bases))
+    bases = ", ".join(base for base in map(ast.unparse, node.bases) if base not in INTERNAL_BASES)
     signature, docstring = f"class {node.name}" + (f"({bases})" if bases else ""), _docstring(node)
     fields = [
         (each, _text_after(each, node.body)) for each in node.body if isinstance(each, ast.Assign | ast.AnnAssign)
@@ -102,7 +105,16 @@ def _class(node: ast.ClassDef) -> Iterator[ApiEntry]:
         if _is_public(node.name, field):
             shown = _name(field) if bases == "Enum" else ast.unparse(field)
             yield ApiEntry(f"{node.name}.{_name(field)}", shown, text, is_field=True)
-    yield from _methods(node.name, node.body)
+    yield from _methods(node.name, [*node.body, *_inherited(node)])
+
+
+def _inherited(node: ast.ClassDef) -> Iterator[ast.stmt]:
+    """Yield the members that a class inherits from internal base classes and does not override."""
+    own = set(map(_name, node.body))
+    for base in INTERNAL_BASES.keys() & set(map(ast.unparse, node.bases)):
+        for each in _parse(INTERNAL_BASES[base]).body:
+            if isinstance(each, ast.ClassDef) and each.name == base:
+                yield from (member for member in each.body if _name(member) not in own)
 
 
 def _methods(owner: str, body: list[ast.stmt]) -> Iterator[ApiEntry]:

@@ -64,6 +64,7 @@ def test_one_of_200_workloads_can_be_found_and_charted(browser: Browser, tmp_pat
         expect(page.locator("figcaption").first).to_contain_text("Load1,000")
 
 
+@pytest.mark.soak
 def test_users_text_stays_text_and_fits_a_phone(browser: Browser, tmp_path: Path) -> None:
     with open_report(browser, hostile_study(), tmp_path, 400) as page:
         expect(page.locator("figcaption").first).to_contain_text("</script><img src=x")

@@ -14,7 +14,7 @@ import pytest
 from argosy.client import Client
 from argosy.host import SeededRng, real_host
 from argosy.objects.types import JsonObject
-from argosy.testing import Cluster, CommandFailed, clusters, kubectl_apply
+from argosy.testing import Cluster, CommandFailed, base_cluster, kubectl_apply
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 
@@ -281,8 +281,8 @@ def test_wait_for_delete_accepts_a_recreated_object(small: InMemoryCluster) -> N
 def test_eventually_wakes_when_an_object_it_read_changes(
     small: InMemoryCluster, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(clusters, "POLL_S", 60.0)
-    monkeypatch.setattr(clusters, "MAX_POLL_S", 60.0)
+    monkeypatch.setattr(base_cluster, "POLL_S", 60.0)
+    monkeypatch.setattr(base_cluster, "MAX_POLL_S", 60.0)
     began = small._clock.monotonic()
     changing = change_after_delay(small, lambda: small.api.put("pods", pod("a")))
     small.eventually(lambda: names(small.get("pods")), equals=["a"], timeout_s=90)

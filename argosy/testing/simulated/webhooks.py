@@ -1,0 +1,52 @@
+"""Lets the simulated API server call an operator's webhook functions directly, instead of over HTTPS."""
+
+from __future__ import annotations
+
+from typing import Any
+from urllib.parse import urlsplit
+
+import orjson
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+from argosy.operators.declaration import Declaration
+from argosy.operators.webhooks import configurations
+from argosy.operators.webhooks.handlers import CONVERT_PATH, Webhooks
+from argosy.wire.http import DialError, Request, Response
+from argosy.wire.http_pool import PooledHttpClient
+
+
+class InProcessWebhooks(PooledHttpClient):
+    """The API server's HTTP client. It reaches the webhooks of running operators, and nothing else."""
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.by_host: dict[str, Webhooks] = {}
+
+    async def send(self, request: Request, **_: Any) -> Response:
+        """Answer a review as an operator's webhook server does. Raises DialError if no such webhook is running."""
+        url = urlsplit(request.url)
+        webhooks = self.by_host.get(url.hostname or "") or Webhooks()
+        reviews = {f"/{hook.name}": hook.review for hook in webhooks.hooks}
+        review = webhooks.convert if webhooks and url.path == CONVERT_PATH else reviews.get(url.path)
+        if review is None:
+            raise DialError("connection refused: a simulated cluster reaches only the webhooks of a running operator")
+        body = orjson.loads(request.body)
+        response = {**await review(body["request"]), "uid": body["request"]["uid"]}
+        reply = {"apiVersion": body["apiVersion"], "kind": body["kind"], "response": response}
+        return Response(200, {"content-type": "application/json"}, orjson.dumps(reply))
+
+
+def webhook_host(declared: Declaration) -> str:
+    """Return the host name at which the API server calls an operator's webhooks."""
+    return f"{declared.name}.invalid"
+
+
+def register_webhooks(declared: Declaration, crds: list[JsonObject]) -> list[JsonObject]:
+    """Point the converted `crds` at the operator, and return its webhook configurations."""
+    declared.webhooks.check()
+    endpoint = configurations.Endpoint(host=webhook_host(declared), port=443)
+    for crd in crds:
+        if meta.name(crd) in declared.webhooks.converted():
+            crd["spec"]["conversion"] = configurations.conversion(endpoint)
+    return configurations.admission(declared.name, declared.webhooks, endpoint, declared.namespaces)
