@@ -7,7 +7,7 @@ from typing import Final
 
 from argosy.simulation.report.totals import Spread, Totals, count_losses, wait_s
 from argosy.simulation.report.units import format_amount, format_count, format_percent, format_time
-from argosy.simulation.result import LOSS_REASONS, Result, Study, Variant, WorkloadResult
+from argosy.simulation.result import LOSS_REASONS, Result, Study, WorkloadResult
 from argosy.why.rules.phrases import pluralize
 
 PHASES: Final = {
@@ -74,14 +74,20 @@ def _describe_losses(run: Result, totals: Totals) -> str:
             f"No load was simulated. Up to {pluralize(totals.peak_pods, 'pod')} ran "
             f"on up to {pluralize(totals.peak_nodes, 'node')}."
         )
+    if not totals.lost_requests:
+        return f"None of the {format_count(totals.requests)} requests was lost."
+    counts = f"{format_count(totals.lost_requests)} of {format_count(totals.requests)}"
+    return f"{format_percent(totals.lost_fraction)} of the requests were lost ({counts}), {_describe_cause(run)}."
+
+
+def _describe_cause(run: Result) -> str:
+    """Return a clause with the main reason for a run's losses, or an empty string if it had none."""
     losses = count_losses(run.workloads)
     if not losses:
-        return f"None of the {format_count(totals.requests)} requests was lost."
+        return ""
     reason, count = next(iter(losses.items()))
-    share = "" if len(losses) == 1 else "mostly " if count > totals.lost_requests / 2 else "most often "
-    counts = f"{format_count(totals.lost_requests)} of {format_count(totals.requests)}"
-    percent = format_percent(totals.lost_fraction)
-    return f"{percent} of the requests were lost ({counts}), {share}because {LOSS_REASONS[reason]}."
+    share = "" if len(losses) == 1 else "mostly " if count > run.lost_requests / 2 else "most often "
+    return f"{share}because {LOSS_REASONS[reason]}"
 
 
 def _describe_slowest_spike(run: Result) -> str:
@@ -118,21 +124,25 @@ def _describe_spread(runs: Sequence[Totals]) -> str:
 
 def _compare(study: Study, totals: StudyTotals) -> list[str]:
     """Rank the variants by their median loss, and those with equal losses by their cost."""
-
-    def rank(variant: Variant, runs: Sequence[Totals]) -> tuple[float, float, str]:
-        return Spread.of(runs, "lost_fraction").median, Spread.of(runs, "cost").median, variant.name
-
-    ranks = sorted(map(rank, study.variants, totals))
-    if len({format_percent(lost) for lost, _, _ in ranks}) == 1:
+    lost = [Spread.of(runs, "lost_fraction").median for runs in totals]
+    spent = [Spread.of(runs, "cost").median for runs in totals]
+    # A difference that is too small to be shown should not change the order.
+    order = sorted(range(len(totals)), key=lambda at: (float(f"{lost[at]:.4g}"), round(spent[at], 3)))
+    losses = [format_percent(lost[at]) if lost[at] else "none" for at in order]
+    costs = [format_amount(spent[at]) for at in order]
+    variants = [study.variants[at] for at in order]
+    names = [variant.name for variant in variants]
+    if len(set(losses)) == 1:
         has_load = any(runs[0].requests for runs in totals)
-        costs = "; ".join(f"{name} cost {format_amount(cost)}" for _, cost, name in ranks)
-        lost = f"Every variant lost {_format_share(ranks[0][0])} of the requests."
-        return [lost if has_load else "No load was simulated.", f"{costs}."]
-    (lost_fraction, cost, name), *others = ranks
-    best = f"{_format_share(lost_fraction)} of the requests, at a cost of {format_amount(cost)}"
-    rest = (f"{name} lost {_format_share(lost)} and cost {format_amount(cost)}" for lost, cost, name in others)
-    return [f"{name} lost the least: {best}.", f"In comparison, {'; '.join(rest)}."]
-
-
-def _format_share(fraction: float) -> str:
-    return format_percent(fraction) if fraction else "none"
+        each_cost = "; ".join(f"{name} cost {cost}" for name, cost in zip(names, costs, strict=True))
+        sentences = [
+            f"Every variant lost {losses[0]} of the requests." if has_load else "No load was simulated.",
+            f"Each cost {costs[0]}." if len(set(costs)) == 1 else f"{each_cost}.",
+        ]
+    else:
+        best = f"the fewest requests ({losses[0]})" if min(lost) else "no requests"
+        others = "; ".join(map("{} lost {} and cost {}".format, names[1:], losses[1:], costs[1:]))
+        sentences = [f"{names[0]} lost {best} and cost {costs[0]}.", f"In comparison, {others}."]
+    if cause := _describe_cause(variants[-1].runs[0]):
+        sentences.append(f"{names[-1]} lost them {cause}.")
+    return sentences

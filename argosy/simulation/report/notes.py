@@ -1,10 +1,11 @@
-"""Merges the warnings, assumptions and ignored objects of all runs, so that a report says each sentence once."""
+"""Merges the events, warnings, assumptions and ignored objects of all runs, so that a report names each once."""
 
 from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from argosy.simulation.result import Note, Study
+from argosy.simulation.report.units import format_time
+from argosy.simulation.result import Marker, Note, Study
 
 
 class NoteGroup(NamedTuple):
@@ -12,7 +13,6 @@ class NoteGroup(NamedTuple):
 
     text: str
     subjects: list[str]
-    override: str = ""
     scope: str = ""
     """The variants and seeds that the sentence applies to. Empty means all of them."""
 
@@ -24,13 +24,29 @@ def group_notes(study: Study, field: Literal["warnings", "assumptions", "ignored
         for run in variant.runs:
             for note in getattr(run, field):
                 seeds_by_note.setdefault(note, {}).setdefault(variant.name, {})[run.seed] = None
-    groups: dict[tuple[str, str, str], NoteGroup] = {}
+    groups: dict[tuple[str, str], NoteGroup] = {}
     for note, seeds in seeds_by_note.items():
-        scope = _describe_runs(study, seeds)
-        group = groups.setdefault((note.text, note.override, scope), NoteGroup(note.text, [], note.override, scope))
+        text, scope = note.text, _describe_runs(study, seeds)
+        if note.override:
+            text += f" Change this with {note.override}{'' if '--' in note.override else ' in the model file'}."
+        group = groups.setdefault((text, scope), NoteGroup(text, [], scope))
         if note.subject:
             group.subjects.append(note.subject)
     return list(groups.values())
+
+
+def list_events(study: Study) -> dict[Marker, NoteGroup]:
+    """Return the timed events of each variant's first run in order, each with its time as the subject."""
+    names: dict[Marker, list[str]] = {}
+    for variant in study.variants:
+        for event in dict.fromkeys(variant.runs[0].events):
+            names.setdefault(event, []).append(variant.name)
+    events = {}
+    for event in sorted(names, key=lambda event: event.time_s):
+        when = " to ".join(format_time(time_s) for time_s in (event.time_s, event.end_s) if time_s is not None)
+        scope = f"only {' and '.join(names[event])}" if len(names[event]) < len(study.variants) else ""
+        events[event] = NoteGroup(event.text, [when], scope)
+    return events
 
 
 def _describe_runs(study: Study, seeds: dict[str, dict[int, None]]) -> str:
@@ -43,4 +59,4 @@ def _describe_runs(study: Study, seeds: dict[str, dict[int, None]]) -> str:
             if len(found) < len(variant.runs):
                 words.append(f"seed{'s' * (len(found) > 1)} {', '.join(map(str, found))}")
             parts.append(" with ".join(words))
-    return f"only {'; '.join(parts)}"
+    return f"only {' and '.join(parts)}"

@@ -17,7 +17,7 @@ from markupsafe import Markup
 from argosy.simulation.report import tables
 from argosy.simulation.report.answer import PHASES, describe_scope, label_of, summarize, write_answer
 from argosy.simulation.report.charts import MAX_POINTS, collect_node_lines, collect_workload_lines
-from argosy.simulation.report.notes import group_notes
+from argosy.simulation.report.notes import group_notes, list_events
 from argosy.simulation.report.series import Steps, shorten
 from argosy.simulation.report.spikes import describe_spike, describe_wait, select_spikes
 from argosy.simulation.report.units import MAX_SATURATION, format_time
@@ -38,18 +38,17 @@ def render_html(study: Study) -> str:
     )
     template = resources.files("argosy.simulation.report").joinpath("page.html").read_text(encoding="utf-8")
     totals = summarize(study)
-    events = list(dict.fromkeys(event for variant in study.variants for event in variant.runs[0].events))
-    events.sort(key=lambda event: event.time_s)
+    events = list_events(study)
     spikes, omitted_spikes = select_spikes(study)
     return environment.from_string(template).render(
         policy=content_security_policy(bundle="simulation"),
         style=Markup(read_built_asset("simulation.css")),  # noqa: S704
         script=Markup(read_built_asset("simulation.js")),  # noqa: S704
-        chart_data=to_gzip_base64(_collect_chart_data(study, events)),
+        chart_data=to_gzip_base64(_collect_chart_data(study, list(events))),
         is_comparison=len(study.variants) > 1,
         answer=write_answer(study, totals),
         scope=describe_scope(study),
-        events=events,
+        events=events.values(),
         format_time=format_time,
         phases=PHASES,
         spikes=spikes,

@@ -14,7 +14,7 @@ from rich.text import Text
 from argosy.simulation.report import tables
 from argosy.simulation.report.answer import PHASES, describe_scope, summarize, write_answer
 from argosy.simulation.report.charts import collect_node_lines, collect_workload_lines
-from argosy.simulation.report.notes import NoteGroup, group_notes
+from argosy.simulation.report.notes import NoteGroup, group_notes, list_events
 from argosy.simulation.report.series import Steps, find_peaks
 from argosy.simulation.report.spikes import describe_spike, describe_wait, select_spikes
 from argosy.simulation.report.units import format_count, format_time
@@ -52,6 +52,7 @@ def _build_parts(study: Study, console: Console) -> Iterator[RenderableType]:
     yield _draw_table(tables.build_summary(study, totals), has_header=len(study.variants) > 1)
     yield ""
     yield _draw_charts(study, console)
+    yield from _note_section("Events", list(list_events(study).values()))
     yield from _table_section(tables.build_losses(study))
     yield from _spike_section(study)
     if any(len(variant.runs[0].workloads) > 1 for variant in study.variants):
@@ -115,8 +116,8 @@ def _note_section(title: str, groups: Sequence[NoteGroup], style: str = "bold") 
     items = RichTable.grid(padding=(0, 1))
     for group in groups:
         line = _text(f"{', '.join(group.subjects)}: {group.text}" if group.subjects else group.text)
-        if details := "; ".join(filter(None, (group.scope, group.override))):
-            line.append_text(_text(f" ({details})", "dim"))
+        if group.scope:
+            line.append_text(_text(f" ({group.scope})", "dim"))
         items.add_row("-", line)
     yield items
 

@@ -48,8 +48,9 @@ def test_seeds_give_the_range() -> None:
 
 def test_variants_are_ranked_by_their_median_loss() -> None:
     assert answer(comparison()) == [
-        "spare lost the least: 1.67% of the requests, at a cost of 0.80.",
+        "spare lost the fewest requests (1.67%) and cost 0.80.",
         "In comparison, base lost 4.44% and cost 0.50.",
+        "base lost them mostly because new pods were waiting for nodes to boot.",
         "Failed assertions: 1 of 2.",
     ]
 

@@ -1,7 +1,7 @@
 """Test that notes are merged without losing any, whichever run they come from."""
 
-from argosy.simulation.report.notes import NoteGroup, group_notes
-from argosy.simulation.result import Note, Study, Variant
+from argosy.simulation.report.notes import NoteGroup, group_notes, list_events
+from argosy.simulation.result import Marker, Note, Study, Variant
 from tests.page.studies import run_of
 
 
@@ -12,4 +12,14 @@ def test_notes_are_grouped_by_text_and_say_which_runs_had_them() -> None:
     assert group_notes(Study((base, other)), "warnings") == [
         NoteGroup("Slow.", ["web", "api"]),
         NoteGroup("Slow.", ["db"], scope="only base with seed 2"),
+    ]
+
+
+def test_an_event_that_ends_at_different_times_is_listed_for_each_variant() -> None:
+    outage = Marker(0, "Outage")
+    slow, fast = (run_of(events=(Marker(300, "Upgrade", end_s), outage)) for end_s in (900, 360))
+    assert [*list_events(Study((Variant("slow", (slow,)), Variant("fast", (fast,))))).values()] == [
+        NoteGroup("Outage", ["0s"]),
+        NoteGroup("Upgrade", ["5m to 15m"], "only slow"),
+        NoteGroup("Upgrade", ["5m to 6m"], "only fast"),
     ]

@@ -14,10 +14,10 @@ def test_the_same_study_gives_the_same_small_page_which_can_be_read_without_scri
     assert re.search(r"Includes uPlot.*MIT License.*Copyright", page, re.DOTALL)
     text = " ".join(re.sub(r"<[^>]*>", " ", page[page.index("<main>") : page.index("</main>")]).split())
     for expected in (
-        "spare lost the least",
+        "spare lost the fewest",
         "base FAILED lost&lt;2%",
         "Metrics 20s HPA 10s Scheduling 0s Node boot 1m30s Readiness 30s",
-        "A request takes 5ms of CPU time. --cpu-per-request",
+        "A request takes 5ms of CPU time. Change this with --cpu-per-request.",
         "Ingress shop/web: Ingresses do not affect scaling.",
     ):
         assert expected in text

@@ -18,12 +18,12 @@ def report(study: Study, width: int = 118, encoding: str = "utf-8") -> str:
 
 def test_a_comparison_shows_variants_side_by_side_and_ends_with_the_assertions() -> None:
     lines = [" ".join(line.split()) for line in report(comparison()).splitlines()]
-    assert lines[0].startswith("spare lost the least")
+    assert lines[0].startswith("spare lost the fewest")
     assert "Lost share 4.44% (4.17% to 4.72%) 1.67%" in lines
     assert "new pods were waiting for nodes to boot 36,000 0" in lines
     phases = "2m30s (Metrics 20s, HPA 10s, Scheduling 0s, Node boot 1m30s, Readiness 30s)"
     assert f"- base, web at 10m: {phases}" in " ".join(lines)
-    assert "- web: A request takes 5ms of CPU time. (--cpu-per-request)" in lines
+    assert "- web: A request takes 5ms of CPU time. Change this with --cpu-per-request." in lines
     assert lines[-2:] == ["base FAILED lost<2% 4.72% with seed 3", "spare passed lost<2% 1.67% with seed 1"]
 
 
