@@ -193,6 +193,7 @@ async def main(config: Config) -> None:
             statistics=found,
             client=client,
             health=health,
+            shims=ContainerdShims(config.runtime_endpoint),
         )
         jobs.append(_serve(server, certificates))
     try:

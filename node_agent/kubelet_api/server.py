@@ -29,9 +29,11 @@ from argosy.node_agent.kubelet_api.statistics import StatsProvider
 from argosy.node_agent.kubelet_api.streams import StreamingRuntime, parse_streaming_url
 from argosy.node_agent.runtime.container_log import InvalidLogOptions, parse_options, read_log
 from argosy.node_agent.runtime.interface import RuntimeFailure
+from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
 from argosy.streaming.pipe import hijack_connection, relay
+from argosy.tasks import background
 from argosy.wire.server_tls import optional_client_auth_context
 
 if TYPE_CHECKING:
@@ -39,6 +41,7 @@ if TYPE_CHECKING:
 
 log = logs.get("node_agent.kubelet_api.server")
 
+UNREAD_INPUT_CHECK_S: Final = 0.5
 UPGRADE_HEADERS: Final = (
     "connection",
     "upgrade",
@@ -89,6 +92,7 @@ class KubeletServer:
         statistics: StatsProvider | None = None,
         client: Client | None = None,
         health: Healthz | None = None,
+        shims: ShimManager | None = None,
     ) -> None:
         """Create the kubelet's HTTPS API server.
 
@@ -103,6 +107,7 @@ class KubeletServer:
         self._access = AccessChecker(node_name, host.clock, client)
         self._stats = statistics
         self._health = health
+        self._shims = shims or ShimManager()
         self.address: tuple[str, int] = ("", 0)
         self.listening = asyncio.Event()
 
@@ -243,7 +248,19 @@ class KubeletServer:
         ref, options = await self._container(request, parts)
         if not options.command:
             return _text(400, "you must specify at least 1 command")
-        return await self._proxy_stream(request, await self._streams.exec(ref, options))
+        url = await self._streams.exec(ref, options)
+        if not options.stdin:
+            return await self._proxy_stream(request, url)
+        discarding = background.spawn(self._keep_discarding_unread_input(ref), "exec input")
+        try:
+            return await self._proxy_stream(request, url)
+        finally:
+            discarding.cancel()
+
+    async def _keep_discarding_unread_input(self, container_id: str) -> None:
+        while True:
+            await asyncio.sleep(UNREAD_INPUT_CHECK_S)
+            self._shims.discard_unread_exec_input(container_id)
 
     async def _attach(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         ref, options = await self._container(request, parts)

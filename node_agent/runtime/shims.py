@@ -8,8 +8,11 @@ this: containerd then cleans up after it and reports all of its containers as ex
 from __future__ import annotations
 
 import contextlib
+import errno
+import glob
 import json
 import os
+import select
 import signal
 from collections.abc import Collection
 from dataclasses import dataclass
@@ -24,6 +27,7 @@ SANDBOX_ANNOTATION: Final = "io.kubernetes.cri.sandbox-id"
 DEFAULT_OCI_ROOT: Final = "/run/containerd/runc"
 STATE_FILE_BY_OCI_RUNTIME: Final = {"crun": "status", "runc": "state.json"}
 """The file that each OCI runtime keeps for a container. The layout of other runtimes is not known."""
+MAX_FIFO_BYTES: Final = 1 << 20
 
 log = logs.get("node_agent.runtime.shims")
 
@@ -56,6 +60,13 @@ class ShimManager:
         """Return the pid of a container's first process, or 0 if it has exited."""
         return 0
 
+    def discard_unread_exec_input(self, container_id: str) -> None:
+        """Discard the stdin that a container's finished exec commands left unread.
+
+        containerd reports a command's exit code only after it has written all the stdin that it took
+        (`ExecIO.Attach` in `internal/cri/io/exec_io.go`). If the pipes are full, it would wait forever.
+        """
+
     def terminate_container(self, container_id: str) -> None:
         """Send SIGTERM to a container's first process, bypassing the runtime."""
         if pid := self.init_pid(container_id):
@@ -77,6 +88,7 @@ class ContainerdShims(ShimManager):
     def __init__(self, endpoint: str) -> None:
         self._socket = os.path.normpath("/" + endpoint.removeprefix("unix:").lstrip("/"))
         self._bundles = f"{os.path.dirname(self._socket)}/io.containerd.runtime.v2.task/{CONTAINERD_NAMESPACE}"
+        self._containers = f"{os.path.dirname(self._socket)}/io.containerd.grpc.v1.cri/containers"
 
     def list_running(self) -> list[Shim]:
         """Return the containerd shims that are running, found by scanning /proc."""
@@ -113,6 +125,19 @@ class ContainerdShims(ShimManager):
         # The cgroup shows that the pid has not been reused.
         return int(pid) if pid.isdigit() and container_id in _read(f"/proc/{pid}/cgroup") else 0
 
+    def discard_unread_exec_input(self, container_id: str) -> None:
+        """Empty the stdin FIFO of each exec in the container whose process has exited and whose output has ended."""
+        for stdin in glob.glob(f"{glob.escape(self._containers)}/{container_id}/io/*/*-stdin"):
+            prefix = stdin.removesuffix("-stdin")
+            pid = _read(f"{self._bundles}/{container_id}/{os.path.basename(prefix)}.pid").strip()
+            if not pid.isdigit() or os.path.exists(f"/proc/{pid}"):
+                continue
+            with contextlib.suppress(OSError), open(os.open(stdin, os.O_RDONLY | os.O_NONBLOCK), "rb", 0) as fifo:
+                # Data shows that the shim has opened stdout, so that probing it cannot cause an early end-of-file.
+                # While stdout is still read, a child of the command may be using stdin.
+                if _has_data(fifo.fileno()) and not _has_reader(f"{prefix}-stdout"):
+                    fifo.read(MAX_FIFO_BYTES)
+
     def _sandbox_of(self, pid: int) -> str:
         """Return the ID of the sandbox that the containerd shim process `pid` serves.
 
@@ -132,6 +157,21 @@ class ContainerdShims(ShimManager):
         except OSError:
             return ""
         return flags.get("-id", "") if is_ours else ""
+
+
+def _has_data(descriptor: int) -> bool:
+    poller = select.poll()
+    poller.register(descriptor, select.POLLIN)
+    return any(events & select.POLLIN for _, events in poller.poll(0))
+
+
+def _has_reader(fifo_path: str) -> bool:
+    """Return whether any process has a FIFO open for reading."""
+    try:
+        os.close(os.open(fifo_path, os.O_WRONLY | os.O_NONBLOCK))
+    except OSError as error:
+        return error.errno != errno.ENXIO
+    return True
 
 
 def _read(path: str) -> str:
