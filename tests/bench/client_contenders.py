@@ -16,7 +16,7 @@ from typing import Any
 
 NAMESPACE = "bench"
 NAME = "map-0"
-GETS = 300
+GETS = 1000
 Calls = tuple[Callable[[], Any], Callable[[], Any], Callable[[], Any]]
 """Functions that get one object, list all of them, and watch them from the start."""
 
