@@ -20,6 +20,8 @@ SLOW_TICK_S: Final = 0.2
 SLOW_AFTER_S: Final = 3.0
 BUSY_WEIGHT: Final = 0.2
 """How much the time counts while the operator computes. It is above 0 so that a busy loop cannot stop the clock."""
+STARVED_WEIGHT: Final = 0.02
+"""The least that the time counts while the operator waits for a CPU or a disk."""
 MAX_PAUSES: Final = 1000
 
 
@@ -44,6 +46,7 @@ class Activity:
         self.pauses: list[tuple[float, set[Change]]] = []
         """The changes that came after a silence, with its length."""
         self._was_unfinished = False
+        self._cpu_s = 0.0
 
     def reset(self) -> None:
         """Restart the inactivity timers from zero. The total `elapsed_s` is kept."""
@@ -61,8 +64,13 @@ class Activity:
         await asyncio.sleep(interval_s)
         tracer, version = self._tracer, self._objects.version
         changes = self._objects.refresh()
-        is_busy = tracer.in_flight.total() > 0 or any(program.is_busy() for program in self._operators)
-        passed_s = min(RealClock.monotonic() - began_s, 1.5 * interval_s) * (BUSY_WEIGHT if is_busy else 1)
+        is_computing = any(program.is_busy() for program in self._operators)
+        is_busy = is_computing or tracer.in_flight.total() > 0
+        tick_s = min(RealClock.monotonic() - began_s, 1.5 * interval_s)
+        passed_s = tick_s * (BUSY_WEIGHT if is_busy else 1)
+        if is_computing:
+            # Otherwise an operator that a loaded machine barely runs would seem to have finished its work.
+            passed_s = min(passed_s, max(self._take_cpu_s(), tick_s * STARVED_WEIGHT))
         if changes and self.unchanged_s > 4 * TICK_S and not self._was_unfinished and len(self.pauses) < MAX_PAUSES:
             self.pauses.append((self.unchanged_s, changes))
         if changes:
@@ -73,6 +81,11 @@ class Activity:
         self.unchanged_s = 0.0 if changes else self.unchanged_s + passed_s
         self.unwritten_s = 0.0 if tracer.writes != self._writes else self.unwritten_s + passed_s
         self._requests, self._writes = tracer.requests, tracer.writes
+
+    def _take_cpu_s(self) -> float:
+        """Return the CPU time that the operators have used since the previous call. It is negative if one exited."""
+        before_s, self._cpu_s = self._cpu_s, sum(program.read_cpu_s() for program in self._operators)
+        return self._cpu_s - before_s
 
     def wake_waiters(self) -> None:
         """Resume the tasks in `next_tick`."""

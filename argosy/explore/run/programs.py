@@ -114,6 +114,15 @@ class Program:
                             return True
         return False
 
+    def read_cpu_s(self) -> float:
+        """Return the CPU time used by the program's processes, as `is_busy` last listed them."""
+        ticks = 0
+        for pid in self._pids:
+            with contextlib.suppress(OSError):
+                fields = Path(f"/proc/{pid}/stat").read_bytes().rpartition(b") ")[2].split()
+                ticks += sum(map(int, fields[11:13]))  # utime and stime
+        return ticks / os.sysconf("SC_CLK_TCK")
+
     def find_fixed_ports(self) -> set[int]:
         """Return the TCP ports that the program listens on, other than those that the kernel chose."""
         links = set()
