@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Iterator, Sequence
+from typing import Final
 
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
@@ -20,7 +21,7 @@ from argosy.simulation.model.versions import find_version
 from argosy.simulation.model.workload import PodState, Stage, WorkloadState
 from argosy.simulation.scenario import Event
 
-GENERATING_KINDS = {"ReplicaSet": ("Deployment",), "Job": ("CronJob", "ScaledJob")}
+GENERATING_KINDS: Final = {"ReplicaSet": ("Deployment",), "Job": ("CronJob", "ScaledJob")}
 """For a kind, the kinds that create such objects and name them after themselves with a suffix."""
 
 
@@ -101,7 +102,7 @@ class PodTracker:
             if workload is None:
                 return None
             version = find_version(pod, workload.model, self._events)
-            self._pods[uid] = workload.pods[uid] = PodState(pod, workload, version)
+            self._pods[uid] = workload.pods[uid] = PodState(meta.name(pod), pod, workload, version)
         return self._pods[uid]
 
     def _update(self, state: PodState) -> None:

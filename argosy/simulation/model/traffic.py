@@ -66,10 +66,11 @@ class Traffic:
             self._capacity = self.pods.solve(rates).capacity
         for workload, curve in self._loaded:
             capacity = self._capacity[workload.index]
-            if curve.peak(start_s, end_s) > NEAR_CAPACITY * capacity:
-                end_s = min(end_s, curve.next_point_s(start_s))
-                if start_s + MIN_STEP_S <= (crossing_s := curve.crossing_s(start_s, capacity)) < end_s:
-                    end_s = crossing_s
+            bend_s = curve.next_point_s(start_s)
+            if bend_s < end_s and curve.peak(start_s, end_s) > NEAR_CAPACITY * capacity:
+                end_s = bend_s
+            if start_s + MIN_STEP_S <= (crossing_s := curve.crossing_s(start_s, capacity)) < min(end_s, bend_s):
+                end_s = crossing_s
         return end_s
 
     def _step(self, end_s: float) -> None:

@@ -27,6 +27,7 @@ SERIES: Final = ("capacity_rps", "lost_rps", "queue_length", "desired_pods", "re
 class PodState:
     """What the model knows about one pod."""
 
+    name: str
     pod: JsonObject
     workload: WorkloadState
     version: Version

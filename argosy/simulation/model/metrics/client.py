@@ -41,6 +41,8 @@ class ModelMetrics:
         self._sampled_s = self._previous_s = traffic.now_s
         self._cpu_s = np.zeros(0)
         self._millicores: list[int] = []
+        self._samples: dict[int, PodMetric] = {}
+        """The latest samples by value. Most pods share theirs with others."""
         self._selected: dict[tuple[str, str], list[WorkloadState]] = {}
         self._sources: dict[tuple[str, str, str, str], MetricSource] = {}
 
@@ -53,6 +55,7 @@ class ModelMetrics:
         # An HPA rounds usage up to millicores, which must not turn a rounding error into one more.
         millicores = used_s * (1000 / (self._sampled_s - self._previous_s))
         self._millicores = np.ceil(millicores - 1e-4).astype(np.int64).tolist()
+        self._samples = {}
         for workload in self._workloads:
             workload.spikes.on_sample(self._sampled_s)
 
@@ -69,16 +72,12 @@ class ModelMetrics:
     ) -> dict[str, PodMetric]:
         """Return the CPU or memory usage by pod name. All of a pod's usage is that of its first container."""
         result: dict[str, PodMetric] = {}
-        shared: dict[int, PodMetric] = {}
-        at_s, window_s = self._start_unix_s + self._sampled_s, self._sampled_s - self._previous_s
         for state in self._list_sampled_pods(namespace, selector) if resource in ("cpu", "memory") else ():
             assert state.row is not None
             milli = self._millicores[state.row] if resource == "cpu" else state.version.model.memory_bytes * 1000
             if container and container != state.pod["spec"]["containers"][0]["name"]:
                 milli = 0
-            if milli not in shared:
-                shared[milli] = PodMetric(milli, at_s, window_s)
-            result[state.pod["metadata"]["name"]] = shared[milli]
+            result[state.name] = self._samples.get(milli) or self._add_sample(milli)
         if not result:
             raise CalculationError(
                 f"unable to get metrics for resource {resource}: no metrics returned from resource metrics API"
@@ -95,7 +94,7 @@ class ModelMetrics:
         at_s = self._start_unix_s + self._sampled_s
         samples = {False: PodMetric(0, at_s, source.window_s), True: PodMetric(each, at_s, source.window_s)}
         pods = self._list_sampled_pods(namespace, selector)
-        return {meta.name(state.pod): samples[state.is_counted_ready] for state in pods}
+        return {state.name: samples[state.is_counted_ready] for state in pods}
 
     async def get_object_metric(self, namespace: str, resource: str, name: str, metric: str, labels: str) -> int:
         """Return an object's metric in thousandths. It measures the workload whose HPA refers to it."""
@@ -104,6 +103,12 @@ class ModelMetrics:
     async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
         """Return an external metric in thousandths. It measures the workload whose HPA refers to it."""
         return self._read_total(namespace, "external", metric, f"/{labels}")
+
+    def _add_sample(self, milli: int) -> PodMetric:
+        self._samples[milli] = PodMetric(
+            milli, self._start_unix_s + self._sampled_s, self._sampled_s - self._previous_s
+        )
+        return self._samples[milli]
 
     def _read_total(self, namespace: str, field: str, metric: str, scope: str) -> int:
         def find_workload() -> WorkloadState | None:
@@ -131,24 +136,23 @@ class ModelMetrics:
         return self._sources[key]
 
     def _list_sampled_pods(self, namespace: str, selector: str) -> list[PodState]:
-        pods: list[PodState] = []
-        previous_s = self._previous_s
-        for workload in self._select(namespace, selector):
-            self._note_delay(workload, self._resolution_s)
-            pods += [state for state in workload.pods.values() if state.started_s < previous_s]
-        return pods
+        workloads, previous_s = self._select(namespace, selector), self._previous_s
+        return [state for each in workloads for state in each.pods.values() if state.started_s < previous_s]
 
     def _select(self, namespace: str, selector: str) -> list[WorkloadState]:
         """Return the workloads whose pods match a selector. The HPA itself ignores pods that are not its target's."""
-        if not self._selected.get((namespace, selector)):
+        found = self._selected.get((namespace, selector))
+        if not found:
             parsed = selectors.parse(selector)
-            self._selected[namespace, selector] = [
+            found = self._selected[namespace, selector] = [
                 workload
                 for workload in self._workloads
                 if workload.model.namespace == namespace
                 and any(parsed.matches(meta.labels(state.pod)) for state in workload.pods.values())
             ]
-        return self._selected[namespace, selector]
+            for workload in found:
+                self._note_delay(workload, self._resolution_s)
+        return found
 
     def _note_delay(self, workload: WorkloadState, window_s: float) -> None:
         workload.spikes.metric_delay_s = max(workload.spikes.metric_delay_s, window_s + self._resolution_s)
