@@ -309,7 +309,8 @@ class SchedulingQueue:
             queued.missed_events.update(changes)
         while self._unschedulable:
             key, queued = next(iter(self._unschedulable.items()))
-            if now_s - queued.unschedulable_since_s < self._flush_s:
+            # This must round as `_next_s` does, or the queue would wake for a pod that is not due yet.
+            if now_s < queued.unschedulable_since_s + self._flush_s:
                 break
             del self._unschedulable[key]
             self._release(key, queued)
