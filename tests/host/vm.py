@@ -66,6 +66,7 @@ systemctl status --no-pager --full >units.txt
 ps -eo pid,ppid,stat,time,cgroup:70,args >processes.txt
 nft list ruleset >nftables.txt
 timeout 60 kubectl describe nodes,pods -A >objects.txt
+cp -r /home/*/.local/state/argosy/logs rootless-logs
 tar -cz --ignore-failed-read -C /tmp diagnosis -C /var/log argosy
 """
 
@@ -203,5 +204,5 @@ class Vm:
         directory.mkdir(parents=True, exist_ok=True)
         with contextlib.suppress(FileNotFoundError, subprocess.TimeoutExpired):
             shutil.copy(self._console, directory)
-            (directory / "guest.tar.gz").write_bytes(self.attempt(DIAGNOSIS).stdout)
+            (directory / "guest.tar.gz").write_bytes(Vm(self.directory).attempt(DIAGNOSIS).stdout)
         return directory
