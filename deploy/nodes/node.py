@@ -82,13 +82,17 @@ def parse_disk_mount_points(mountinfo: str) -> list[str]:
 
 
 def hidden_python_dirs() -> list[str]:
-    """Return the directories of Python and Argosy that the node's own /var, /tmp or /run would hide."""
+    """Return the directories of Python and Argosy that the node's own /var, /tmp or /run would hide.
+
+    A rootless node also cannot see below a directory that its user may not list, as /home is on some shared machines.
+    """
     wanted = {IMPORT_ROOT, sys.prefix, sys.base_prefix, os.path.dirname(os.path.realpath(sys.executable))}
     spec = importlib.util.find_spec("uvloop")
     if spec is not None and spec.origin:
         # A virtual environment may hold symlinks to packages elsewhere.
         wanted.add(os.path.dirname(os.path.dirname(os.path.realpath(spec.origin))))
-    return sorted(path for path in wanted if _masked(path))
+    unlisted = {path for path in wanted if not all(os.access(above, os.R_OK) for above in Path(path).parents)}
+    return sorted(path for path in wanted if _masked(path) or path in unlisted)
 
 
 def compile_packages(root: str = IMPORT_ROOT) -> None:

@@ -1,4 +1,4 @@
-"""Finds the settings of a pod that a rootless node cannot provide, because it has few user and group IDs. No I/O."""
+"""Finds the settings of a pod that a rootless node cannot provide. It does no I/O."""
 
 from __future__ import annotations
 
@@ -10,11 +10,15 @@ UNSUPPORTED_REASON = "UnsupportedWithoutRoot"
 
 
 def find_unsupported_setting(pod: JsonObject, id_count: int) -> str:
-    """Return why a node that has only the IDs below `id_count` cannot run the pod, or an empty string if it can."""
+    """Return why a rootless node with the IDs below `id_count` cannot run the pod, or an empty string if it can."""
     spec = meta.spec(pod)
     if spec.get("hostUsers") is False:
         return "a rootless cluster has no IDs to spare for hostUsers: false; create the cluster with sudo"
+    if any(volume.get("nfs") for volume in spec.get("volumes") or ()):
+        return "a rootless cluster cannot mount nfs volumes; create the cluster with sudo"
     for owner in (spec, *init_and_main_containers(pod)):
+        if owner.get("volumeDevices"):
+            return "a rootless cluster has no block devices for volumeDevices; create the cluster with sudo"
         security = owner.get("securityContext") or {}
         ids = [(name, security.get(name) or 0) for name in ("runAsUser", "runAsGroup", "fsGroup")]
         for name, value in (

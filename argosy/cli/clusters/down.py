@@ -71,24 +71,17 @@ def down(
 
 
 def _enter_rootless_remains(layout: Layout) -> None:
-    """Enter a user namespace if the cluster may be rootless, because its files may then belong to subordinate IDs.
+    """Enter a rootless cluster's namespaces, because only there can the files of subordinate IDs be removed.
 
-    If that fails, the removal is still tried, and reports what it has to leave.
+    Its configuration may be damaged or already deleted. Raises RootlessError.
     """
-    from argosy.base import syscalls
     from argosy.deploy.rootless import namespaces
-    from argosy.deploy.rootless.errors import RootlessError
     from argosy.deploy.spec import cluster
 
-    config = None
     with contextlib.suppress(cluster.ConfigError):
-        config = cluster.load_config(layout)
-    if syscalls.IS_LINUX and os.path.exists(layout.state_dir) and not (config and config.api_only):
-        try:
-            namespaces.enter(layout)
-        except RootlessError as error:
-            if config is not None:
-                print(f"Note: {error}.")
+        namespaces.enter_if_rootless(layout)
+    if any(map(os.path.exists, (os.path.dirname(layout.node_dir("any")), layout.ingress_dir(1)))):
+        namespaces.enter(layout)
 
 
 def _leave_etcd_cluster(layout: Layout, *, force: bool) -> None:

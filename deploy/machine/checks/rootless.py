@@ -33,7 +33,11 @@ def check(plan: CheckScope) -> Iterator[CheckResult]:
     if not obstacles and not all(map(packages.is_installed, ("ip", "nft"))):
         yield CheckResult(CheckStatus.NOT_CHECKED, "ip or nft is not installed")
         return
-    found = {} if obstacles else json.loads(netns.run_command([sys.executable, "-P", "-m", TRIAL_MODULE]))
+    try:
+        found = {} if obstacles else json.loads(netns.run_command([sys.executable, "-P", "-m", TRIAL_MODULE]))
+    except netns.CommandError as error:
+        yield CheckResult(CheckStatus.NOT_CHECKED, str(error))
+        return
     if "cluster" in found:
         obstacles.append(found["cluster"])
     elif "cgroups" in found:
