@@ -99,7 +99,8 @@ def _describe_slowest_spike(run: Result) -> str:
     if spike.outcome == "absorbed":
         return f"There was enough spare capacity for {which if len(spikes) == 1 else 'every spike'}."
     if spike.outcome == "never":
-        limit = f": {LOSS_REASONS[spike.limit]}" if spike.limit else ""
+        main_reason = next(iter(count_losses(run.workloads)), None)
+        limit = f": {LOSS_REASONS[spike.limit]}" if spike.limit and spike.limit != main_reason else ""
         return f"{label_of(workload)} never had enough capacity for {which}{limit}."
     longest = max(PHASES, key=lambda phase: getattr(spike, phase))
     return (

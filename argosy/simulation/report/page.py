@@ -19,7 +19,7 @@ from argosy.simulation.report.answer import PHASES, describe_scope, label_of, su
 from argosy.simulation.report.charts import MAX_POINTS, collect_node_lines, collect_workload_lines
 from argosy.simulation.report.notes import group_notes, list_events
 from argosy.simulation.report.series import Steps, shorten
-from argosy.simulation.report.spikes import describe_spike, describe_wait, select_spikes
+from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
 from argosy.simulation.report.units import MAX_SATURATION, format_time
 from argosy.simulation.result import Marker, Study
 from argosy.ui.page import content_security_policy, read_built_asset
@@ -55,6 +55,8 @@ def render_html(study: Study) -> str:
         omitted_spikes=omitted_spikes,
         describe_spike=describe_spike,
         describe_wait=describe_wait,
+        has_phases=has_phases,
+        longest_s=max((row.spike.total_s for row in spikes if has_phases(row.spike)), default=0.0),
         summary=tables.build_summary(study, totals),
         checks=tables.build_checks(study),
         losses=tables.build_losses(study),

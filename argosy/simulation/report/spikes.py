@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from typing import Final, NamedTuple
 
-from argosy.simulation.report.answer import label_of
+from argosy.simulation.report.answer import PHASES, label_of
 from argosy.simulation.report.totals import wait_s
 from argosy.simulation.report.units import format_count, format_time
 from argosy.simulation.result import LOSS_REASONS, Spike, Study
@@ -35,6 +35,11 @@ def select_spikes(study: Study) -> tuple[list[SpikeRow], int]:
         shown += sorted(rows, key=lambda row: (-wait_s(row.spike), -row.spike.lost_requests))[:MAX_SPIKES]
         omitted += len(rows[MAX_SPIKES:])
     return sorted(shown, key=lambda row: (round(row.spike.start_s), row.workload)), omitted
+
+
+def has_phases(spike: Spike) -> bool:
+    """Return whether a spike's phases explain its wait. At a limit, they only show how long the load lasted."""
+    return spike.total_s > 0 and (spike.limit is None or f"{spike.limit}_s" in PHASES)
 
 
 def describe_wait(spike: Spike) -> str:

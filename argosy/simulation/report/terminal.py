@@ -16,7 +16,7 @@ from argosy.simulation.report.answer import PHASES, describe_scope, summarize, w
 from argosy.simulation.report.charts import collect_node_lines, collect_workload_lines
 from argosy.simulation.report.notes import NoteGroup, group_notes, list_events
 from argosy.simulation.report.series import Steps, find_peaks
-from argosy.simulation.report.spikes import describe_spike, describe_wait, select_spikes
+from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
 from argosy.simulation.report.units import format_count, format_time
 from argosy.simulation.result import Study
 from argosy.why.explanation import sanitize_line
@@ -89,7 +89,7 @@ def _spike_section(study: Study) -> Iterator[RenderableType]:
     groups = []
     for row in rows:
         phases = ", ".join(f"{title} {format_time(getattr(row.spike, name))}" for name, title in PHASES.items())
-        wait = f"{describe_wait(row.spike)} ({phases})" if row.spike.total_s else describe_wait(row.spike)
+        wait = f"{describe_wait(row.spike)} ({phases})" if has_phases(row.spike) else describe_wait(row.spike)
         subjects = [*filter(None, [row.variant]), f"{row.workload} at {format_time(row.spike.start_s)}"]
         groups.append(NoteGroup(f"{wait}. {describe_spike(row.spike)}", subjects))
     yield from _note_section("From spike to capacity", groups)

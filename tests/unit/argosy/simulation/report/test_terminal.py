@@ -3,6 +3,7 @@
 import io
 
 import pytest
+from msgspec.structs import replace
 from rich.console import Console
 
 from argosy.simulation.report.terminal import print_report
@@ -41,6 +42,13 @@ def test_markup_and_control_characters_are_shown_as_text(encoding: str) -> None:
     text = report(hostile_study(), width=500, encoding=encoding)
     assert text.replace("\n", "").isprintable()
     assert r"[bold]{{7*7}}\x1b]0;title\x07\x9b\u202e" in text
+
+
+def test_a_wait_at_a_limit_is_not_split_into_phases() -> None:
+    web = spiking_workload()
+    spikes = tuple(replace(web.spikes[0], outcome="never", limit=limit) for limit in ("max_replicas", "node_boot"))
+    text = report(study_of(run_of(replace(web, spikes=spikes))), width=500)
+    assert (text.count("never caught up."), text.count("never caught up (Metrics 20s")) == (1, 1)
 
 
 def test_a_narrow_terminal_does_not_split_numbers() -> None:
