@@ -35,7 +35,9 @@ SCALE_PAGE = ROOT / "docs/guides/testing/scale.md"
 """This page runs on its own cluster in `test_scale.py`."""
 IPV6_PAGE = ROOT / "docs/kubernetes/ipv6.md"
 """This page runs on its own cluster in `test_ipv6.py`."""
-PAGES = [page for page in all_pages() if page not in (SCALE_PAGE, IPV6_PAGE)]
+SIMULATE_PAGE = ROOT / "docs/guides/testing/simulate.md"
+"""This page needs no cluster, and runs in tests/unit/test_simulate_page.py."""
+PAGES = [page for page in all_pages() if page not in (SCALE_PAGE, IPV6_PAGE, SIMULATE_PAGE)]
 PAGES_WITH_FAULTS = ("faults", "tour")
 """These pages also need three etcd members."""
 

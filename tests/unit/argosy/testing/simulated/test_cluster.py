@@ -134,6 +134,7 @@ spec: {template: {spec: {restartPolicy: Never, containers: [{name: job, image: j
 """
 
 
+@pytest.mark.soak
 @pytest.mark.simulated(nodes=2)
 def test_pods_and_nodes_behave_as_the_test_says(simulated_cluster: SimulatedCluster, tmp_path: Path) -> None:
     (tmp_path / "workloads.yaml").write_text(WORKLOADS)
@@ -176,7 +177,7 @@ SOAK = pytest.mark.soak
     ("action", "message"),
     [
         (socket.socket, "open a socket"),
-        (lambda: asyncio.to_thread(print), "run a function in a thread"),
+        pytest.param(lambda: asyncio.to_thread(print), "run a function in a thread", marks=SOAK),
         pytest.param(lambda: asyncio.open_connection("localhost", 21300), "look up the host name", marks=SOAK),
         pytest.param(lambda: threading.Thread(target=print).start(), "start a thread", marks=SOAK),
         pytest.param(lambda: subprocess.run(["true"], check=False), "start a process", marks=SOAK),
