@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: f943fa5ca5bd5181b6d3cb2955b9a4b6a290a97eeed8bd666528f81aa3e7833a */
+/* Made by `make page`; do not edit. Sources: aa0427d5cca89f9ffdcbbe213d7a848e2439109e477bee7a6276423ecd5c2b31 */
 /* Includes Preact.
 
 The MIT License (MIT)

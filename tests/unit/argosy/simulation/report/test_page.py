@@ -3,7 +3,7 @@
 import re
 
 from argosy.simulation.report.page import render_html
-from argosy.simulation.result import Result
+from argosy.simulation.result import Note, Result
 from tests.page.studies import comparison, hostile_study, study_of
 
 
@@ -31,3 +31,9 @@ def test_users_text_adds_no_element_and_no_control_character() -> None:
 
 def test_an_empty_run_has_a_page() -> None:
     assert "<h1>No load was simulated." in render_html(study_of(Result(seed=1, duration_s=60)))
+
+
+def test_folded_warnings_and_subjects_are_still_in_the_page() -> None:
+    warnings = tuple(Note(f"workload-{number}.", f"Problem {number % 8}.") for number in range(40))
+    page = render_html(study_of(Result(seed=1, duration_s=60, warnings=warnings)))
+    assert not [note for note in warnings if note.subject not in page or note.text not in page]
