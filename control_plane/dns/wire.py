@@ -170,15 +170,16 @@ def empty_response(question: Question, *, recursion: bool, authoritative: bool =
 
 
 def render_response(
-    question: Question, found: LookupResult, zone: ClusterZone, rng: Rng, ttl_s: int, *, recursion: bool
+    question: Question, found: LookupResult, zone: ClusterZone, rng: Rng, ttl_s: int, *, apex: str, recursion: bool
 ) -> bytes:
     """Encode the result of a lookup in the cluster's zone as a wire-format DNS response to `question`.
 
-    `recursion` says whether the response advertises that recursion is available.
+    `apex` is the zone that matched the name: the cluster domain or a reverse zone. `recursion` says whether the
+    response advertises that recursion is available.
     """
     reply = empty_response(question, recursion=recursion)
     if found.outcome is LookupOutcome.NODATA and question.type == "SOA" and question.normalized_name == zone.domain:
-        reply.answer.append(soa_record(zone, ttl_s))
+        reply.answer.append(soa_record(apex, zone.serial, ttl_s))
     elif found.outcome is LookupOutcome.ANSWER:
         services = sum(record.type == "SRV" for record in found.records)
         for record in _rotate(found.records, rng):
@@ -192,7 +193,7 @@ def render_response(
     else:
         if found.outcome is LookupOutcome.NXDOMAIN:
             reply.rcode = RCODES.index("NXDOMAIN")
-        reply.authority.append(soa_record(zone, ttl_s))
+        reply.authority.append(soa_record(apex, zone.serial, ttl_s))
     return reply.to_wire()
 
 
@@ -235,11 +236,9 @@ def truncate_for_udp(data: bytes, question: Question) -> bytes:
     return reply.to_wire()
 
 
-def soa_record(zone: ClusterZone, ttl_s: int) -> ResourceRecord:
-    """Build the SOA record of the cluster's DNS zone."""
-    return ResourceRecord(
-        _name(zone.domain), RdataType.SOA, min(ttl_s, MAX_SOA_TTL_S), _soa_data(zone.domain, zone.serial, ttl_s)
-    )
+def soa_record(apex: str, serial: int, ttl_s: int) -> ResourceRecord:
+    """Build the SOA record of the cluster domain or of a reverse zone."""
+    return ResourceRecord(_name(apex), RdataType.SOA, min(ttl_s, MAX_SOA_TTL_S), _soa_data(apex, serial, ttl_s))
 
 
 @lru_cache(4)

@@ -47,7 +47,8 @@ class KubernetesPlugin:
 
     async def __call__(self, exchange: QueryContext, question: wire.Question) -> bytes:
         name, env = question.normalized_name, self._env
-        if not names.is_in_zones(name, self._zones):
+        apex = names.longest_matching_zone(name, self._zones)
+        if apex is None:
             return await self._next_handler(exchange, question)
         if question.type in ("AXFR", "IXFR"):
             return wire.error_response(question, "REFUSED")
@@ -59,7 +60,7 @@ class KubernetesPlugin:
         if found.outcome is LookupOutcome.NXDOMAIN and names.is_in_zones(name, self._fallthrough):
             return await self._next_handler(exchange, question)
         reply = wire.render_response(
-            question, found, env.zone, env.host.rng, self._ttl_s, recursion=exchange.recursion_available
+            question, found, env.zone, env.host.rng, self._ttl_s, apex=apex, recursion=exchange.recursion_available
         )
         if found.external_target:
             reply = wire.append_cname_target(reply, await env.resolve_name(exchange, question, found.external_target))

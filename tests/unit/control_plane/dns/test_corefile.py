@@ -370,6 +370,7 @@ async def test_kubernetes_plugin_options_are_honored(*, api: Any) -> None:
         assert (await send_query(dns, WEB)).rr[0].ttl == 30
         assert await resolve(dns, "10-1-2-3.default.pod.cluster.local") == "NXDOMAIN", "pods are off unless asked for"
         assert await resolve(dns, "1.2.0.192.in-addr.arpa", "PTR") == "NXDOMAIN" and not far.asked
+        assert str((await send_query(dns, "1.2.0.192.in-addr.arpa", "PTR")).auth[0].rname) == "in-addr.arpa."
         put_corefile(api, ". {\n kubernetes cluster.local {\n fallthrough\n }\n forward . /etc/resolv.conf\n}")
         await wait_for_answer(dns, "a.b.svc.cluster.local", ["192.0.2.1"])
 
