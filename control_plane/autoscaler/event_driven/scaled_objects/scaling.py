@@ -39,17 +39,19 @@ class Fallback:
     """The number of consecutive failures after which the fallback applies."""
     replicas: int
     behavior: str = "static"
+    keeps_running: bool = True
+    """If false, a failing trigger counts as inactive, so the workload can scale to zero. KEDA does that for 0."""
 
     def compute_demand(self, current: int) -> ReplicaDemand:
         """Return the replica count to ask for in place of a failing trigger, given the workload's `current` count."""
         match self.behavior:
             case "currentReplicas":
-                return ReplicaDemand(current, True)
+                return ReplicaDemand(current, self.keeps_running)
             case "currentReplicasIfHigher":
-                return ReplicaDemand(max(current, self.replicas), True)
+                return ReplicaDemand(max(current, self.replicas), self.keeps_running)
             case "currentReplicasIfLower":
-                return ReplicaDemand(min(current, self.replicas), True)
-        return ReplicaDemand(self.replicas, True)
+                return ReplicaDemand(min(current, self.replicas), self.keeps_running)
+        return ReplicaDemand(self.replicas, self.keeps_running)
 
 
 @dataclass(frozen=True)
@@ -113,7 +115,8 @@ def decide_replicas(
     if any(demand.active for demand in known):
         return ScalingDecision(wanted, True)
     cooling = current > limits.inactive_replicas and idle_s < limits.cooldown_s
-    stays = cooling or (failed and current > limits.inactive_replicas)
+    is_held = failed and (limits.fallback is None or limits.fallback.keeps_running)
+    stays = cooling or (is_held and current > limits.inactive_replicas)
     if limits.holds_until_cooldown or current == 0:
         held = min(max(current, limits.min_replicas), limits.max_replicas)
         return ScalingDecision(held if stays else limits.inactive_replicas, False, cooling)

@@ -146,7 +146,8 @@ def _fallback(spec: JsonObject) -> Fallback | None:
     if all(trigger["type"] in RESOURCE_TRIGGER_TYPES for trigger in spec["triggers"]):
         raise InvalidTriggerError("spec.fallback needs at least one trigger that is not cpu or memory")
     # KEDA falls back only once the number of failures exceeds the threshold.
-    return Fallback(int(given["failureThreshold"]) + 1, int(given["replicas"]), behavior)
+    replicas = int(given["replicas"])
+    return Fallback(int(given["failureThreshold"]) + 1, replicas, behavior, keeps_running=replicas != 0)
 
 
 def _paused_replicas(annotations: Mapping[str, str]) -> int | None:

@@ -437,3 +437,15 @@ def test_crd_names_match_keda() -> None:
         "triggerauthentications.keda.sh", "clustertriggerauthentications.keda.sh",
     ]  # fmt: skip
     assert rfc3339(0.0)
+
+
+@scene(run)
+async def test_fallback_of_zero_replicas_lets_a_failing_trigger_scale_to_zero(world: World) -> None:
+    queues = await start_controllers(world, replicas=2)
+    queues.jobs = None
+    fallback = {"failureThreshold": 1, "replicas": 0}
+    world.api.put("scaledobjects", scaled_object(fallback=fallback, pollingInterval=10))
+    await world.settle(5)
+    assert replicas(world) == 0, "it was never active, so there is no cooldown"
+    await world.settle(60)
+    assert replicas(world) == 0
