@@ -2,15 +2,19 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from google.protobuf.message import DecodeError
 
 from argosy.node_agent.pod.probes.http_action import resolve_port
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects.types import JsonObject
 from argosy.pb import health_pb2 as pb
-from argosy.wire.rpc import Code, Network, RpcError
+from argosy.wire.rpc import Channel, Code, Network, RpcError
 
 HEALTH_CHECK_METHOD = "/grpc.health.v1.Health/Check"
+RECONNECT_DELAY_S = 1.0
+"""grpc-go's first delay before it connects again."""
 
 
 async def probe_grpc(network: Network, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
@@ -27,9 +31,10 @@ async def probe_grpc(network: Network, action: JsonObject, subject: ProbeTarget,
     channel = network.dial(address)
     try:
         request = pb.HealthCheckRequest(service=service).SerializeToString()
-        response = pb.HealthCheckResponse.FromString(
-            await channel.unary(HEALTH_CHECK_METHOD, request, timeout_s=timeout_s)
-        )
+        response = pb.HealthCheckResponse.FromString(await _call_when_connected(channel, request, timeout_s))
+    except TimeoutError:
+        message = f'timeout: failed to connect service "{address}" within {timeout_s:g}s: context deadline exceeded'
+        return ProbeResult(ProbeOutcome.FAILURE, message)
     except RpcError as error:
         if error.code is Code.UNIMPLEMENTED:
             message = "error: this server does not implement the grpc health protocol (grpc.health.v1.Health)"
@@ -45,3 +50,20 @@ async def probe_grpc(network: Network, action: JsonObject, subject: ProbeTarget,
         return ProbeResult(ProbeOutcome.SUCCESS, f"service healthy (responded with {response.status})")
     name = pb.HealthCheckResponse.ServingStatus.Name(response.status)
     return ProbeResult(ProbeOutcome.FAILURE, f'service unhealthy (responded with "{name}")')
+
+
+async def _call_when_connected(channel: Channel, request: bytes, timeout_s: float) -> bytes:
+    """Send the health check, retrying a failed connection as upstream's blocking dial does.
+
+    Raises TimeoutError if there is no connection within `timeout_s`, and RpcError if the call fails.
+    """
+    loop = asyncio.get_running_loop()
+    deadline_s = loop.time() + timeout_s
+    while (left_s := deadline_s - loop.time()) > 0:
+        try:
+            return await channel.unary(HEALTH_CHECK_METHOD, request, timeout_s=left_s)
+        except RpcError as error:
+            if error.code is not Code.UNAVAILABLE or not error.message.startswith("failed to connect"):
+                raise
+        await asyncio.sleep(min(RECONNECT_DELAY_S, deadline_s - loop.time()))
+    raise TimeoutError

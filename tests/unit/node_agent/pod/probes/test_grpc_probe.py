@@ -1,11 +1,15 @@
 """gRPC probes against a real server."""
 
+import asyncio
+
+from argosy.host import SeededRng
 from argosy.node_agent.pod.probes.grpc_probe import HEALTH_CHECK_METHOD, probe_grpc
 from argosy.node_agent.pod.probes.probe import ProbeOutcome
 from argosy.pb import health_pb2
 from argosy.wire.grpc_network import GrpcNetwork
+from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Methods
-from tests.scene import real_time, scene
+from tests.scene import real_time, scene, virtual_time
 from tests.unit.node_agent.pod.probe_cases import SUBJECT
 
 
@@ -30,3 +34,19 @@ async def test_grpc_outcomes() -> None:
         ProbeOutcome.FAILURE,
         'service unhealthy (responded with "NOT_SERVING")',
     )
+
+
+@scene(virtual_time)
+async def test_refused_connection_is_retried_until_the_timeout() -> None:
+    async def check(_body: bytes, _call: Call) -> bytes:
+        return bytes(
+            health_pb2.HealthCheckResponse(status=health_pb2.HealthCheckResponse.SERVING).SerializeToString()
+        )
+
+    network, address = MemoryNetwork(SeededRng(1)), f"{SUBJECT.pod_ips[0]}:50051"
+    refused = await probe_grpc(network.host("node"), {"port": 50051}, SUBJECT, 3.0)
+    assert refused.message == f'timeout: failed to connect service "{address}" within 3s: context deadline exceeded'
+    probing = asyncio.create_task(probe_grpc(network.host("node"), {"port": 50051}, SUBJECT, 3.0))
+    await asyncio.sleep(0.5)
+    await network.host("pod").serve(address, Methods({HEALTH_CHECK_METHOD: check}))
+    assert (await probing).outcome is ProbeOutcome.SUCCESS
