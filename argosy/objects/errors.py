@@ -23,6 +23,7 @@ MAX_TEXT: Final = 16 << 10
 """The length at which a field path, or a value quoted in a message, is truncated."""
 MAX_MESSAGE: Final = 2 * MAX_ERRORS_TEXT
 MAX_NAME: Final = 1 << 10
+_GO_ESCAPES: Final = {char: f"\\{name}" for char, name in zip('\a\b\f\n\r\t\v"\\', 'abfnrtv"\\', strict=True)}
 T = TypeVar("T")
 
 
@@ -116,7 +117,17 @@ def _format_value(value: object) -> str:
     """Format a value for an error message as upstream does: strings are quoted, and other values are JSON."""
     import json
 
+    if isinstance(value, str) and not value.isprintable():
+        return shorten('"' + "".join(map(_quote_character, value[:MAX_TEXT])) + '"')
     return shorten(json.dumps(value, ensure_ascii=False, separators=(",", ":"), default=str))
+
+
+def _quote_character(char: str) -> str:
+    """Return a character as it appears in a string that Go's `%q` has quoted."""
+    if char in _GO_ESCAPES or char.isprintable():
+        return _GO_ESCAPES.get(char, char)
+    code = ord(char)
+    return f"\\x{code:02x}" if code < 0x80 else f"\\u{code:04x}" if code <= 0xFFFF else f"\\U{code:08x}"
 
 
 def required(field: str, detail: str = "") -> FieldError:
@@ -228,7 +239,7 @@ def status_error(code: int, reason: str, message: str, details: JsonObject | Non
         "status": "Failure",
         "message": shorten(message, MAX_MESSAGE),
         **({"reason": reason} if reason else {}),
-        **({"details": details} if details else {}),
+        **({"details": details} if details is not None else {}),
         "code": code,  # Keep this key last, as Go does, because some clients' tests compare the raw text.
     }
     return ApiError(status)
@@ -325,7 +336,9 @@ def too_many_requests(message: str, retry_after_s: int, details: JsonObject | No
 
 def internal(message: str) -> ApiError:
     """Return a 500 InternalError error."""
-    return status_error(500, "InternalError", f"Internal error occurred: {message}")
+    return status_error(
+        500, "InternalError", f"Internal error occurred: {message}", {"causes": [{"message": shorten(message)}]}
+    )
 
 
 def unavailable(message: str) -> ApiError:

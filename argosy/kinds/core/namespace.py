@@ -26,6 +26,7 @@ def default(obj: JsonObject) -> None:
 
 def prepare_create(obj: JsonObject) -> None:
     """Set a new Namespace's phase to Active, and add the `kubernetes` finalizer to its spec."""
+    default(obj)  # A generated name was not known when the defaults were applied.
     obj["status"] = {"phase": "Active"}
     spec = obj.get("spec") or {}
     finalizers = list(spec.get("finalizers") or ())

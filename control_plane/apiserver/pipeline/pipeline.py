@@ -160,7 +160,7 @@ class RequestPipeline:
 
 def path_not_found_error() -> errors.ApiError:
     """Return the 404 error for an unknown path in a served group."""
-    return errors.status_error(404, "NotFound", "the server could not find the requested resource")
+    return errors.status_error(404, "NotFound", "the server could not find the requested resource", {})
 
 
 def method_not_allowed_error() -> errors.ApiError:

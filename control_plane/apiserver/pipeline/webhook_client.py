@@ -20,6 +20,7 @@ from urllib.parse import urlsplit
 import orjson
 
 from argosy.control_plane.apiserver.state.service_endpoints import HostPort, ServiceResolver
+from argosy.control_plane.apiserver.types.decode.request_body import parse_json
 from argosy.host import Clock
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -115,9 +116,12 @@ class WebhookClient:
             raise WebhookError(_error_message(response), min(response.status, 600))
         if len(response.body) > max_response_bytes:
             raise WebhookError(f'Post "{url}": the response is larger than {max_response_bytes} bytes')
+        if not response.body:
+            media = response.headers.get("content-type", "")
+            raise WebhookError(f"0-length response with status code: {response.status} and content type: {media}")
         try:
-            decoded = orjson.loads(response.body)
-        except orjson.JSONDecodeError as error:
+            decoded = parse_json(response.body)
+        except ValueError as error:
             raise WebhookError(f"couldn't get version/kind; json parse error: {error}") from None
         if not isinstance(decoded, dict):
             raise WebhookError("couldn't get version/kind; json parse error: the response is not an object")

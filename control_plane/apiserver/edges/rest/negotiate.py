@@ -18,7 +18,7 @@ from argosy.objects import errors
 JSON_MEDIA_TYPE = "application/json"
 YAML_MEDIA_TYPE = "application/yaml"
 MAX_CACHED_ACCEPT_CHARS = 256
-_ANY = ("*/*", "application/*", JSON_MEDIA_TYPE)
+_ANY = ("*/*", JSON_MEDIA_TYPE)
 
 
 class ResponseForm(Enum):
@@ -62,7 +62,10 @@ def _weight(text: str) -> float:
 
 
 def _clauses(accept: str) -> list[_Clause]:
-    """Parse an Accept header into clauses, ordered by descending `q` and then by position."""
+    """Parse an Accept header into clauses, ordered by descending `q` and then by position.
+
+    As in upstream, `q=0` makes a clause the last choice and does not exclude it.
+    """
     found: list[_Clause] = []
     for text in accept.split(","):
         media, *rest = (part.strip() for part in text.split(";"))
@@ -73,7 +76,7 @@ def _clauses(accept: str) -> list[_Clause]:
             key, _, value = part.partition("=")
             parameters[key.strip().lower()] = value.strip().strip('"')
         found.append(_Clause(media.lower(), parameters, _weight(parameters.get("q", "1"))))
-    return sorted((clause for clause in found if clause.weight), key=lambda clause: -clause.weight)
+    return sorted(found, key=lambda clause: -clause.weight)
 
 
 def _not_acceptable_error(allowed: Sequence[ResponseForm], protobuf_forms: Sequence[ResponseForm]) -> errors.ApiError:
@@ -119,8 +122,8 @@ def _negotiate(
             if form is ResponseForm.DISCOVERY:
                 if group == "apidiscovery.k8s.io" and version in ("v2", "v2beta1"):
                     return ResponseFormat(form, version, media)
-            elif group in ("meta.k8s.io", "") and version in ("v1", "v1beta1", ""):
-                return ResponseFormat(form, version or "v1", media)
+            elif group == "meta.k8s.io" and version in ("v1", "v1beta1"):
+                return ResponseFormat(form, version, media)
     raise _not_acceptable_error(allowed, protobuf_forms)
 
 

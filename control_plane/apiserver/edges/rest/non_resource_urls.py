@@ -23,11 +23,11 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import (
     choose_media_type,
     negotiate_format,
 )
+from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
 from argosy.control_plane.apiserver.types.schema.catalog import KUBERNETES_VERSION
 from argosy.daemon import health_metrics
-from argosy.objects import errors
 
 ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
@@ -147,7 +147,7 @@ class NonResourceHandler:
         if found is None and not core and parts[1] not in dict(self._discovery.groups()):
             return responses.text_response(http, "404 page not found\n", 404)
         if found is None:
-            raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
+            raise path_not_found_error()
         return _document(http, found, wanted.media_type)
 
     def _openapi_document(self, http: web.BaseRequest, parts: list[str]) -> web.StreamResponse:

@@ -44,7 +44,7 @@ def negotiate_response_format(http: web.BaseRequest, request: ApiRequest) -> Res
     which has no stream format.
     """
     table = () if request.resource.kind.verbs == ("create",) else (ResponseForm.TABLE,)
-    if request.verb in ("get", "list", "watch", "create", "update", "patch"):
+    if request.verb in ("list", "watch", "create", "update", "patch"):
         partial: tuple[ResponseForm, ...] = (
             ResponseForm.PARTIAL_LIST if request.verb == "list" else ResponseForm.PARTIAL,
         )
@@ -120,8 +120,10 @@ async def render_response(
     plain = response_format.form is ResponseForm.PLAIN or (
         isinstance(result, ObjectResult) and result.obj.get("kind") == "Status"
     )
-    if isinstance(result, ObjectResult) and not plain and _is_subresource_kind(request, result):
-        plain = response_format.form is not ResponseForm.TABLE
+    if request.verb == "get" and response_format.form is ResponseForm.PARTIAL_LIST:
+        # Upstream finds this out only after the read, so a missing object is still a 404.
+        text = "you requested PartialObjectMetadataList, but the requested object is not a list"
+        raise errors.status_error(406, "NotAcceptable", text)
     audit = request.audit_record
     list_bytes = long_lists.list_size_bytes(result) if isinstance(result, ListResult) else 0
     is_long = list_bytes > long_lists.MAX_IMMEDIATE_BYTES and not can_send_whole(http, list_bytes)
@@ -213,7 +215,7 @@ async def _parts(
     else:
         rows = response_format.form is ResponseForm.TABLE
         objects = (
-            _rows(http, request, result, clock)
+            _rows(http, request, result, response_format.version, clock)
             if rows
             else tables.iter_partial_metadata(result.iter_objects(), response_format.version)
         )
@@ -253,19 +255,23 @@ def _table(
     served, now_s = request.resource, clock.now()
     if isinstance(result, ListResult):
         return tables.build_table(
-            served, _rows(http, request, result, clock), list_metadata(result), response_format.version
+            served,
+            _rows(http, request, result, response_format.version, clock),
+            list_metadata(result),
+            response_format.version,
         )
     obj = result.obj
     if _is_subresource_kind(request, result):
         return _scale_table(obj, include, now_s, response_format.version)
-    rows = tables.build_rows(served.kind, [(served.to_storage(obj), obj)], now_s, include)
-    metadata = {"resourceVersion": obj["metadata"].get("resourceVersion", "")}
-    return tables.build_table(served, rows, metadata, response_format.version)
+    rows = tables.build_rows(served.kind, [(served.to_storage(obj), obj)], now_s, include, response_format.version)
+    return tables.build_table(served, rows, tables.single_row_metadata(obj), response_format.version)
 
 
-def _rows(http: web.BaseRequest, request: ApiRequest, result: ListResult, clock: Clock) -> Iterator[JsonObject]:
+def _rows(
+    http: web.BaseRequest, request: ApiRequest, result: ListResult, version: str, clock: Clock
+) -> Iterator[JsonObject]:
     pairs = zip((entry.obj for entry in result.entries), result.iter_objects(), strict=True)
-    return tables.build_rows(request.resource.kind, pairs, clock.now(), http.query.get("includeObject", ""))
+    return tables.build_rows(request.resource.kind, pairs, clock.now(), http.query.get("includeObject", ""), version)
 
 
 def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> JsonObject:
@@ -280,18 +286,15 @@ def _scale_table(obj: JsonObject, include: str, now_s: float, version: str) -> J
     metadata = obj.get("metadata") or {}
     cells: list[object] = [metadata.get("name", ""), durations.format_age(metadata.get("creationTimestamp"), now_s)]
     if obj.get("kind") == "Scale":
-        columns[1:1] = [("Desired", "integer", ""), ("Available", "integer", "")]
+        columns[:1] = [("Name", "string", ""), ("Desired", "integer", ""), ("Available", "integer", "")]
         cells[1:1] = [obj["spec"]["replicas"], obj["status"]["replicas"]]
-    row: JsonObject = {"cells": cells}
-    if include != "None":
-        row["object"] = obj if include == "Object" else tables.to_partial_metadata(obj)
     return {
         "kind": "Table",
         "apiVersion": f"meta.k8s.io/{version}",
-        "metadata": {"resourceVersion": metadata.get("resourceVersion", "")},
+        "metadata": tables.single_row_metadata(obj),
         "columnDefinitions": [
             {"name": name, "type": kind, "format": form, "description": "", "priority": 0}
             for name, kind, form in columns
         ],
-        "rows": [row],
+        "rows": [{"cells": cells, "object": tables.row_object(obj, include, version)}],
     }

@@ -65,7 +65,7 @@ def _check_route(request: web.BaseRequest, path: ApiPath, served: ServedResource
     For example, an update needs an object name, and only list and watch may span all namespaces.
     """
     nowhere = served.kind.namespaced and not path.namespace
-    if nowhere and path.name:
+    if (nowhere and path.name) or "/" in path.name:
         raise path_not_found_error()
     if not verb or request.method == "HEAD" or (nowhere and verb not in ("list", "watch")):
         raise method_not_allowed_error()
@@ -149,14 +149,16 @@ def _patch_type(content_type: str) -> PatchType:
 def build_request(request: web.BaseRequest, path: ApiPath, resources: ResourceRegistry) -> ApiRequest:
     """Return the pipeline request, without its user and body.
 
-    Raises ApiError 404 or 405 if there is no such route, 415 for an unknown patch type, and 400 or 422 for invalid
-    options.
+    Raises ApiError 404 or 405 if there is no such route, 415 for an unknown patch type, and 400 or 422 for an
+    invalid name or options.
     """
     served = resources.get(path.group, path.version, path.resource)
     if served is None or (path.namespace and not served.kind.namespaced):
         raise path_not_found_error()
     verb = request_verb(request, path)
     _check_route(request, path, served, verb)
+    if "%" in path.name:
+        raise errors.bad_request(f"Name parameter invalid: \"{path.name}\": may not contain '%'")
     result = ApiRequest(
         ANONYMOUS,
         verb,

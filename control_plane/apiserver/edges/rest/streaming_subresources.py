@@ -15,9 +15,10 @@ from argosy.control_plane.apiserver.edges.streaming import connect_admission, ro
 from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs
 from argosy.control_plane.apiserver.edges.streaming.dial import KubeletDialer
 from argosy.control_plane.apiserver.edges.streaming.request_state import AUDIT_RECORD_KEY
+from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
 from argosy.control_plane.apiserver.state.api_paths import ApiPath
 from argosy.control_plane.apiserver.state.request import ApiRequest, User
-from argosy.objects import errors, meta
+from argosy.objects import meta
 
 POD_CONNECT_SUBRESOURCES: Final = ("attach", "exec", "portforward")
 
@@ -36,7 +37,7 @@ class StreamingSubresources:
         parts = self._parts
         served = parts.resources.get(path.group, path.version, path.resource)
         if served is None or path.watch or served.subresource(path.subresource) is None:
-            raise errors.status_error(404, "NotFound", "the server could not find the requested resource")
+            raise path_not_found_error()
         action = requests.attributes_from_path(http, path, user)
         record = http.get(AUDIT_RECORD_KEY)
         parts.authorization.require_allowed(action, record)

@@ -22,7 +22,8 @@ _SCALARS: Final = (str, int, float, NoneType)
 def validate_include_object(include: str) -> None:
     """Validate the `includeObject` parameter. Raises ApiError 400 if its value is unknown."""
     if include not in INCLUDE_OBJECT_VALUES:
-        raise errors.bad_request(f"unrecognized includeObject value: {include!r}".replace("'", '"'))
+        failure = errors.invalid_value("includeObject", include, "must be 'Metadata', 'Object', 'None', or empty")
+        raise errors.bad_request(f"Unable to convert to Table as requested: {failure}")
 
 
 def column_definitions(kind: Kind) -> list[JsonObject]:
@@ -40,23 +41,32 @@ def column_definitions(kind: Kind) -> list[JsonObject]:
 
 
 def build_rows(
-    kind: Kind, objects: Iterable[tuple[JsonObject, JsonObject]], now_s: float, include: str
+    kind: Kind, objects: Iterable[tuple[JsonObject, JsonObject]], now_s: float, include: str, version: str
 ) -> Iterator[JsonObject]:
     """Yield one Table row for each (stored version, served version) pair of an object.
 
     Columns of built-in kinds read the stored version, and those of custom resources the served one. A row embeds the
-    served version.
+    served version. `version` is the Table's meta.k8s.io version.
     """
     values = [column.value for column in kind.table_columns]
     for stored, shown in objects:
         source = shown if kind.custom else stored
         cells = [value(source, now_s) for value in values]
-        row: JsonObject = {"cells": [cell if isinstance(cell, _SCALARS) else str(cell) for cell in cells]}
-        if include == "Object":
-            row["object"] = shown
-        elif include != "None":
-            row["object"] = to_partial_metadata(shown)
-        yield row
+        printed = [cell if isinstance(cell, _SCALARS) else str(cell) for cell in cells]
+        yield {"cells": printed, "object": row_object(shown, include, version)}
+
+
+def row_object(obj: JsonObject, include: str, version: str) -> JsonObject | None:
+    """Return as much of an object as the `includeObject` parameter `include` asks a Table row to carry."""
+    if include == "None":
+        return None
+    return obj if include == "Object" else to_partial_metadata(obj, version)
+
+
+def single_row_metadata(obj: JsonObject) -> JsonObject:
+    """Return the metadata of a Table that shows one object. The result of a dry run may have no resourceVersion."""
+    version = (obj.get("metadata") or {}).get("resourceVersion")
+    return {"resourceVersion": version} if version else {}
 
 
 def to_partial_metadata(obj: JsonObject, version: str = "v1") -> JsonObject:

@@ -98,13 +98,15 @@ class _Encoder:
         if kind is EventType.ERROR:
             body = shown
         elif self._wanted.form is ResponseForm.TABLE:
-            metadata = {"resourceVersion": shown["metadata"].get("resourceVersion", "")}
+            metadata = tables.single_row_metadata(shown)
             rows: Iterable[JsonObject] = ()
             if kind is not EventType.BOOKMARK and item.event is not None:
                 stored = item.event.entry.obj
-                rows = tables.build_rows(served.kind, [(stored, shown)], self._clock.now(), self._include)
+                rows = tables.build_rows(
+                    served.kind, [(stored, shown)], self._clock.now(), self._include, self._wanted.version
+                )
             elif kind is EventType.BOOKMARK:
-                rows = [{"cells": [], "object": tables.to_partial_metadata(shown)}]
+                rows = [{"cells": [], "object": tables.to_partial_metadata(shown, self._wanted.version)}]
             body = tables.build_table(served, rows, metadata, self._wanted.version, columns=self._first)
             self._first = False
         else:

@@ -130,7 +130,8 @@ class AdmissionAttributes:
     def forbidden_error(self, detail: str) -> errors.ApiError:
         """Return the 403 error with which a plugin rejects the request (apiserver `admission.NewForbidden`)."""
         served = self.request.resource
-        return errors.forbidden(served.group, served.plural, self.name, detail)
+        name = self.name or str(meta.metadata(self.obj or {}).get("generateName") or "")
+        return errors.forbidden(served.group, served.plural, name, detail)
 
     def is_resource(self, group: str, plural: str, subresource: str = "") -> bool:
         """Return whether the request is for exactly this API group, resource and subresource."""

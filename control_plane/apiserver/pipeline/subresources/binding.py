@@ -23,8 +23,8 @@ BINDING_KIND = body.ExpectedKind("", "v1", "Binding")
 async def bind_pod(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Handle POST pods/NAME/binding. Raises ApiError if the Binding is invalid or the pod cannot be bound."""
     binding = await body.decode_request_body(request, context.schemas, BINDING_KIND)
-    name = binding["metadata"].get("name") or request.name
-    if name != request.name:
+    name = request.name
+    if binding["metadata"].get("name") != name:
         raise errors.bad_request("name in URL does not match name in Binding object")
     target = binding.get("target") or {}
     if target.get("kind") not in (None, "", "Node"):

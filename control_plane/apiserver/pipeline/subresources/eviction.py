@@ -29,8 +29,7 @@ EVICTION_KIND: Final = body.ExpectedKind("policy", "v1", "Eviction", other_api_v
 async def evict_pod(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Handle POST pods/NAME/eviction. Raises ApiError on failure, with code 429 if a PDB blocks the eviction."""
     eviction = await body.decode_request_body(request, context.schemas, EVICTION_KIND)
-    name = eviction["metadata"].get("name") or request.name
-    if name != request.name:
+    if eviction["metadata"].get("name") != request.name:
         raise errors.bad_request("name in URL does not match name in Eviction object")
     await context.admission.admit(AdmissionAttributes(AdmissionOperation.CREATE, request, eviction, None))
     options = eviction.get("deleteOptions") or {}

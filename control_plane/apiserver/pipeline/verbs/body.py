@@ -15,9 +15,11 @@ from argosy.control_plane.apiserver.types.decode.request_body import (
     YAML_MEDIA_TYPE,
     decode_body,
     parse_media_type,
+    unrecognized_body_error,
     unsupported_media_error,
 )
 from argosy.control_plane.apiserver.types.protobuf import supports_protobuf
+from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, SchemaRegistry
 from argosy.objects import errors
 from argosy.objects.errors import FieldError
@@ -73,11 +75,7 @@ def validate_write_options(request: ApiRequest) -> None:
     if write.unknown_dry_run:
         failures.append(errors.not_supported("dryRun", list(write.unknown_dry_run), ["All"]))
     if write.field_validation not in _MODES:
-        failures.append(
-            errors.not_supported(
-                "fieldValidation", write.field_validation, [FIELD_VALIDATION_IGNORE, FIELD_VALIDATION_STRICT, "Warn"]
-            )
-        )
+        failures.append(errors.not_supported("fieldValidation", write.field_validation, sorted(_MODES)))
     if failures:
         kind = _OPTION_KINDS.get(request.verb, "CreateOptions")
         raise errors.invalid("meta.k8s.io", kind, "", failures)
@@ -103,6 +101,9 @@ def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) 
         find_duplicates=mode != FIELD_VALIDATION_IGNORE,
     )
     obj = decoded.obj
+    _check_type_fields(obj, request.body, expected)
+    if request.resource.kind.custom and expected.kind == request.resource.kind.kind:
+        _check_custom_kind(request, obj, expected)
     ensure_expected_kind(obj, expected)
     if request.audit_record is not None:
         request.audit_record.set_request_object(obj)
@@ -116,19 +117,70 @@ def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) 
     return obj
 
 
+def _check_type_fields(obj: JsonObject, raw: bytes, expected: ExpectedKind) -> None:
+    """Raise ApiError 400 if the apiVersion or kind of `obj`, which was decoded from `raw`, is malformed."""
+    for key in ("apiVersion", "kind"):
+        if not isinstance(value := obj.get(key), str | None):
+            problem = f"json: cannot unmarshal {json_type_name(value)} into Go struct field .{key} of type string"
+            raise unrecognized_body_error(
+                f"couldn't get version/kind; json parse error: {problem}", raw, expected.kind
+            )
+    if (obj.get("apiVersion") or "").count("/") > 1:
+        raise unrecognized_body_error(f"unexpected GroupVersion string: {obj['apiVersion']}", raw, expected.kind)
+
+
+def _check_custom_kind(request: ApiRequest, obj: JsonObject, expected: ExpectedKind) -> None:
+    """Raise ApiError 400 if a custom resource sent over REST lacks its kind or apiVersion, or 422 for another kind.
+
+    Unlike for built-in kinds, upstream does not take them from the path. Argosy's gRPC API does.
+    """
+    kind = obj.get("kind")
+    if not kind and request.read_body is not None:
+        text = request.body.decode(errors="replace")
+        raise unrecognized_body_error(f"Object 'Kind' is missing in '{text}'", request.body, expected.kind)
+    if not obj.get("apiVersion") and request.read_body is not None:
+        raise _wrong_version_error("", expected)
+    if kind and kind != expected.kind and obj.get("apiVersion") in (None, "", expected.api_version):
+        raise wrong_custom_type_error(obj, expected)
+
+
+def _wrong_version_error(given: str, expected: ExpectedKind) -> errors.ApiError:
+    return errors.bad_request(
+        f"the API version in the data ({given}) does not match the expected API version ({expected.api_version})"
+    )
+
+
+def wrong_custom_type_error(obj: JsonObject, expected: ExpectedKind) -> errors.ApiError:
+    """Return the 422 error for a custom resource whose kind or apiVersion is not that of its resource."""
+    failures = [
+        errors.invalid_value(key, obj[key], f"must be {wanted}")
+        for key, wanted in (("kind", expected.kind), ("apiVersion", expected.api_version))
+        if obj.get(key) and obj[key] != wanted
+    ]
+    name = obj["metadata"].get("name") if isinstance(obj.get("metadata"), dict) else None
+    return errors.invalid(expected.group, str(obj.get("kind") or expected.kind), str(name or ""), failures)
+
+
+def describe_wrong_type(api_version: str, kind: str, expected: ExpectedKind) -> str:
+    """Return, in upstream's words, why a built-in resource cannot take an object of this apiVersion and kind."""
+    if not supports_protobuf(api_version, kind):
+        return f'no kind "{kind}" is registered for version "{api_version}"'
+    package = expected.group.partition(".")[0] or "core"
+    return f"converting ({api_version.rpartition('/')[2]}.{kind}) to ({package}.{expected.kind}): unknown conversion"
+
+
 def ensure_expected_kind(obj: JsonObject, expected: ExpectedKind) -> None:
     """Fill in the expected apiVersion and kind. Raises ApiError 400 if the object specifies different ones."""
-    given_version, given_kind = obj.get("apiVersion") or "", obj.get("kind") or ""
-    if given_version in expected.other_api_versions:
-        given_version = expected.api_version
-    if (given_version not in ("", expected.api_version)) or (given_kind not in ("", expected.kind)):
-        raise errors.bad_request(
-            f"{given_kind or expected.kind} in version {given_version or expected.version} cannot be handled as a "
-            f"{expected.kind}: the API version in the data ({given_version}) does not match the expected API version "
-            f"({expected.api_version})"
-            if given_version != expected.api_version
-            else f"the kind in the data ({given_kind}) does not match the expected kind ({expected.kind})"
-        )
+    version, kind = obj.get("apiVersion") or expected.api_version, obj.get("kind") or expected.kind
+    if version in expected.other_api_versions:
+        version = expected.api_version
+    if (version, kind) != (expected.api_version, expected.kind):
+        is_convertible = kind == expected.kind and supports_protobuf(version, kind)
+        if is_convertible or not supports_protobuf(expected.api_version, expected.kind):
+            raise _wrong_version_error(version, expected)
+        given = f'{kind} in version "{version.rpartition("/")[2]}"'
+        why = describe_wrong_type(version, kind, expected)
+        raise errors.bad_request(f"{given} cannot be handled as a {expected.kind}: {why}")
     obj["apiVersion"] = expected.api_version
     obj["kind"] = expected.kind
 

@@ -103,6 +103,7 @@ async def _attempt(
     await offload.run_offloaded(request.size_bytes, lambda: _prepare(context, request, obj, record_managed_fields))
     attributes = AdmissionAttributes(AdmissionOperation.CREATE, request, obj, None)
     await field_managers.run_mutating_admission(context, attributes)
+    metadata.assign_identity(obj, served.kind, context.host)
     if failures := await offload.run_offloaded(request.size_bytes, lambda: _complete(request, obj)):
         raise await context.admission.build_invalid_error(attributes, failures)
     await context.admission.validate(attributes)
@@ -140,9 +141,9 @@ def _is_version(given: object) -> bool:
 
 
 def _prepare(context: HandlerContext, request: ApiRequest, obj: JsonObject, record_managed_fields: bool) -> None:
-    """Fill in a new object's server-owned metadata, defaults and managedFields in place, before admission."""
+    """Clear a new object's server-owned metadata and fill in its defaults and managedFields, before admission."""
     kind = request.resource.kind
-    metadata.prepare_create(obj, kind, request.namespace, context.host)
+    metadata.prepare_create(obj, kind, request.namespace)
     repeated = metadata.dedup_owner_references(obj, patched=False)
     if repeated:
         request.warn(repeated)

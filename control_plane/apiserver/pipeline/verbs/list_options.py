@@ -7,7 +7,7 @@ semantics.
 from __future__ import annotations
 
 import base64
-import binascii
+import re
 from typing import Final
 
 import orjson
@@ -20,6 +20,7 @@ MATCH_NOT_OLDER_THAN: Final = "NotOlderThan"
 MATCH_EXACT: Final = "Exact"
 MAX_REVISION: Final = (1 << 63) - 1
 CONTINUE_TOKEN_VERSION: Final = "meta.k8s.io/v1"  # noqa: S105  # a format's name
+_NOT_BASE64: Final = re.compile(r"[^A-Za-z0-9_-]")
 
 
 def parse_resource_version(text: str) -> int:
@@ -103,12 +104,16 @@ def decode_continue_token(token: str, namespace: str = "") -> tuple[int, str]:
 
     Raises ApiError 400 if the token is invalid.
     """
+    if illegal := _NOT_BASE64.search(token):
+        raise _bad_token(f"continue key is not valid: illegal base64 data at input byte {illegal.start()}")
+    if len(token) % 4 == 1:
+        raise _bad_token(f"continue key is not valid: illegal base64 data at input byte {len(token) - 1}")
     try:
         body = orjson.loads(base64.urlsafe_b64decode(token.encode() + b"=" * (-len(token) % 4)))
         version, revision, start = body["v"], body["rv"], body["start"]
         if not isinstance(revision, int) or not isinstance(start, str):
             raise ValueError(token)
-    except (ValueError, KeyError, TypeError, binascii.Error):
+    except (ValueError, KeyError, TypeError):
         raise _bad_token("continue key is not valid") from None
     if version != CONTINUE_TOKEN_VERSION:
         raise _bad_token(f"continue key is not valid: server does not recognize this encoded version {version}")

@@ -73,16 +73,13 @@ def apply_patch(request: ApiRequest, parsed: Patch, compiled: CompiledSchema, pr
         for problem in problems:
             request.warn(problem)
     # Upstream decodes the result of a strategic merge patch into the target's type, whatever it says that it is.
-    is_checked = request.patch_type is not PatchType.STRATEGIC
-    for key, value in (("apiVersion", compiled.api_version), ("kind", compiled.kind)):
-        if is_checked and patched.get(key) not in (None, "", value):
-            message = f"a patch must not change {key}"
-            raise (
-                errors.bad_request(message)
-                if request.resource.kind.custom
-                else _undecodable(parsed, present, message)
-            )
-        patched[key] = value
+    given = (patched.get("apiVersion") or compiled.api_version, patched.get("kind") or compiled.kind)
+    if request.patch_type is not PatchType.STRATEGIC and given != (compiled.api_version, compiled.kind):
+        expected = body.ExpectedKind(compiled.api_version.rpartition("/")[0], compiled.version, compiled.kind)
+        if request.resource.kind.custom and request.subresource != "scale":
+            raise body.wrong_custom_type_error(patched, expected)
+        raise _undecodable(parsed, present, body.describe_wrong_type(*given, expected))
+    patched["apiVersion"], patched["kind"] = compiled.api_version, compiled.kind
     return patched
 
 

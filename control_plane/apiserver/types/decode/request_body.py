@@ -17,6 +17,7 @@ import orjson
 from argosy import yaml_io
 from argosy.control_plane.apiserver.types.decode.json_errors import find_syntax_error
 from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, MEDIA_TYPE, ProtobufError, decode_envelope
+from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
 from argosy.objects import errors as status
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -130,6 +131,8 @@ def _decode_json(body: bytes, expected_kind: str, find_duplicates: bool) -> Deco
         raise unrecognized_body_error(
             f"couldn't get version/kind; json parse error: {error}", body, expected_kind
         ) from None
+    if obj is None:
+        return DecodedBody({})  # Go decodes null into an object by leaving it empty.
     if not isinstance(obj, dict):
         raise unrecognized_body_error(_not_an_object(obj), body, expected_kind)
     _check_depth(obj, body, expected_kind)
@@ -141,10 +144,7 @@ def _decode_yaml(body: bytes, expected_kind: str, find_duplicates: bool) -> Deco
     try:
         obj, duplicates, _ = yaml_io.load_first(body)
     except yaml_io.YamlError as error:
-        problem = f"error converting YAML to JSON: yaml: {error}"
-        raise unrecognized_body_error(
-            f"couldn't get version/kind; json parse error: {problem}", body, expected_kind
-        ) from None
+        raise unrecognized_body_error(f"yaml: {error}", body, expected_kind) from None
     if not isinstance(obj, dict):
         raise unrecognized_body_error(_not_an_object(obj), body, expected_kind)
     _check_depth(obj, body, expected_kind)
@@ -156,13 +156,22 @@ def _decode_apply(body: bytes, expected_kind: str, find_duplicates: bool) -> Dec
     try:
         obj = orjson.loads(body)
     except orjson.JSONDecodeError:
-        return _decode_yaml(body, expected_kind, find_duplicates)
+        obj = None
+    if isinstance(obj, dict):
+        _check_depth(obj, body, expected_kind)
+        if not (find_duplicates and find_duplicate_fields(body, obj)):
+            return DecodedBody(obj, is_yaml=True)
+    try:
+        obj, duplicates, _ = yaml_io.load_first(body)
+    except yaml_io.YamlError as error:
+        raise status.bad_request(f"error decoding YAML: error converting YAML to JSON: yaml: {error}") from None
+    if obj is None:
+        raise status.bad_request("invalid object type: /, Kind=")
     if not isinstance(obj, dict):
-        raise unrecognized_body_error(_not_an_object(obj), body, expected_kind)
+        problem = f"json: cannot unmarshal {json_type_name(obj)} into Go value of type map[string]interface {{}}"
+        raise status.bad_request(f"error decoding YAML: error unmarshaling JSON: while decoding JSON: {problem}")
     _check_depth(obj, body, expected_kind)
-    if find_duplicates and find_duplicate_fields(body, obj):
-        return _decode_yaml(body, expected_kind, find_duplicates)
-    return DecodedBody(obj, is_yaml=True)
+    return DecodedBody(obj, list(map(str, duplicates)) if find_duplicates else [], is_yaml=True)
 
 
 def _check_depth(obj: JsonObject, body: bytes, expected_kind: str) -> None:
@@ -197,10 +206,9 @@ def _decode_protobuf(body: bytes, expected_kind: str) -> DecodedBody:
 
 
 def _not_an_object(value: object) -> str:
-    names: dict[type, str] = {str: "string", bool: "bool", list: "array", int: "number", float: "number"}
     if value is None:
         return "Object 'Kind' is missing in 'null'"
-    name = names.get(type(value), "value")
+    name = json_type_name(value)
     return (
         f"couldn't get version/kind; json parse error: json: cannot unmarshal {name} into Go value of type "
         'struct { APIVersion string "json:\\"apiVersion,omitempty\\""; Kind string "json:\\"kind,omitempty\\"" }'

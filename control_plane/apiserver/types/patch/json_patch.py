@@ -38,7 +38,7 @@ Operations = list[JsonObject]
 
 
 def parse(patch: Any) -> Operations:
-    """Validate a decoded patch and return its operations. Raises ApiError 400 if malformed, 413 if too many."""
+    """Return a decoded patch's operations. Raises ApiError 400 or 422 if malformed, 413 if too many."""
     if not isinstance(patch, list):
         raise malformed_patch_error(
             f"error decoding patch: json: cannot unmarshal {json_type_name(patch)} into Go value of type "
@@ -49,6 +49,8 @@ def parse(patch: Any) -> Operations:
             f"The allowed maximum operations in a JSON patch is {MAX_OPERATIONS}, got {len(patch)}"
         )
     for operation in patch:
+        if isinstance(operation, dict) and "path" not in operation:
+            raise rejected_patch_error("operation requires a string 'path'")
         problem = _validate_operation(operation)
         if problem:
             raise malformed_patch_error(f"error decoding patch: {problem}")

@@ -66,6 +66,10 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
         raise malformed_patch_error(f"{prefix}{error}") from None
     if body.count(b"{") + body.count(b"[") > MAX_DEPTH and nesting_depth(document) > MAX_DEPTH:
         raise malformed_patch_error(f"{prefix}exceeded max depth: at most {MAX_DEPTH} levels are supported")
+    if document is None:
+        if media == MERGE_PATCH:
+            raise malformed_patch_error("Invalid JSON Patch")
+        document = [] if media == JSON_PATCH else {}  # Go decodes null as an empty patch.
     if media == JSON_PATCH:
         operations = json_patch.parse(document)
         return Patch(

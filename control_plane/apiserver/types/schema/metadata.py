@@ -39,21 +39,26 @@ _GOOD_LABELS: Final = BoundedCache[tuple[str, str], None](1024)
 """A cache of valid (key, value) labels. Most objects share their labels and keep them on every write."""
 
 
-def prepare_create(obj: JsonObject, kind: Kind, namespace: str, host: Host) -> None:
-    """Set the server-owned metadata of a new object in place, and generate its name if needed.
-
-    It sets uid, creationTimestamp, namespace and, for kinds that track it, generation. It clears the deletion fields,
-    selfLink and resourceVersion.
-    """
+def prepare_create(obj: JsonObject, kind: Kind, namespace: str) -> None:
+    """Set a new object's namespace in place, and clear the metadata that only the server may set."""
     metadata = obj["metadata"]
-    for key in ("deletionTimestamp", "deletionGracePeriodSeconds", "selfLink", "resourceVersion"):
+    for key in ("uid", "creationTimestamp", "deletionTimestamp", "deletionGracePeriodSeconds", "selfLink"):
         metadata.pop(key, None)
-    metadata["uid"] = host.rng.uuid()
-    metadata["creationTimestamp"] = rfc3339(host.clock.now())
+    metadata.pop("resourceVersion", None)
     if kind.namespaced:
         metadata["namespace"] = namespace
     else:
         metadata.pop("namespace", None)
+
+
+def assign_identity(obj: JsonObject, kind: Kind, host: Host) -> None:
+    """Set a new object's uid, creationTimestamp and generation in place, and generate its name if needed.
+
+    As in upstream, this follows mutating admission, so a mutating webhook sees none of these.
+    """
+    metadata = obj["metadata"]
+    metadata["uid"] = host.rng.uuid()
+    metadata["creationTimestamp"] = rfc3339(host.clock.now())
     if kind.has_generation:
         metadata["generation"] = 1
     if metadata.get("generateName") and not metadata.get("name"):

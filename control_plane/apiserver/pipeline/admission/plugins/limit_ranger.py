@@ -15,7 +15,7 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta, quantity
+from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling import quota
 
@@ -72,7 +72,7 @@ class LimitRanger(AdmissionPlugin):
                 found += _violations(item, "PersistentVolumeClaim", requests, {})
         if found:
             text = found[0] if len(found) == 1 else "[" + ", ".join(found) + "]"
-            raise errors.forbidden("", attributes.kind.plural, meta.name(attributes.obj), text)
+            raise attributes.forbidden_error(text)
 
     def _pod(self, attributes: AdmissionAttributes) -> list[str]:
         spec = meta.spec(attributes.obj or {})

@@ -47,14 +47,14 @@ class PriorityAdmission(AdmissionPlugin):
             return
         if attributes.operation is not AdmissionOperation.CREATE:
             return
-        found = self._class_of(pod)
+        found = self._class_of(attributes, pod)
         value = int(found.get("value", 0)) if found else 0
         if spec.get("priority") is not None and spec["priority"] != value:
             detail = (
                 f"the integer value of priority ({spec['priority']}) must not be provided in pod spec; "
                 f"priority admission controller computed {value} from the given PriorityClass name"
             )
-            raise errors.forbidden("", "pods", meta.name(pod), detail)
+            raise attributes.forbidden_error(detail)
         spec["priority"] = value
         policy = (found or {}).get("preemptionPolicy") or DEFAULT_PREEMPTION_POLICY
         if spec.get("preemptionPolicy") not in (None, policy):
@@ -62,10 +62,10 @@ class PriorityAdmission(AdmissionPlugin):
                 f"the string value of PreemptionPolicy ({spec['preemptionPolicy']}) must not be provided in pod "
                 f"spec; priority admission controller computed {policy} from the given PriorityClass name"
             )
-            raise errors.forbidden("", "pods", meta.name(pod), detail)
+            raise attributes.forbidden_error(detail)
         spec["preemptionPolicy"] = policy
 
-    def _class_of(self, pod: JsonObject) -> JsonObject | None:
+    def _class_of(self, attributes: AdmissionAttributes, pod: JsonObject) -> JsonObject | None:
         name = pod["spec"].get("priorityClassName")
         if not name:
             defaults = [entry.obj for entry in self._classes.entries() if entry.obj.get("globalDefault")]
@@ -76,7 +76,7 @@ class PriorityAdmission(AdmissionPlugin):
         entry = self._classes.get(name)
         if entry is None:
             detail = f"no PriorityClass with name {name} was found"
-            raise errors.forbidden("", "pods", meta.name(pod), detail)
+            raise attributes.forbidden_error(detail)
         return entry.obj
 
     async def validate(self, attributes: AdmissionAttributes) -> None:

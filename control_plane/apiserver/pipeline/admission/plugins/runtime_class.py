@@ -8,7 +8,7 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionPlugin,
 )
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
-from argosy.objects import errors, meta
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
@@ -34,7 +34,7 @@ class RuntimeClassAdmission(AdmissionPlugin):
         name = spec.get("runtimeClassName")
         entry = self._classes.get(name) if name else None
         if name and entry is None:
-            raise errors.forbidden("", "pods", meta.name(pod), f'pod rejected: RuntimeClass "{name}" not found')
+            raise attributes.forbidden_error(f'pod rejected: RuntimeClass "{name}" not found')
         overhead = (entry.obj.get("overhead") or {}).get("podFixed") if entry is not None else None
         if spec.get("overhead") not in (None, overhead):
             detail = (
@@ -42,14 +42,14 @@ class RuntimeClassAdmission(AdmissionPlugin):
                 if overhead
                 else "Pod Overhead set without corresponding RuntimeClass defined Overhead"
             )
-            raise errors.forbidden("", "pods", meta.name(pod), f"pod rejected: {detail}")
+            raise attributes.forbidden_error(f"pod rejected: {detail}")
         if overhead:
             spec["overhead"] = dict(overhead)
         if entry is not None:
-            _schedule(pod, spec, entry.obj.get("scheduling") or {}, name)
+            _schedule(attributes, spec, entry.obj.get("scheduling") or {}, name)
 
 
-def _schedule(pod: JsonObject, spec: JsonObject, scheduling: JsonObject, name: str) -> None:
+def _schedule(attributes: AdmissionAttributes, spec: JsonObject, scheduling: JsonObject, name: str) -> None:
     selector = dict(spec.get("nodeSelector") or {})
     for key, value in (scheduling.get("nodeSelector") or {}).items():
         if selector.setdefault(key, value) != value:
@@ -57,7 +57,7 @@ def _schedule(pod: JsonObject, spec: JsonObject, scheduling: JsonObject, name: s
                 f"conflict: runtimeClass.scheduling.nodeSelector[{key}] = {value}; "
                 f"pod.spec.nodeSelector[{key}] = {selector[key]}"
             )
-            raise errors.forbidden("", "pods", meta.name(pod), f"pod rejected: {detail} (RuntimeClass {name})")
+            raise attributes.forbidden_error(f"pod rejected: {detail} (RuntimeClass {name})")
     if selector:
         spec["nodeSelector"] = selector
     added = [item for item in scheduling.get("tolerations") or () if item not in (spec.get("tolerations") or ())]

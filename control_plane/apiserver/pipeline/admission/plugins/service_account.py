@@ -20,7 +20,7 @@ from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types import offload
 from argosy.host import Rng
 from argosy.kinds.pod.api_references import get_referenced_names
-from argosy.objects import errors, generate, meta
+from argosy.objects import generate, meta
 from argosy.objects.booleans import TRUE_STRINGS
 from argosy.objects.types import JsonObject
 
@@ -64,7 +64,7 @@ class ServiceAccountAdmission(AdmissionPlugin):
             detail = (
                 f'error looking up service account {attributes.namespace}/{name}: serviceaccount "{name}" not found'
             )
-            raise errors.forbidden("", "pods", meta.name(pod), detail)
+            raise attributes.forbidden_error(detail)
         if not spec.get("imagePullSecrets") and account.get("imagePullSecrets"):
             spec["imagePullSecrets"] = meta.copy(account["imagePullSecrets"])
         if _automounts(spec, account):

@@ -172,8 +172,7 @@ def _denial_error(attributes: AdmissionAttributes, faults: list[tuple[str, str]]
 
     The first failure provides the error's message and reason, and all of them are listed as causes.
     """
-    served = attributes.request.resource
-    status = errors.forbidden(served.group, served.plural, attributes.name, "").status
+    status = attributes.forbidden_error("").status
     status |= {"message": faults[0][0], "reason": faults[0][1]}
     status.setdefault("details", {})["causes"] = [{"message": message} for message, _ in faults]
     return ApiError(status)

@@ -106,8 +106,7 @@ class _WebhookPlugin(AdmissionPlugin):
             if hook.ignores_failures:
                 log.warning("webhook match conditions failed; failing open", webhook=hook.name, error=error)
                 return None
-            served = attributes.request.resource
-            raise errors.forbidden(served.group, served.plural, attributes.name, str(error)) from None
+            raise attributes.forbidden_error(str(error)) from None
         if attributes.is_dry_run and hook.spec.get("sideEffects") not in DRY_RUN_SAFE_SIDE_EFFECTS:
             raise errors.bad_request(f'admission webhook "{hook.name}" does not support dry run')
         return body
@@ -176,6 +175,8 @@ class _WebhookPlugin(AdmissionPlugin):
         version = body["apiVersion"].rpartition("/")[2]
         try:
             return reviews.parse_admission_response(answer, body["request"]["uid"], version, mutating=self.mutating)
+        except reviews.UndecodableResponse as error:
+            raise WebhookCallError(str(error)) from None
         except reviews.InvalidWebhookResponse as error:
             raise WebhookCallError(f"received invalid webhook response: {error}") from None
 

@@ -17,6 +17,8 @@ import orjson
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.request import User
 from argosy.control_plane.apiserver.state.resources import ServedResource
+from argosy.control_plane.apiserver.types.patch.errors import failure_reason
+from argosy.control_plane.apiserver.types.schema.go_scalars import json_type_name
 from argosy.kinds.admission.webhook_configuration import REVIEW_VERSIONS
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -32,6 +34,10 @@ _OPTIONS: Final = {
 
 class InvalidWebhookResponse(Exception):
     """A webhook's response is invalid."""
+
+
+class UndecodableResponse(InvalidWebhookResponse):
+    """A webhook's response or its patch has the wrong type. The message is complete and needs no prefix."""
 
 
 @dataclass(frozen=True)
@@ -142,8 +148,11 @@ def parse_admission_response(body: JsonObject, uid: str, version: str, *, mutati
             raise InvalidWebhookResponse(
                 f"expected webhook response of admission.k8s.io/v1, Kind=AdmissionReview, got {shown}"
             )
-    if not isinstance(response.get("allowed", False), bool):
-        raise InvalidWebhookResponse("response.allowed is not a boolean")
+    if not isinstance(response.get("allowed"), bool | None):
+        raise UndecodableResponse(
+            f"failed to call webhook: json: cannot unmarshal {json_type_name(response['allowed'])} into Go struct "
+            "field AdmissionResponse.response.allowed of type bool"
+        )
     result = response.get("status")
     if result is not None and not isinstance(result, dict):
         raise InvalidWebhookResponse("response.status is not an object")
@@ -174,14 +183,15 @@ def _patch(response: JsonObject, version: str, *, mutating: bool) -> tuple[list[
     if not text:
         return [], False
     if kind not in (None, "JSONPatch"):
-        raise InvalidWebhookResponse(f'invalid value of response.patchType "{kind}", must be JSONPatch')
+        raise UndecodableResponse(f'unsupported patch type "{kind}"')
     try:
         decoded: Any = orjson.loads(base64.b64decode(str(text), validate=True))
         return json_patch.parse(decoded), True
     except (binascii.Error, orjson.JSONDecodeError) as error:
-        raise InvalidWebhookResponse(f"received undecodable patch in webhook response: {error}") from None
+        raise UndecodableResponse(f"received undecodable patch in webhook response: {error}") from None
     except ApiError as error:
-        raise InvalidWebhookResponse(f"received undecodable patch in webhook response: {error.message}") from None
+        problem = failure_reason(error).removeprefix("error decoding patch: ")
+        raise UndecodableResponse(f"received undecodable patch in webhook response: {problem}") from None
 
 
 def denial_error(name: str, result: JsonObject) -> ApiError:

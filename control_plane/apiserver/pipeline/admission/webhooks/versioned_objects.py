@@ -78,14 +78,14 @@ class VersionConverter:
         assert obj is not None
         if not isinstance(patched.get("metadata"), dict):
             raise errors.bad_request("the patched object must have metadata")
-        for key in ("apiVersion", "kind"):
-            if patched.get(key) != versioned.get(key):
-                raise errors.bad_request(f"a patch must not change {key}")
+        given = (patched.get("apiVersion"), patched.get("kind"))
+        if given != (versioned.get("apiVersion"), versioned.get("kind")):
+            raise errors.bad_request(f'no kind "{given[1]}" is registered for version "{given[0]}"')
         group, _, version = str(patched["apiVersion"]).rpartition("/")
         compiled = self._schemas.for_kind(group, version, str(patched["kind"]))
         result = compiled.check(patched)
         if result.errors:
-            raise compiled.decode_error(result.errors[0].message)
+            raise errors.bad_request(result.errors[0].message)
         if strict and result.unknown_fields and served.custom_codec is None:
             raise errors.bad_request(strict_decoding_message(result.unknown_fields))
         if obj.get("kind") != served.kind.kind:

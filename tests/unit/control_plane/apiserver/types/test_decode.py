@@ -53,7 +53,7 @@ def test_malformed_json(body: bytes, problem: str) -> None:
 
 def test_non_object_body_is_rejected() -> None:
     assert "cannot unmarshal array into Go value" in _refusal(b"[1]").message
-    assert "Object 'Kind' is missing in 'null'" in _refusal(b"null").message
+    assert decode_body(b"null", "application/json").obj == {}, "Go leaves the object empty"
 
 
 def test_nesting_is_bounded() -> None:

@@ -25,3 +25,15 @@ async def test_tables_and_partial_metadata(api, http) -> None:
     assert (response.status, status["reason"]) == (406, "NotAcceptable")
     response, text = await http.call("GET", f"{CONFIG_MAPS}/cm", headers={"Accept": "application/yaml"})
     assert b'\ndata:\n  a: "1"\nkind: ConfigMap\n' in text
+
+
+@scene("with_rest")
+async def test_rows_follow_the_tables_version_and_only_lists_convert_to_lists(api, http) -> None:
+    beta = {"Accept": TABLE.replace("v=v1", "v=v1beta1")}
+    _, table = await http.call("POST", f"{CONFIG_MAPS}?dryRun=All", json=config_map(), headers=beta)
+    assert (table["metadata"], table["rows"][0]["object"]["apiVersion"]) == ({}, "meta.k8s.io/v1beta1")
+    as_list = {"Accept": "application/json;as=PartialObjectMetadataList;g=meta.k8s.io;v=v1"}
+    assert (await http.call("GET", f"{CONFIG_MAPS}/cm", headers=as_list))[0].status == 404
+    _, table = await http.call("POST", f"{CONFIG_MAPS}?includeObject=None", json=config_map(), headers=beta)
+    assert table["rows"][0]["object"] is None
+    assert (await http.call("GET", f"{CONFIG_MAPS}/cm", headers=as_list))[0].status == 406

@@ -52,7 +52,7 @@ async def test_invalid_write_options_are_rejected_naming_the_options_kind(_api, 
     if method != "DELETE":
         assert "fieldManager: Invalid value: " in status["message"]
         assert "invalid character U+000A (at position 1)" in status["message"]
-        assert 'supported values: "Ignore", "Strict", "Warn"' in status["message"]
+        assert 'supported values: "", "Ignore", "Strict", "Warn"' in status["message"]
 
 
 @scene("with_rest")

@@ -64,6 +64,8 @@ def test_json_patch_operations_apply_without_mutating_the_input() -> None:
         {"op": "copy", "from": "/nope", "path": "/x"},
         {"op": "move", "from": "/spec", "path": "/spec/l/0"},
         {"op": "replace", "path": "", "value": 5},
+        {"op": "add"},
+        {},
     ],
 )
 def test_operations_that_do_not_apply_are_422(operation: Obj) -> None:
@@ -75,7 +77,7 @@ def test_operations_that_do_not_apply_are_422(operation: Obj) -> None:
 
 @pytest.mark.parametrize(
     "body",
-    [b"{}", b"[1]", b"[{}]", b'[{"op":"add"}]', b'[{"op":"add","path":"/a"}]', b'[{"op":"fly","path":"/a"}]', b"[",
+    [b"{}", b"[1]", b'[{"op":"add","path":"/a"}]', b'[{"op":"fly","path":"/a"}]', b"[",
      b'[{"op":"move","path":"/a","from":1}]', b"[" * 1000],
 )  # fmt: skip
 def test_malformed_json_patches_are_400(body: bytes) -> None:

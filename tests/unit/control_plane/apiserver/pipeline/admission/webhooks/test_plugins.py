@@ -239,7 +239,7 @@ INVALID = [
         "expected response.uid=",
     ),
     (lambda heard: {**admission_response(heard), "kind": "Review"}, "got admission.k8s.io/v1, Kind=Review"),
-    (lambda heard: admission_response(heard, "yes"), "response.allowed is not a boolean"),
+    (lambda heard: admission_response(heard, "yes"), "failed to call webhook: json: cannot unmarshal string"),
     (lambda heard: admission_response(heard, status=7), "response.status is not an object"),
     (lambda heard: admission_response(heard, warnings=[7]), "response.warnings is not a list of strings"),
     (lambda heard: admission_response(heard, patch="e30="), "received undecodable patch"),
@@ -261,7 +261,9 @@ async def test_invalid_webhook_responses_are_failures(api, server) -> None:
             await create
             continue
         error = await assert_rejected(create, 500)
-        text = 'failed calling webhook "hook.example.org": received invalid webhook response: '
+        is_undecodable = said.startswith(("failed to call", "received undecodable"))
+        prefix = said if is_undecodable else "received invalid webhook response: "
+        text = f'failed calling webhook "hook.example.org": {prefix}'
         assert text in error.message and said in error.message, error.message
 
 
@@ -517,3 +519,15 @@ async def test_bad_configurations_are_refused(api, *, change, said):
 
     error = await assert_rejected(install_webhooks(api, "Mutating", {**make_webhook(Nowhere), **change}), 422)
     assert said in error.message, error.message
+
+
+@scene("hooked")
+async def test_mutating_webhook_sees_no_generated_name_uid_or_creation_time(api, server) -> None:
+    await install_webhooks(api, "Mutating", make_webhook(server))
+    await install_webhooks(api, "Validating", make_webhook(server))
+    made = await api.configmaps.create({"metadata": {"generateName": "a-", "namespace": "default", "uid": "mine"}})
+    mutating, validating = [request for _, request in admission_requests(server)]
+    assert "name" not in mutating
+    assert set(mutating["object"]["metadata"]) == {"generateName", "namespace", "managedFields"}
+    for key in ("name", "uid", "creationTimestamp"):
+        assert validating["object"]["metadata"][key] == made["metadata"][key]
