@@ -108,14 +108,17 @@ class RouteTable:
         return list(self._desired)
 
 
-def connect_as_admin(layout: Layout, config: ClusterConfig) -> Client:
-    """Return the supervisor's client for this machine's API servers, which the caller must close. Raises OSError."""
+def connect_as_supervisor(layout: Layout, config: ClusterConfig) -> Client:
+    """Return the supervisor's client for this machine's API servers, which the caller must close. Raises OSError.
+
+    It has its own user, so that API faults and recordings do not take its requests for the administrator's.
+    """
     from argosy.client import Client
     from argosy.wire.http2.network import Http2Network
     from argosy.wire.rpc import Tls
 
     pki = layout.pki_dir
-    tls = Tls.load(f"{pki}/ca.crt", f"{pki}/admin.crt", f"{pki}/admin.key", "localhost")
+    tls = Tls.load(f"{pki}/ca.crt", f"{pki}/supervisor.crt", f"{pki}/supervisor.key", "localhost")
     addresses = [f"unix:{path}" for path in layout.api_sockets(config.apiservers)]
     return Client(Http2Network(), addresses, tls, field_manager="argosy-supervisor")
 
@@ -153,7 +156,7 @@ class PodRouteReconciler:
     async def _keep_routes(self) -> None:
         while not self._has_api():  # noqa: ASYNC110  # another process makes the file
             await asyncio.sleep(SOCKET_POLL_S)
-        client = connect_as_admin(self._layout, self._config)
+        client = connect_as_supervisor(self._layout, self._config)
         try:
             async with asyncio.TaskGroup() as group:
                 group.create_task(_retry_forever(self.watch_nodes, client))

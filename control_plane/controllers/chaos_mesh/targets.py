@@ -6,6 +6,7 @@ import asyncio
 import socket
 from typing import Final
 
+from argosy.base.component_pods import is_component_pod
 from argosy.chaos_mesh import api, records, selection, values
 from argosy.host import Rng
 from argosy.informer import Informer
@@ -59,6 +60,8 @@ def _can_affect(experiment: JsonObject, pod: JsonObject) -> bool:
 
     A one-shot experiment, such as a pod kill, also requires that the pod is already scheduled.
     """
+    if is_component_pod(pod):
+        return False  # No kubelet would apply the fault.
     is_over = meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed")
     return not is_over and bool(meta.spec(pod).get("nodeName") or not api.is_one_shot(experiment))
 

@@ -8,6 +8,7 @@ import math
 from collections.abc import Collection, Iterator
 from dataclasses import dataclass
 
+from argosy.base.component_pods import is_component_pod
 from argosy.informer import NAMESPACE_INDEX, Informer
 from argosy.lookup.pod_lookup import select_pods
 from argosy.objects import meta, selectors
@@ -90,6 +91,8 @@ class Selection:
 
 def _can_run(pod: JsonObject, selector: JsonObject) -> bool:
     """Return whether a pod is unfinished and bound to a node that the selector allows."""
+    if is_component_pod(pod):
+        return False  # No kubelet would apply the fault.
     node = meta.spec(pod).get("nodeName")
     is_over = meta.status(pod).get("phase") in ("Succeeded", "Failed")
     return bool(node) and not is_over and node in (selector.get("nodes") or [node])

@@ -39,6 +39,7 @@ already bound.
 _MASTERS: Final = ("system:masters",)
 _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
     "admin": ("kubernetes-admin", _MASTERS),
+    "supervisor": ("system:argosy-supervisor", _MASTERS),
     "scheduler": ("system:kube-scheduler", ()),
     "controllers": ("system:kube-controller-manager", ()),
     "dns": ("system:kube-dns", ()),

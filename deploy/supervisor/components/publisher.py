@@ -57,9 +57,9 @@ class ComponentPublisher:
         # The API client is imported only once an API server is up, so that it does not delay the server's start.
         while not any(map(os.path.exists, layout.api_sockets(config.apiservers))):  # noqa: ASYNC110  # another process
             await asyncio.sleep(STARTUP_PERIOD_S)
-        from argosy.deploy.network.routes import connect_as_admin
+        from argosy.deploy.network.routes import connect_as_supervisor
 
-        async with connect_as_admin(layout, config) as client, asyncio.TaskGroup() as group:
+        async with connect_as_supervisor(layout, config) as client, asyncio.TaskGroup() as group:
             self._client = client
             group.create_task(self._watch(client.pods, component_pods.FIELD_SELECTOR))
             group.create_task(self._watch(client.deployments, f"metadata.name={component_pods.DNS_NAME}"))

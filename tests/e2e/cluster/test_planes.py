@@ -14,6 +14,7 @@ import pytest
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
+from argosy.testing import Cluster
 from tests.e2e import clients, planes
 from tests.e2e.machines import Machine, create_machines
 from tests.e2e.planes import (
@@ -70,6 +71,12 @@ def control_plane_states(plane: Machine) -> dict[str, str]:
     return {item["address"]: item["state"] for item in report["control_planes"]}
 
 
+def ready_dns_servers(cluster: Cluster) -> tuple[int, int]:
+    """Return how many replicas `deploy/coredns` has, and how many of them are ready."""
+    status = cluster.get("deployment", "coredns", "-n", "kube-system")["status"]
+    return status.get("replicas", 0), status.get("readyReplicas", 0)
+
+
 def test_the_first_machine_dies_under_load_and_nothing_is_lost(site: HighAvailabilitySite) -> None:
     """The first machine holds the virtual IP, leads etcd and maintains the endpoints."""
     first, second, third = site.planes
@@ -80,11 +87,14 @@ def test_the_first_machine_dies_under_load_and_nothing_is_lost(site: HighAvailab
         wait_for_endpoints([second, third])
     load.assert_nothing_lost()
     assert load.writes.longest_gap_s < MAX_WRITE_GAP_S
+    cluster = cluster_of(second)
+    cluster.eventually(lambda: ready_dns_servers(cluster), equals=(3, 2))
     assert third.run(clients.newest_kubectl(), "get", "secret", "sealed", "-o", "name").stdout == "secret/sealed\n"
     first.set_link_state("up")
     first.argosy("start")
     wait_for_endpoints(site.planes)
     assert cluster_of(first).get("configmap", load.acknowledged[-1])
+    cluster.eventually(lambda: ready_dns_servers(cluster), equals=(3, 3))
 
 
 def test_node_credentials_cannot_read_control_plane_secrets_or_etcd(site: HighAvailabilitySite) -> None:

@@ -5,6 +5,7 @@ from collections.abc import Awaitable, Callable
 
 import pytest
 
+from argosy.base import component_pods
 from argosy.client import Client
 from argosy.control_plane.apiserver.state.request import User
 from argosy.node_agent.faults.injection import Injection
@@ -236,3 +237,11 @@ async def test_invalid_faults_are_rejected_with_the_field(world: World) -> None:
         with pytest.raises(ApiError) as refused:
             await world.inject(effect, target, **spec)
         assert refused.value.code == 422 and field in refused.value.message, refused.value.message
+
+
+@scene(with_world)
+async def test_pods_of_argosys_own_processes_are_never_targets(world: World) -> None:
+    spec = {"nodeName": component_pods.NODE_NAME, "containers": [{"name": "main", "image": "app:1"}]}
+    metadata = {"name": "coredns", "namespace": "kube-system", "labels": {"app": "web"}}
+    await world.cluster.create("pods", {"metadata": {**metadata, "annotations": {meta.MIRROR: "a"}}, "spec": spec})
+    assert not (await world.inject({"partition": {}}, {**WEB, "namespaces": ["kube-system"]})).get("pods")
