@@ -28,3 +28,5 @@ class ClusterSnapshot:
     """The unschedulable pods that may trigger a scale-up."""
     new_simulation: Callable[[], ClusterSimulation]
     """Creates a new simulation of the nodes that can currently accept pods."""
+    parse_pod: Callable[[JsonObject], PodInfo]
+    """Wraps a pod, and reuses what an earlier scan parsed if the pod has not changed."""

@@ -124,7 +124,8 @@ class NodeAutoscaler(Controller[Config]):
         self._problems: dict[str, str] = {}
         """The last problem reported for each group ("" for the whole cluster), so that it is reported only once."""
         self._pod_infos: dict[str, PodInfo] = {}
-        """The parsed pods of the last simulation by UID, which the next one reuses unless they have changed."""
+        """The last version of each pod that a scan has parsed, by UID."""
+        self._pods.add_handler(deleted=self._forget_pod)
         self.next_deadline_s = 0.0
         """Until this time, another scan would do nothing unless an object or a node group changes."""
         self._log_object = config_map_reference(self.config.status_config_map_name)
@@ -206,7 +207,14 @@ class NodeAutoscaler(Controller[Config]):
         going = [node for node in report.nodes if self._scale_down.is_being_removed(meta.name(node))]
         pods = self._pending_pods(now_s)
         cluster = ClusterSnapshot(
-            now_s, nodes, going, report.group_states, gpu_label, pods, lambda: self._simulation(nodes)
+            now_s,
+            nodes,
+            going,
+            report.group_states,
+            gpu_label,
+            pods,
+            lambda: self._simulation(nodes),
+            self._parse_pod,
         )
         grown = await self._scale_up.run_scale_up(cluster)
         self._scale_down.pause_scale_down(grown, now_s + self.config.scale_down_delay_after_add)
@@ -334,14 +342,23 @@ class NodeAutoscaler(Controller[Config]):
                 self.events.event(pod, "Warning", "InvalidScaleUpDelay", text)
         return scale_up.select_scale_up_pods(waiting, now_s, born, self.config)
 
-    def _simulation(self, nodes: Sequence[JsonObject]) -> ClusterSimulation:
-        known, self._pod_infos = self._pod_infos, {}
-        for pod in self._pods.list():
-            if meta.spec(pod).get("nodeName") and not drain.is_finished(pod):
-                info = known.get(meta.uid(pod))
-                info = info if info is not None and info.pod is pod else PodInfo.from_pod(pod)
+    def _parse_pod(self, pod: JsonObject) -> PodInfo:
+        info = self._pod_infos.get(meta.uid(pod))
+        if info is None or info.pod is not pod:
+            info = PodInfo.from_pod(pod)
+            if self._pods.get(info.key) is pod:
                 self._pod_infos[info.uid] = info
-        placed = [(info, info.node_name) for info in self._pod_infos.values()]
+        return info
+
+    def _forget_pod(self, pod: JsonObject) -> None:
+        self._pod_infos.pop(meta.uid(pod), None)
+
+    def _simulation(self, nodes: Sequence[JsonObject]) -> ClusterSimulation:
+        placed = [
+            (self._parse_pod(pod), str(meta.spec(pod)["nodeName"]))
+            for pod in self._pods.list()
+            if meta.spec(pod).get("nodeName") and not drain.is_finished(pod)
+        ]
         spaces = {meta.name(space): meta.labels(space) for space in self.informer(NAMESPACES).list()}
         return ClusterSimulation(filter(is_node_ready, nodes), placed, spaces, self._profile)
 

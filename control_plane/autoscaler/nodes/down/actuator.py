@@ -148,7 +148,13 @@ class ScaleDownActuator:
             for name, pods in pods_on.items():
                 pods += [info.pod for info in get_simulation().pods_on(name) if info.uid in waiting]
         return scale_down.find_unneeded_nodes(
-            cluster.group_states, pods_on, self._budgets(), get_simulation, self._settings, cluster.now_s
+            cluster.group_states,
+            pods_on,
+            self._budgets(),
+            get_simulation,
+            self._settings,
+            cluster.now_s,
+            cluster.parse_pod,
         )
 
     def _pods_on(self, node: str) -> Sequence[JsonObject]:

@@ -25,6 +25,7 @@ from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
 
 SCALE_DOWN_DISABLED_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/scale-down-disabled"
+MIN_SIZE_REASON: Final = "its group is at its minimum size"
 
 
 @dataclass(frozen=True)
@@ -54,24 +55,31 @@ class ScaleDownPlan:
     """The times at which a wait ends, so that a node may be removed even if nothing else changes."""
 
 
-def compute_utilization(node: JsonObject, pods: Iterable[JsonObject], settings: NodeAutoscalerConfig) -> float:
+def compute_utilization(
+    node: JsonObject,
+    pods: Iterable[JsonObject],
+    settings: NodeAutoscalerConfig,
+    parse_pod: Callable[[JsonObject], PodInfo] = PodInfo.from_pod,
+) -> float:
     """Return the larger of the requested fractions of CPU and memory or, on a GPU node, that of its GPUs.
 
     The requests of ignored DaemonSet and mirror pods are subtracted from the node's allocatable resources.
     """
+    gpu = gpus.gpu_resource_name(node)
+    names = (gpu,) if gpu else (resources.CPU, resources.MEMORY)
     room: Counter[str] = Counter(resources.node_allocatable(node))
-    requested: Counter[str] = Counter()
+    requested = dict.fromkeys(names, 0)
     for pod in pods:
         if drain.is_finished(pod):
             continue
         if (settings.ignore_daemonsets_utilization and drain.is_daemon_pod(pod)) or (
             settings.ignore_mirror_pods_utilization and drain.is_mirror(pod)
         ):
-            room.subtract(resources.pod_requests(pod))
+            room.subtract(parse_pod(pod).requests)
         else:
-            requested.update(resources.pod_requests(pod))
-    gpu = gpus.gpu_resource_name(node)
-    names = (gpu,) if gpu else (resources.CPU, resources.MEMORY)
+            requests = parse_pod(pod).requests
+            for name in names:
+                requested[name] += requests.get(name, 0)
     return max(requested[name] / room[name] if room[name] > 0 else float(requested[name] > 0) for name in names)
 
 
@@ -82,6 +90,7 @@ def find_unneeded_nodes(
     get_simulation: Callable[[], ClusterSimulation],
     settings: NodeAutoscalerConfig,
     now_s: float,
+    parse_pod: Callable[[JsonObject], PodInfo] = PodInfo.from_pod,
 ) -> ScaleDownPlan:
     """Sort the groups' nodes into unneeded and unremovable.
 
@@ -93,8 +102,13 @@ def find_unneeded_nodes(
     for name, state in states.items():
         if state.problem:
             continue
-        for node in [*state.ready, *state.unready]:
-            used = compute_utilization(node, pods_on.get(meta.name(node), ()), state.settings)
+        nodes = [*state.ready, *state.unready]
+        if state.group.target_size <= state.group.min_size:
+            # As upstream's PreFilteringScaleDownNodeProcessor does, so that these nodes get no soft taint.
+            plan.unremovable.update(dict.fromkeys(map(meta.name, nodes), MIN_SIZE_REASON))
+            continue
+        for node in nodes:
+            used = compute_utilization(node, pods_on.get(meta.name(node), ()), state.settings, parse_pod)
             reason = _unremovable_reason(node, used, state.settings)
             if reason:
                 plan.unremovable[meta.name(node)] = reason
@@ -230,7 +244,7 @@ class UnneededTracker:
             if state.group.options.zero_or_max_node_scaling and len(batch) < len(state.registered_nodes):
                 reason = "its group can only be removed as a whole"
             elif room[state.group.name] < len(batch):
-                reason = "its group is at its minimum size"
+                reason = MIN_SIZE_REASON
             else:
                 reason = totals.scale_down_blocker(nodes)
             if reason:

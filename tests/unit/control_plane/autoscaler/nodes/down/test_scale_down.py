@@ -13,9 +13,9 @@ from tests.unit.control_plane.autoscaler.nodes_world import NOW, SETTINGS, group
 
 
 def evaluate_scale_down(
-    nodes: list[JsonObject], pods: dict[str, list[JsonObject]], *budgets: JsonObject
+    nodes: list[JsonObject], pods: dict[str, list[JsonObject]], *budgets: JsonObject, least: int = 0
 ) -> scale_down.ScaleDownPlan:
-    state = GroupState(group("small", most=9, target=len(nodes)), ready=nodes)
+    state = GroupState(group("small", least, 9, len(nodes)), ready=nodes)
     placed = [
         (PodInfo.from_pod({**item, "spec": {**item["spec"], "nodeName": name}}), name)
         for name, items in pods.items()
@@ -77,3 +77,12 @@ def test_ignored_mirror_pods_are_subtracted_from_node_capacity() -> None:
         scale_down.compute_utilization(node("n"), used, NodeAutoscalerConfig(ignore_mirror_pods_utilization=True))
         == 0.5
     )
+
+
+def test_nodes_of_a_group_at_its_minimum_size_are_not_unneeded() -> None:
+    """They would be tainted as deletion candidates forever, and the scheduler would crowd pods on the others."""
+    nodes = [node("a"), node("b")]
+    assert list(evaluate_scale_down(nodes, {}, least=1).unneeded) == ["a", "b"]
+    plan = evaluate_scale_down(nodes, {}, least=2)
+    assert not plan.unneeded
+    assert plan.unremovable == dict.fromkeys("ab", "its group is at its minimum size")
