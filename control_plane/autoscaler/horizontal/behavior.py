@@ -9,7 +9,7 @@ import math
 from collections import deque
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import Tolerances
 from argosy.objects import quantity
@@ -24,8 +24,7 @@ SCALE_UP: Final = "scaleUp"
 SCALE_DOWN: Final = "scaleDown"
 
 
-@dataclass(frozen=True)
-class NormalizedReplicas:
+class NormalizedReplicas(NamedTuple):
     """The replica count that an HPA chooses after applying its stabilization windows, rate limits and min/max bounds.
 
     The other fields explain the choice in the HPA's AbleToScale and ScalingLimited conditions.
@@ -81,8 +80,10 @@ def get_tolerances(behavior: JsonObject | None, defaults: BehaviorDefaults) -> T
 def longest_window_s(behavior: JsonObject | None, defaults: BehaviorDefaults) -> float:
     """Return the longest stabilization window or policy period, which is how much history is needed."""
     result = defaults.downscale_stabilization_s
+    if not behavior:
+        return result
     for direction in (SCALE_UP, SCALE_DOWN):
-        rules = (behavior or {}).get(direction) or {}
+        rules = behavior.get(direction) or {}
         periods = [policy.get("periodSeconds") or 0 for policy in rules.get("policies") or ()]
         result = max(result, rules.get("stabilizationWindowSeconds") or 0, *periods, 0)
     return result
@@ -121,8 +122,14 @@ def stabilize_replicas(
     Scale-up stops at the lowest recent recommendation, and scale-down at the highest. Return the count with the
     reason and message for AbleToScale.
     """
-    up = min([desired, *(number for at, number in history.recommendations if at > now_s - up_s)])
-    down = max([desired, *(number for at, number in history.recommendations if at > now_s - down_s)])
+    up = down = desired
+    for at_s, number in history.recommendations:
+        if number < up and at_s > now_s - up_s:
+            up = number
+        elif number > down and at_s > now_s - down_s:
+            down = number
+    if history.recommendations and history.recommendations[-1][1] == desired:
+        history.recommendations.pop()  # The new entry has the same effect for longer.
     history.recommendations.append((now_s, desired))
     stable = min(max(current, up), down)
     if stable == desired:

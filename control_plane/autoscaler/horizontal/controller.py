@@ -7,8 +7,9 @@ module fetches the inputs and writes the result. Upstream: pkg/controller/podaut
 from __future__ import annotations
 
 import asyncio
-from dataclasses import dataclass
-from typing import Final
+import contextlib
+from collections import defaultdict
+from typing import ClassVar, Final, NamedTuple
 
 from argosy.base.errors import describe_error
 from argosy.client import Resource
@@ -44,8 +45,7 @@ METRIC_TIMEOUT_S: Final = 10.0
 """The timeout for fetching one metric. A source that hangs is treated as failed."""
 
 
-@dataclass(frozen=True)
-class ScaleTarget:
+class ScaleTarget(NamedTuple):
     """The workload being scaled, with its scale subresource and pods as read in this sync."""
 
     resource: Resource
@@ -83,13 +83,15 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
     name = "horizontal-pod-autoscaler"
     watches = (HORIZONTAL_POD_AUTOSCALERS, PODS)
     writes = (HORIZONTAL_POD_AUTOSCALERS,)
+    metrics_can_hang: ClassVar[bool] = True
+    """False if metrics come from this process, so that fetching them needs no timeout."""
 
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
         self._autoscalers = self.informer(HORIZONTAL_POD_AUTOSCALERS)
         self._selections = PodSelections(self.informer(PODS))
         self._writer = self.writer(HORIZONTAL_POD_AUTOSCALERS)
-        self._histories: dict[str, ScalingHistory] = {}
+        self._histories: defaultdict[str, ScalingHistory] = defaultdict(ScalingHistory)
         self._autoscalers.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
 
     @property
@@ -130,7 +132,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         least, most = int(spec.get("minReplicas") or 1), int(spec["maxReplicas"])
         behavior = spec.get("behavior")
         current = target.replicas
-        history = self._histories.setdefault(key, ScalingHistory())
+        history = self._histories[key]
         now_s = self.host.clock.now()
         if not history.recommendations:
             history.recommendations.append((now_s, current))
@@ -162,7 +164,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         reference = meta.spec(autoscaler)["scaleTargetRef"]
         space = meta.namespace(autoscaler)
         try:
-            resource = await resolve_target_resource(self._client, reference)
+            resource = await self.resolve_target(reference)
             scale = await self.read_scale(resource, str(reference["name"]), space)
         except (ApiError, TargetLookupError) as error:
             detail = error.message if isinstance(error, ApiError) else str(error)
@@ -207,7 +209,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         for metric in metrics:
             field = FIELD_BY_METRIC_TYPE[metric["type"]]
             try:
-                async with asyncio.timeout(METRIC_TIMEOUT_S):
+                async with asyncio.timeout(METRIC_TIMEOUT_S) if self.metrics_can_hang else contextlib.nullcontext():
                     proposal, name = await self._propose(autoscaler, metric["type"], metric[field], target, allowed)
             except (CalculationError, TimeoutError) as error:
                 error = error if error.args else CalculationError(f"no response within {METRIC_TIMEOUT_S:g} s")

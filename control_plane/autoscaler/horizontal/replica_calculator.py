@@ -24,8 +24,7 @@ class CalculationError(Exception):
     """A replica count cannot be computed. The message goes into the HPA's condition."""
 
 
-@dataclass(frozen=True)
-class PodMetric:
+class PodMetric(NamedTuple):
     """One pod's usage."""
 
     milli: int
@@ -35,8 +34,7 @@ class PodMetric:
     """The length of the interval that the measurement covers."""
 
 
-@dataclass(frozen=True)
-class Tolerances:
+class Tolerances(NamedTuple):
     """How far the ratio of usage to target may deviate from 1 before the HPA scales."""
 
     up: float = 0.1
@@ -55,8 +53,7 @@ class ReadinessPeriods:
     initial_delay_s: float = 30.0
 
 
-@dataclass(frozen=True)
-class ReplicaProposal:
+class ReplicaProposal(NamedTuple):
     """The replica count that one metric calls for, and the usage that it is based on."""
 
     replicas: int

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import lru_cache
+
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import ReplicaProposal
 from argosy.objects import conditions, meta, quantity
 from argosy.objects.times import rfc3339
@@ -14,7 +16,7 @@ class HpaStatusBuilder:
     def __init__(self, autoscaler: JsonObject, now_s: float) -> None:
         self._old = meta.status(autoscaler)
         self._now = rfc3339(now_s)
-        self._conditions: list[JsonObject] = list(self._old.get("conditions") or ())
+        self._conditions: dict[str, JsonObject] = {item["type"]: item for item in self._old.get("conditions") or ()}
         self.current = int(self._old.get("currentReplicas") or 0)
         self.desired = int(self._old.get("desiredReplicas") or 0)
         self.metrics: list[JsonObject] | None = None
@@ -23,8 +25,9 @@ class HpaStatusBuilder:
 
     def set_condition(self, type_: str, status: bool, reason: str, message: str) -> None:
         """Add a condition to the HPA's status, replacing any existing one of the same type."""
-        condition = conditions.new_condition(type_, status, self._now, reason, message)
-        self._conditions = conditions.with_condition(self._conditions, condition)
+        old = self._conditions.get(type_, {})
+        since = old.get("lastTransitionTime", self._now) if old.get("status") == str(status) else self._now
+        self._conditions[type_] = conditions.new_condition(type_, status, since, reason, message)
 
     def build(self) -> JsonObject:
         """Return the HPA's new status, keeping the previous metrics and last scale time if this sync did not change
@@ -34,7 +37,7 @@ class HpaStatusBuilder:
             "currentReplicas": self.current,
             "desiredReplicas": self.desired,
             "currentMetrics": self._old.get("currentMetrics") if self.metrics is None else self.metrics,
-            "conditions": self._conditions,
+            "conditions": list(self._conditions.values()),
         }
         at = self._now if self.scaled else self._old.get("lastScaleTime")
         if at:
@@ -59,6 +62,7 @@ def build_metric_status(metric: JsonObject, field: str, proposal: ReplicaProposa
     return {"type": metric["type"], field: {**kept, "current": current}}
 
 
+@lru_cache(4096)
 def format_milli(milli: int, *, is_bytes: bool) -> str:
     """Format thousandths as a quantity, with a binary suffix if it is a whole number of bytes."""
     return quantity.format_bytes(milli // 1000) if is_bytes and milli % 1000 == 0 else quantity.format_milli(milli)

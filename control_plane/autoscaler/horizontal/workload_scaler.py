@@ -10,6 +10,7 @@ from argosy.control_plane.autoscaler.horizontal.behavior import BehaviorDefaults
 from argosy.control_plane.autoscaler.horizontal.metrics_client import ApiMetricsClient, MetricsClient
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import ReadinessPeriods
 from argosy.control_plane.autoscaler.status_writer import write_status
+from argosy.control_plane.autoscaler.target_ref import resolve_target_resource
 from argosy.controller import Context, Controller
 from argosy.objects.types import JsonObject
 
@@ -22,6 +23,8 @@ class WorkloadScaler(Controller[Config]):
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
         config = self.config
+        self._apps_resources: dict[tuple[str, str], Resource] = {}
+        """The usual targets by apiVersion and kind. Others are looked up each time, because CRDs can change."""
         self._metrics = self.metrics_source(context.client, self.host.clock, config.metrics_max_age)
         self._defaults = BehaviorDefaults(
             config.horizontal_pod_autoscaler_downscale_stabilization, config.horizontal_pod_autoscaler_tolerance
@@ -35,6 +38,15 @@ class WorkloadScaler(Controller[Config]):
     def metrics(self) -> MetricsClient:
         """The source of metrics."""
         return self._metrics
+
+    async def resolve_target(self, reference: JsonObject) -> Resource:
+        """Return the resource that a scaleTargetRef names. Raises TargetLookupError if the lookup fails."""
+        kind = str(reference.get("apiVersion")), str(reference.get("kind"))
+        if (found := self._apps_resources.get(kind)) is None:
+            found = await resolve_target_resource(self._client, reference)
+            if kind[0] == "apps/v1":
+                self._apps_resources[kind] = found
+        return found
 
     async def read_scale(self, resource: Resource, name: str, namespace: str) -> JsonObject:
         """Return the scale subresource of a workload. Raises ApiError if that fails."""

@@ -45,6 +45,7 @@ class NodeLifecycleController(Controller):
         )
         self._waiting: dict[str, dict[str, None]] = {}
         """For each zone, the nodes that are waiting for their NoExecute taint, in order."""
+        self._has_waiting = asyncio.Event()
         self._next_s: dict[str, float] = {}
         self._disrupted = False
         """Whether no node in any zone is ready. That suggests the control plane is cut off, so evictions stop."""
@@ -134,6 +135,7 @@ class NodeLifecycleController(Controller):
             wanted = health.with_no_execute_taint(wanted, deserved, now)
         elif not meta.is_deleting(node):
             self._waiting.setdefault(health.zone_key(node), {})[key] = None
+            self._has_waiting.set()
         await self._write_taints(node, wanted)
         if deserved == taints.UNREACHABLE:
             await self._mark_pods_not_ready(node)
@@ -193,9 +195,10 @@ class NodeLifecycleController(Controller):
         """Add the NoExecute taint to each zone's waiting nodes, one at a time at the zone's rate."""
         period_s = min(1.0, self.config.node_monitor_period)
         while True:
-            await asyncio.sleep(period_s)
             if not any(self._waiting.values()):
-                continue
+                self._has_waiting.clear()
+                await self._has_waiting.wait()
+            await asyncio.sleep(period_s)
             statuses = self._zones()
             if self._disrupted or self._all_zones_down(statuses):
                 continue

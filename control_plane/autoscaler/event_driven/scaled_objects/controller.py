@@ -45,7 +45,7 @@ from argosy.control_plane.autoscaler.horizontal.behavior import ScalingHistory, 
 from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
 from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
 from argosy.control_plane.autoscaler.status_writer import write_status
-from argosy.control_plane.autoscaler.target_ref import TargetLookupError, resolve_target_resource
+from argosy.control_plane.autoscaler.target_ref import TargetLookupError
 from argosy.controller import LABEL_INDEX, Context, ResourceName, by_labels
 from argosy.lookup.pod_lookup import select_pods
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
@@ -183,7 +183,7 @@ class ScaledObjectController(WorkloadScaler):
         """Fetch the target's scale subresource. Raises TargetLookupError if the kind is unknown or the request
         fails.
         """
-        resource, name = await resolve_target_resource(self._client, scaled.target), str(scaled.target["name"])
+        resource, name = await self.resolve_target(scaled.target), str(scaled.target["name"])
         try:
             return ScaleTarget(resource, await self.read_scale(resource, name, meta.namespace(item)))
         except ApiError as error:
