@@ -24,6 +24,7 @@
     client     the SDK beside kr8s, lightkube and the official client, where CLIENT_PEERS has them
     explore    runs a minute of `argosy explore`, and the time for 200 fault points
     reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, beside kopf
+    simulate   time and memory of `argosy simulate` for a day of 200 pods, and a day of 2,000
 
 One that cannot run here says why, and the others go on. Everything it started is gone at the end.
 """
@@ -44,7 +45,7 @@ from tests.bench.table import Table, machine_info
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
-    *("churn", "ingress", "proxy", "chain", "page", "client", "explore", "reconcile"),
+    *("churn", "ingress", "proxy", "chain", "page", "client", "explore", "reconcile", "simulate"),
 )
 """In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")

@@ -92,26 +92,29 @@ class _SimulatedScaler(WorkloadScaler):
         super().__init__(context)
         self._reads_cache = Shortcut.SCALE_REQUESTS in self.config.shortcuts
         self._skips_refreshes = Shortcut.STATUS_REFRESHES in self.config.shortcuts
-        self._scales: dict[tuple[str, str], JsonObject] = {}
-        """The last Scale of each workload, by its resource and key."""
+        self._scales: dict[tuple[str, str], tuple[int, JsonObject]] = {}
+        """The revision and Scale of each workload when it was last read, by its resource and key."""
 
     @property
     def metrics(self) -> MetricsClient:
         return self.config.hooks.metrics or super().metrics
 
     async def read_scale(self, resource: Resource, name: str, namespace: str) -> JsonObject:
-        key = f"{namespace}/{name}"
         served = self.config.resources.get(resource.group, resource.version, resource.plural)
-        entry = served.cache.get(key) if served is not None and self._reads_cache else None
-        known = self._scales.pop((resource.plural, key), None)
-        if entry is None or known is None or meta.resource_version(known) != meta.resource_version(entry.obj):
-            known = await super().read_scale(resource, name, namespace)
-        self._scales[resource.plural, key] = known
-        return known
+        entry = served.cache.get(f"{namespace}/{name}") if served is not None and self._reads_cache else None
+        if entry is None:
+            return await super().read_scale(resource, name, namespace)
+        revision, scale = self._scales.get((resource.plural, entry.key), (0, {}))
+        if revision != entry.revision:
+            scale = await super().read_scale(resource, name, namespace)
+            self._scales[resource.plural, entry.key] = entry.revision, scale
+        return scale
 
 
 class SimulatedHpaController(_SimulatedScaler, HorizontalPodAutoscalerController):
     """The HPA controller of a simulated cluster."""
+
+    metrics_can_hang = False
 
     async def save_status(self, resource: Resource, obj: JsonObject, status: JsonObject) -> None:
         """Write the HPA's status, unless only its metrics have changed and that shortcut is on."""

@@ -7,6 +7,7 @@ from argosy.control_plane.controllers.config import Config
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.control_plane.controllers.manager import select_controllers
 from argosy.control_plane.controllers.node.lifecycle import NodeLifecycleController
+from argosy.control_plane.controllers.pod_fault.controller import PodFaultController
 from argosy.objects.types import JsonObject
 from argosy.simulation.core.nodes import NodePool
 from argosy.simulation.core.settings import Shortcut
@@ -32,4 +33,6 @@ def select_simulated_controllers(config: Config, shortcuts: Shortcut, pool: Node
         replacements[NodeLifecycleController] = NodeLifecycleControllerWithoutLeases
     if Shortcut.RESYNCS in shortcuts:
         replacements[GarbageCollector] = _GarbageCollectorWithoutResync
-    return [replacements.get(kind, kind) for kind in select_controllers(config.controllers)]
+    # The API server does not serve PodFaults, so their controller would only keep asking for them.
+    names = (*config.controllers, f"-{PodFaultController.name}")
+    return [replacements.get(kind, kind) for kind in select_controllers(names)]

@@ -14,6 +14,7 @@ from collections import deque
 from collections.abc import Callable, Coroutine, Iterator
 from contextvars import Context
 from heapq import heappop, heappush
+from itertools import repeat
 from typing import Any, Final, NoReturn, TypeVar
 
 from argosy.host import Host, SeededRng
@@ -24,6 +25,10 @@ Callback = Callable[..., object]
 
 EPOCH_S: Final = 1_800_000_000.0
 """The default wall-clock time at virtual time 0."""
+
+
+class Livelock(Exception):
+    """Callbacks keep running but never let the clock move, so the program would run forever."""
 
 
 class Deadlock(Exception):
@@ -56,6 +61,8 @@ class VirtualLoop(asyncio.BaseEventLoop):
 
     has_threads = False
     """Tells `argosy.control_plane.apiserver.types.offload` to do its work on the loop."""
+    max_callbacks_at_once = 2_000_000
+    """The number of callbacks that may run without the clock moving, before the program counts as stuck."""
     _stopping: bool
 
     def __init__(self) -> None:
@@ -96,9 +103,11 @@ class VirtualLoop(asyncio.BaseEventLoop):
         return call
 
     def _run_once(self) -> None:
-        """Run callbacks until the loop is stopped, which saves `run_forever` from calling this for each one."""
-        turn = self._turn
-        while not self._stopping:
+        """Run many callbacks, which saves `run_forever` from calling this for each one. Raises Livelock."""
+        turn, began_s = self._turn, self._now
+        for _ in repeat(None, self.max_callbacks_at_once):
+            if self._stopping:
+                return
             if not turn:
                 self._advance()
             callback, args, context, _ = turn.popleft()
@@ -113,6 +122,10 @@ class VirtualLoop(asyncio.BaseEventLoop):
                 raise
             except BaseException as error:
                 self.call_exception_handler({"message": f"{callback} failed", "exception": error})
+        if self._now == began_s:
+            raise Livelock(
+                f"virtual time is stuck at {began_s} s in a loop that never sleeps; it last ran {callback}"
+            )
 
     def _advance(self) -> None:
         """Move the clock to the next timer and queue all timers that are due then. Raises Deadlock."""

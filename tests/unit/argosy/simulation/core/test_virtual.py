@@ -26,6 +26,17 @@ def test_waiting_for_nothing_is_a_deadlock() -> None:
         virtual.run(main())
 
 
+def test_loop_that_never_lets_time_pass_is_a_livelock(monkeypatch: pytest.MonkeyPatch) -> None:
+    async def spin(sleep_s: float) -> None:
+        for _ in range(1000):
+            await asyncio.sleep(sleep_s)
+
+    monkeypatch.setattr(virtual.VirtualLoop, "max_callbacks_at_once", 100)
+    virtual.run(spin(0.001))
+    with pytest.raises(virtual.Livelock, match="time is stuck"):
+        virtual.run(spin(0))
+
+
 def test_threads_are_refused() -> None:
     async def main() -> None:
         await asyncio.to_thread(print)
