@@ -201,10 +201,13 @@ def _write_reports(study: Study, html: str, *, as_json: bool) -> None:
     from argosy.simulation.report.page import render_html
     from argosy.simulation.report.terminal import print_report
 
-    if html:  # It comes first, because a closed pipe ends the command.
+    if html:
         Path(html).write_text(render_html(study), encoding="utf-8")
-    if as_json:
-        sys.stdout.buffer.write(render_json(study))
-    else:
-        print_report(study, Console())
-    sys.stdout.flush()
+    try:
+        if as_json:
+            sys.stdout.buffer.write(render_json(study))
+        else:
+            print_report(study, Console())
+        sys.stdout.flush()
+    except BrokenPipeError:  # A reader such as `head` has seen enough. The assertions still decide the exit code.
+        os.dup2(os.open(os.devnull, os.O_WRONLY), sys.stdout.fileno())

@@ -7,7 +7,7 @@ from functools import cached_property, partial
 from typing import Final
 
 from argosy.simulation.inputs.load import numbers
-from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, parse_labels
+from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, check_series_count, parse_labels
 from argosy.simulation.inputs.load.table import SAMPLE_ROWS, Row, Table
 from argosy.simulation.inputs.load.times import TimeColumn, Times, count_midnights
 from argosy.simulation.inputs.values import list_names, quote
@@ -32,6 +32,7 @@ class CsvSeries:
         groups: dict[tuple[str, ...], list[int]] = {}
         for index, row in enumerate(table.rows):
             groups.setdefault(tuple(map(row.get, label_columns)), []).append(index)
+        check_series_count(self._file, len(groups) * (len(self._columns) - len(label_columns)))
         found = []
         for column in self._columns:
             if column in label_columns or not (table.names[column] or any(row.get(column) for row in table.rows)):
@@ -92,7 +93,8 @@ class CsvSeries:
         times_s = [times.seconds[index] for index in indexes]
         read = [numbers.read_number(row.get(column)) for row in rows]
         decimal = self._options.decimal or numbers.find_decimal_mark(read)
-        period_s = numbers.find_period_s("" if "{" in self._name(column) else self._name(column))
+        name = "" if "{" in self._name(column) else self._name(column)
+        period_s, multiplier = numbers.find_period_s(name), numbers.find_multiplier(name)
         period_s = next((number.period_s for number in read if number and number.period_s), period_s)
         values: list[float | None] = []
         for index, (row, number) in enumerate(zip(rows, read, strict=True)):
@@ -102,6 +104,8 @@ class CsvSeries:
                 raise ScenarioError(f"{locate(index)}, {self._name(column)}: {error}") from None
             if value and period_s and number and number.period_s:
                 value *= period_s / number.period_s
+            elif value and number and not number.has_suffix:
+                value *= multiplier
             values.append(value)
         assumptions = list(times.assumptions)
         if lines := self._table.skipped_lines:

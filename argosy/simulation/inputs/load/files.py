@@ -9,12 +9,11 @@ from argosy import yaml_io
 from argosy.config_file.documents import display_name
 from argosy.simulation.inputs.load import prometheus
 from argosy.simulation.inputs.load.csv_series import CsvSeries
-from argosy.simulation.inputs.load.series import LoadFormat, Series
+from argosy.simulation.inputs.load.series import LoadFormat, Series, check_series_count
 from argosy.simulation.inputs.load.table import read_table
 from argosy.simulation.inputs.values import read_bytes
 from argosy.simulation.scenario import ScenarioError
 
-MAX_SERIES: Final = 5000
 _OTHER_FORMATS: Final = {
     b"PK\x03\x04": "is a spreadsheet such as .xlsx, or a ZIP archive; save the sheet as CSV",
     b"\xd0\xcf\x11\xe0": "is an Excel workbook; save the sheet as CSV",
@@ -38,8 +37,7 @@ def read_series(path: str, options: LoadFormat) -> list[Series]:
         found = prometheus.read_json(file, uncommented)
     else:
         found = CsvSeries(file, read_table(file, text), options).split()
-    if len(found) > MAX_SERIES:
-        raise ScenarioError(f"{file} has more than {MAX_SERIES:,} series; add them up in the query with `sum by`")
+    check_series_count(file, len(found))
     return found
 
 

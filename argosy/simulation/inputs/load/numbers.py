@@ -75,11 +75,20 @@ def is_load_unit(text: str) -> bool:
 
 def find_period_s(name: str) -> float | None:
     """Return the time that a unit or column name counts over, such as 300 for `requests per 5 min`, or None."""
-    words = " ".join(split_words(name.replace("/", " per ")))
+    # A slash with a space only before it starts a path, as in `GET /m`.
+    words = " ".join(split_words(re.sub(r"(?<! )/|/ ", " per ", name)))
+    words = words.replace("hourly", "per hour").replace("daily", "per day").replace("krps", "rps")
     for count, unit in re.findall(r"\bper ([1-9][0-9]{0,4})? ?([a-z]+)\b", words):
         if unit in SECONDS_PER_UNIT:
             return int(count or 1) * SECONDS_PER_UNIT[unit]
     return next((RATE_ABBREVIATIONS[word] for word in words.split() if word in RATE_ABBREVIATIONS), None)
+
+
+def find_multiplier(name: str) -> float:
+    """Return what a column's name multiplies its values by, such as 1,000 for `web (k req/s)`."""
+    if re.search(r"\bthousands?\b|(?<![a-z])k(rps|req)|[(\[] ?k\b|x ?1,?000\b", name, re.IGNORECASE):
+        return 1e3
+    return 1e6 if re.search(r"\bmillions?\b", name, re.IGNORECASE) else 1.0
 
 
 def find_decimal_mark(numbers: Iterable[Number | None]) -> str:

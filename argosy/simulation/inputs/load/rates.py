@@ -5,13 +5,14 @@ from __future__ import annotations
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from functools import cached_property
 from itertools import pairwise
 from statistics import median
 from typing import Final
 
 import numpy as np
 
-from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, TimeBase
+from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, TimeBase, split_words
 from argosy.simulation.inputs.values import MAX_RATE_PER_S, format_duration, quote
 from argosy.simulation.scenario import Load, ScenarioError
 
@@ -33,7 +34,7 @@ class Rates:
     time_base: TimeBase = "offset"
     assumptions: Sequence[str] = ()
 
-    @property
+    @cached_property
     def step_s(self) -> float:
         """The usual time between two points, or 0 if there is only one."""
         return _usual_step_s(self.times_s)
@@ -50,7 +51,7 @@ def read_rates(series: Series, options: LoadFormat) -> Rates:
     if not points:
         raise ScenarioError(f"{series.file}: {quote(series.name)} has no values; fill it in, or remove it")
     times_s, values = [time_s for time_s, _, _ in points], [value for _, value, _ in points]
-    assumptions = [*samples.assumptions, *_describe_gaps(samples, times_s)]
+    assumptions = [*samples.assumptions, *_describe_repairs(samples, times_s)]
     meaning = options.values or _find_meaning(series, samples, values, points[-1][2], assumptions)
     if meaning in ("counter", "per-row") and len(points) == 1:
         raise ScenarioError(
@@ -103,12 +104,15 @@ def _sort_points(samples: Samples, duplicates: str) -> list[tuple[float, float, 
     return points
 
 
-def _describe_gaps(samples: Samples, times_s: Sequence[float]) -> list[str]:
+def _describe_repairs(samples: Samples, times_s: Sequence[float]) -> list[str]:
     found = []
     if empty := sum(value is None for value in samples.values):
         found.append(f"Empty or NaN values ({empty}) are filled in from their neighbors. Write 0 for no load.")
     if repeated := len(samples.values) - empty - len(times_s):
         found.append(f"Rows that repeat a time ({repeated}) are merged. Change this with --duplicates.")
+    steps = [later - earlier for earlier, later in pairwise(samples.times_s)]
+    if min(steps, default=0) < 0 < max(steps, default=0):
+        found.append("The rows were out of order, and are sorted by time.")
     longest_s = max((later - earlier for earlier, later in pairwise(times_s)), default=0.0)
     if samples.time_base == "date" and longest_s > _GAP_STEPS * _usual_step_s(times_s):
         found.append(f"Gaps of up to {format_duration(longest_s)} are bridged. Add rows with 0 for no load.")
@@ -139,6 +143,11 @@ def _find_meaning(
         raise ScenarioError(
             f"{samples.locate(last)}: {quote(series.name)} keeps rising, to {values[-1]:,.0f} here. Pass "
             "`--values counter` if it is a running total, or `--values per-second` if it is a rate"
+        )
+    if "count" in split_words(series.metric):
+        raise ScenarioError(
+            f"{samples.locate(last)}: {quote(series.name)} is a count, but not over a known time. Pass "
+            "`--values per-row` if each row counts its own interval, or else `--values per-second`"
         )
     assumptions.append("The values are per second. Change this with --values.")
     return ""

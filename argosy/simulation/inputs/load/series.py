@@ -8,6 +8,9 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 from zoneinfo import ZoneInfo
 
+from argosy.simulation.scenario import ScenarioError
+
+MAX_SERIES: Final = 5000
 TimeBase = Literal["date", "clock", "offset"]
 """What times count from: the Unix epoch, midnight of an unknown day, or the start of the simulation."""
 CHOICES: Final = {
@@ -65,6 +68,12 @@ class Series:
     metric: str = ""
     """What is measured. Series with labels can be added up only if this is the same."""
     has_numbers: bool = True
+
+
+def check_series_count(file: str, count: int) -> None:
+    """Raise ScenarioError if a file has too many series."""
+    if count > MAX_SERIES:
+        raise ScenarioError(f"{file} has more than {MAX_SERIES:,} series; add them up in the query with `sum by`")
 
 
 def parse_labels(text: str) -> dict[str, str]:

@@ -12,12 +12,13 @@ from typing import Final, NamedTuple
 
 from argosy.simulation.inputs.load.dates import read_moment
 from argosy.simulation.inputs.load.numbers import is_load_unit, read_number
-from argosy.simulation.inputs.load.series import split_words
+from argosy.simulation.inputs.load.series import check_series_count, split_words
 from argosy.simulation.inputs.load.times import is_time, is_unix_time
 from argosy.simulation.inputs.values import SECONDS_PER_UNIT, quote
 from argosy.simulation.scenario import ScenarioError
 
 MAX_LINES: Final = 200_000
+MAX_LINE_CHARS: Final = 1_000_000
 MAX_CELLS: Final = 2_000_000
 SAMPLE_ROWS: Final = 100
 _SEPARATORS: Final = ("\t", ";", "|", ",", " ")
@@ -60,12 +61,14 @@ def read_table(file: str, text: str) -> Table:
     if text.count("\n") > MAX_LINES:
         raise ScenarioError(f"{file} has more than {MAX_LINES:,} lines; export it with a longer step")
     written = text.split("\n")
+    if long := next((number for number, line in enumerate(written, start=1) if len(line) > MAX_LINE_CHARS), None):
+        raise ScenarioError(f"{file} line {long} has more than {MAX_LINE_CHARS:,} characters; export fewer series")
     lines = ["" if _COMMENT.match(line) or _RULE.fullmatch(line) else line.partition(" # ")[0] for line in written]
     if declared := _SEPARATOR_LINE.fullmatch(lines[0]):
         separator, lines[0] = declared[1], ""
     else:
         separator = _choose_separator(lines)
-    if separator != " " and text.count(separator) > MAX_CELLS:
+    if text.count(separator) > MAX_CELLS:
         raise ScenarioError(f"{file} has more than {MAX_CELLS:,} cells; export fewer series, or use a longer step")
     rows = list(_split_rows(file, lines, separator))
     first = next((index for index, row in enumerate(rows[: 10 * SAMPLE_ROWS]) if _is_data(row.cells)), None)
@@ -124,6 +127,7 @@ def _split_rows(file: str, lines: Sequence[str], separator: str) -> Iterator[Row
     line = 1
     try:
         for written in _reader(lines, separator, is_strict=True):
+            check_series_count(file, len(written) - 2)
             if cells := _clean(written):
                 yield Row(line, cells)
             line += 1 + sum(cell.count("\n") for cell in written)
@@ -176,10 +180,16 @@ def _find_time_columns(file: str, above: Sequence[Row], first: Row) -> tuple[int
 
 def _take_header(file: str, above: Sequence[Row], time_column: int) -> list[str]:
     """Return the columns' names from the rows above the data, or an empty list if there is no header."""
-    if not above or len(above[-1].cells) == 1:
+    is_below_header = any(len(row.cells) > 1 and _is_time_name(row.get(time_column)) for row in above[-2:-1])
+    if not above or (len(above[-1].cells) == 1 and not is_below_header):
         return []
     last = above[-1]
-    if not _is_time_name(last.get(time_column)) and any(map(read_number, last.cells)):
+    if "duration" in split_words(last.get(time_column)):
+        raise ScenarioError(
+            f"{file} line {last.line + 1}: the times are called durations; list when each rate starts instead, in a "
+            "column called `time`"
+        )
+    if not _is_time_name(last.get(time_column)) and (len(last.cells) == 1 or any(map(read_number, last.cells))):
         raise ScenarioError(
             f"{file} line {last.line}: {quote(last.get(time_column))} is not a time; correct it. If this line is the "
             "header, call that column `time`"

@@ -19,6 +19,7 @@ from argosy.simulation.scenario import ScenarioError
 
 _RATE_WORDS: Final = frozenset((*COUNTED_THINGS, *RATE_ABBREVIATIONS, "load", "rate", "traffic", "throughput"))
 _FILLER_WORDS: Final = frozenset((*_RATE_WORDS, *SECONDS_PER_UNIT, "per", "http", "total", "count", "value", "1"))
+_OTHER_MEASURES: Final = frozenset(("ms", "latency", "percent", "cpu", "cores", "memory", "bytes"))
 _WORKLOAD_LABELS: Final = (
     *("workload", "deployment", "statefulset", "destination_workload", "app", "app_kubernetes_io_name"),
     *("exported_service", "service", "job", "container"),
@@ -137,12 +138,16 @@ def _match_series(series: Series, catalog: Catalog) -> list[Key]:
     namespace = labels.get("exported_namespace") or labels.get("namespace")
     others = [value for key, value in labels.items() if key not in _PART_LABELS and "namespace" not in key]
     names = [*(labels[key] for key in _WORKLOAD_LABELS if key in labels), *others, labels.get("pod", "")]
-    if not labels or series.metric:
-        names += _strip_units(series.metric)
+    names += [series.metric] if _measures_something_else(series) else _strip_units(series.metric)
     for name in filter(None, names):
         if found := catalog.match(name) or catalog.match(_POD_SUFFIX.sub("", name)):
             return [key for key in found if key.namespace == namespace] or found
     return []
+
+
+def _measures_something_else(series: Series) -> bool:
+    words = set(split_words(series.metric.replace("%", " percent")))
+    return bool(words & _OTHER_MEASURES) and "count" not in words
 
 
 def _strip_units(name: str) -> list[str]:
@@ -176,6 +181,11 @@ def _check_unnamed(parts: Sequence[Series], targets: Sequence[Key], catalog: Cat
             f"{first.file}: none of its series ({list_names(part.name for part in parts)}) names a workload "
             f"({workloads}). Choose with `--column WORKLOAD=COLUMN`"
             + (", or add them up with `--load WORKLOAD=FILE`" if varying else "")
+        )
+    if _measures_something_else(first):
+        raise ScenarioError(
+            f"{first.file}: {quote(first.name)} does not look like load; export requests per second, or pass "
+            "`--load WORKLOAD=FILE` if it is"
         )
     if len(catalog.objects) > 1 and not first.labels and (hint := catalog.suggest(first.name)):
         raise ScenarioError(

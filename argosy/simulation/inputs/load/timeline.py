@@ -33,12 +33,13 @@ class Timeline:
         return {"date": self.start_unix_s, "clock": self.time_of_day_s, "offset": 0.0}[rates.time_base]
 
     def end_s(self, rates: Rates) -> float:
-        """Return the time of a series' last point, since the start of the run."""
-        return rates.times_s[-1] - self.origin_s(rates)
+        """Return how long a series lasts from the start. One that stops a step short of a full hour fills it."""
+        last_s = rates.times_s[-1] - self.origin_s(rates)
+        return last_s + -last_s % 3600 if -last_s % 3600 <= min(rates.step_s, 900) else last_s
 
     def fit(self, label: str, rates: Rates, duration_s: float, scale: float, assumptions: list[Note]) -> Load:
         """Return a workload's load for the run, and add what that assumes. Raises ScenarioError if none is in it."""
-        first_s, last_s = rates.times_s[0] - self.origin_s(rates), self.end_s(rates)
+        first_s, last_s = (rates.times_s[index] - self.origin_s(rates) for index in (0, -1))
         if rates.time_base != "offset" and (last_s < 0 or first_s > duration_s):
             raise ScenarioError(
                 f"the load of {label} {'ends before' if last_s < 0 else 'starts after'} the simulated time; "

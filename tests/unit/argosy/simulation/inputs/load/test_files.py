@@ -47,6 +47,11 @@ def matrix(*series: tuple[dict[str, str], list[Any]]) -> str:
         '"time","web"\n"0","100"\n"300" ,"1,234.5"\n"600","5e1"',
         "time,web\n0,100 req/s\n300,1.2345 K req/s\n600,3000 rpm",
         "time,web (req/min)\n0,6000\n300,74070\n600,3K",
+        "time,web (k req/s)\n0,0.1\n300,1.2345\n600,0.05",
+        "time,hourly requests\n0,360000\n300,4444200\n600,180000",
+        CLEAN.replace("web", "GET /m"),
+        CLEAN.replace("web", "web\nUTC"),
+        "time,web (ms),rps\n0,7,100\n300,7,1234.5\n600,7,50",
         "time,web\ns,req/min\n0,6000\n300,74070\n600,3000",
         "0,100\n300,1234.5\n600,50",
         "A title\n0,100\n300,1234.5\n600,50",
@@ -131,6 +136,7 @@ def test_times_without_a_date_start_on_the_default_day(load: str, start_s: int) 
         ("time,web\n0,1\n0,3\n300,3", 3, "--duplicates step", [1, 3]),
         ("time,requests_total\n0,0\n300,600\n600,900", 4, "--values counter", [2, 2]),
         ("time,web\n0,90000\n300,93000\n600,99000\n900,99900", 5, "--values counter", [10, 10]),
+        ("time,RequestCount\n0,300\n300,600\n600,0", 4, "--values per-row", [1, 2]),
         ("time,web\n0,1\n5,2\n23,3", 4, "--time-unit m", [1, 2]),
         ("time,web\n46095.375,1\n46095.37847222,2", 2, "--time-unit excel", [1, 2]),
         ("time,web\n2026-03-14 09:00 CET,1\n2026-03-14 09:05 CET,2", 2, "--time-zone Europe/Paris", [1, 2]),
@@ -141,8 +147,8 @@ def test_an_ambiguous_file_names_the_line_and_the_flag_that_settles_it(
 ) -> None:
     with pytest.raises(ScenarioError, match=rf"^load.csv line {line}\b.*`{flag}`"):
         build(load=load)
-    name, value = flag[2:].replace("-", "_").split()
-    assert rates_at(build(load=load, **{name: value}), 0, 300) == {"web": expected}
+    name, value = flag[2:].split()
+    assert rates_at(build(load=load, **{name.replace("-", "_"): value}), 0, 300) == {"web": expected}
 
 
 def test_minutes_that_fill_the_run_are_not_taken_for_seconds() -> None:
@@ -182,6 +188,11 @@ def test_a_time_that_the_clocks_repeat_is_rejected() -> None:
         ("time,web\n1.77348E+12,1\n1.77349E+12,2", "line 2: .* has rounded"),
         ("date,time,web\n46095,09:00,1\n46096,09:05,2", "line 2: '46095' is not a date"),
         ("time,web\n0,1\n300,1 200.300'400", "line 3, web: .* is not a number"),
+        ("time,web\nstart\n0,1", "line 2: 'start' is not a time"),
+        ("duration,web\n10m,1\n20m,2", "line 2: .* when each rate starts"),
+        ("time,CPU %\n0,1", "'CPU %' does not look like load"),
+        pytest.param("0" + ",1" * 6000, "more than 5,000 series", id="too many columns"),
+        pytest.param("0,1\n" + "1 " * 600_000, "line 2 has more than 1,000,000 characters", id="long line"),
         ("day,hour,web\n1,1,5\n1,2,6", "several columns hold parts of the time"),
         ("time,web\n0,1\n40d,2", "40.0 days, but the limit is 31"),
         ("time,increase(requests[5m])\n0,1\n300,2", "is a count, not a rate"),
