@@ -21,6 +21,7 @@ REVIEWED = {
     "argosy/streaming/http1.py:send_request": "a failed upload closes the connection, which fails the response",
     "argosy/sdk/loop_thread.py:__init__": "the thread runs an event loop, whose calls raise in the caller",
     "argosy/sdk/process.py:_send": "waiting on a queue or an event cannot fail",
+    "argosy/simulation/study/worker.py:main": "the thread only waits for its parent to go",
     "argosy/testing/commands.py:__init__": "pytest reports a thread's exception",
     "argosy/testing/simulated/simulation.py:__init__": "`raise_failure` raises the task's failure",
     "argosy/testing/simulated/simulation.py:close": "`run_step` raises the task's failure",

@@ -57,7 +57,9 @@ class Options:
     nodes: Annotated[
         str, _option("N|MIN:MAX", "A fixed number of nodes, or a range to autoscale. Default: 3:100.")
     ] = ""
-    node_group: Annotated[Repeated, _option("GROUP", "Add a node group, as for `argosy up`. Repeatable.")] = None
+    node_group: Annotated[
+        Repeated, _option("GROUP", "Add a node group, such as big=0:5,cpus=8,memory=32Gi. Repeatable.")
+    ] = None
     cpu_per_request: Annotated[str, _option("DURATION", "CPU time of a request. Default: 5ms.")] = ""
     startup: Annotated[str, _option("DURATION", "Time that an application takes to start. Default: 10s.")] = ""
     flag: Annotated[Repeated, _option("FLAG", "Autoscaler flag, such as --flag=--scan-interval=5s. Repeatable.")] = (

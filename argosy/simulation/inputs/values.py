@@ -9,6 +9,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from argosy.config_file.documents import STANDARD_INPUT, display_name
+from argosy.simulation.report.units import format_time
 from argosy.simulation.scenario import ScenarioError
 
 MAX_FILE_BYTES: Final = 32 << 20
@@ -59,11 +60,9 @@ def parse_duration(text: str) -> float:
 
 def format_duration(seconds: float) -> str:
     """Format seconds in the way that `parse_duration` reads them, such as `5ms` or `1h30m`."""
-    if seconds < 60:
-        return f"{seconds * 1000:g}ms" if 0 < seconds < 1 else f"{seconds:g}s"
-    minutes, rest = divmod(round(seconds), 60)
-    parts = ((minutes // 60, "h"), (minutes % 60, "m"), (rest, "s"))
-    return "".join(f"{count}{unit}" for count, unit in parts if count)
+    if seconds >= 60:
+        return format_time(seconds)
+    return f"{seconds * 1000:g}ms" if 0 < seconds < 1 else f"{seconds:g}s"
 
 
 def quote(text: str) -> str:

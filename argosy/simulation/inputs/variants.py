@@ -6,6 +6,7 @@ import os
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from pathlib import PurePath
+from typing import Final
 
 from argosy.config_file.schema import suggest_name
 from argosy.simulation.inputs.documents import read_documents
@@ -15,7 +16,7 @@ from argosy.simulation.inputs.values import quote, split_name
 from argosy.simulation.result import Note
 from argosy.simulation.scenario import ScenarioError
 
-_SHORT_KINDS = {"hpa": "horizontalpodautoscaler", "pdb": "poddisruptionbudget"}
+_SHORT_KINDS: Final = {"hpa": "horizontalpodautoscaler", "pdb": "poddisruptionbudget"}
 
 
 @dataclass(frozen=True)

@@ -8,6 +8,8 @@ import pytest
 
 from argosy.base.errors import UserError
 from argosy.simulation import scenario as types
+from argosy.simulation.inputs import model_file
+from tests.root import ROOT
 from tests.unit.argosy.simulation.inputs.samples import build, deployment, manifest, notes, rates_at, scaled_object
 
 MODEL = """\
@@ -60,6 +62,14 @@ def test_each_default_is_reported_with_the_field_that_overrides_it() -> None:
     advice = re.findall(r"\w+", " ".join(re.findall("Change this with (.*)", text)))
     fields = "cpuPerRequest startup podSetup idleCpu memory runTime max cpus maxPods zones bootTime price start hours"
     assert set(fields.split()) - set(advice) == set()
+
+
+def test_the_examples_of_the_reference_page_are_valid() -> None:
+    page = (ROOT / "docs/reference/simulate.md").read_text(encoding="utf-8")
+    model, load = re.findall(r"```(?:yaml|csv)\n(.*?)```", page, re.DOTALL)
+    assert (len(build(model=model).events), rates_at(build(load=load), 300)) == (2, {"web": [1200]})
+    records = (model_file.MODEL, model_file.WORKLOAD, model_file.NODE_GROUP, *model_file.EVENT_ACTIONS.values())
+    assert {field.name for record in records for field in record.fields} <= set(re.findall(r"\w+", page))
 
 
 def test_defaults_suit_the_manifests() -> None:
