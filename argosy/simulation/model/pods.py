@@ -72,7 +72,7 @@ class PodTracker:
         if new is not None and (state := self._find(new)) is not None:
             state.pod = new
             if old is not None and self._traffic.now_s >= 0:
-                _count_incidents(state.workload, old, new)
+                _count_incidents(state, old, new)
             self._update(state)
         elif old is not None and (state := self._pods.pop(meta.uid(old), None)) is not None:
             self._apply(state, PodActivity(), None, is_ready=False)
@@ -153,11 +153,15 @@ class PodTracker:
         workload.record_pod_counts(now_s)
 
 
-def _count_incidents(workload: WorkloadState, old: JsonObject, new: JsonObject) -> None:
+def _count_incidents(state: PodState, old: JsonObject, new: JsonObject) -> None:
     """Add the restarts, OOM kills and evictions between two versions of a pod to its workload's totals."""
+    workload = state.workload
     workload.restarts += _count_restarts(new) - _count_restarts(old)
     workload.oom_kills += get_oom_killed_run(new) not in ("", get_oom_killed_run(old))
-    workload.evictions += conditions.is_true(new, "DisruptionTarget") > conditions.is_true(old, "DisruptionTarget")
+    if state.stage is not None:
+        workload.evictions += conditions.is_true(new, "DisruptionTarget") > conditions.is_true(
+            old, "DisruptionTarget"
+        )
 
 
 def _count_restarts(pod: JsonObject) -> int:

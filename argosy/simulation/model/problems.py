@@ -67,6 +67,9 @@ class ProblemFinder:
         if "target_not_reached" in result.lost:
             text = "Its pods were overloaded while the autoscaler's metric stayed below the target. Lower the target."
             self._journal.warn(workload.label, "target", text)
+        if "starting_pod" in result.lost:
+            text = "Pods got requests before they had started. Give them a readiness probe."
+            self._journal.warn(workload.label, "probe", text)
         if workload.has_queue and workload.spikes.short_since_s is not None and workload.queue_length >= 1:
             text = f"Its queue held {workload.queue_length:,.0f} messages at the end, and was still growing."
             self._journal.warn(workload.label, "queue", text)
@@ -92,7 +95,7 @@ class ProblemFinder:
             return
         elif get_oom_killed_run(state.pod):
             text = f"Pods were OOM-killed, because they use {state.version.model.memory_bytes >> 20} MiB."
-            self._journal.warn(workload.label, "not ready", text, f"workloads.{workload.label}.memory")
+            self._journal.warn(workload.label, "not ready", text, "memory")
         elif not state.is_counted_ready and waited_s >= NOT_READY_AFTER_S + state.version.model.startup_s:
             self._journal.warn(workload.label, "not ready", f"Pods never became ready: {_explain_unready(state)}.")
 

@@ -30,12 +30,12 @@ class NodeDrain:
         self._client = cluster.client("drain")
 
     async def run(self, timeout_s: float) -> bool:
-        """Drain the node, and return whether it was empty or gone within `timeout_s`."""
+        """Drain the node, and return whether it was empty, gone or without power within `timeout_s`."""
         with ignoring_deleted():
             await self._client.nodes.patch(self._node, {"spec": {"unschedulable": True}})
         clock, cache = self._cluster.clock, self._cluster.informer(PODS)
         deadline_s = clock.monotonic() + timeout_s
-        while self._node in self._cluster.nodes.machines:
+        while (machine := self._cluster.nodes.machines.get(self._node)) and machine.kubelet is not None:
             pods = [pod for pod in cache.by_index(NODE_INDEX, self._node) if not is_exempt_from_drain(pod)]
             if not pods:
                 break

@@ -40,6 +40,7 @@ class EventRunner:
         self._nodes = NodeEvents(cluster, model)
         self._workloads = WorkloadEvents(cluster, model)
         self._markers: dict[int, Marker] = {}
+        self._over: set[int] = set()
 
     def start(self) -> None:
         """Schedule all events."""
@@ -49,6 +50,9 @@ class EventRunner:
     def finish(self) -> tuple[Marker, ...]:
         """Return the events that have begun. Those that are still in progress end with the run."""
         self._nodes.report_blocked_drains()
+        for index, marker in self._markers.items():
+            if index not in self._over and isinstance(self._model.scenario.events[index], Upgrade | Rollout):
+                self._model.journal.warn(marker.text, "unfinished", "It had not finished when the run ended.")
         return tuple(self._markers.values())
 
     async def _run(self, index: int, event: Event) -> None:
@@ -61,6 +65,7 @@ class EventRunner:
             await self._carry_out(index, event)
         except ScenarioError as error:
             self.error = error
+        self._over.add(index)
         if end_fault is not None:
             end_fault()
         if not is_instant:

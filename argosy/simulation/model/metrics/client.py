@@ -131,8 +131,7 @@ class ModelMetrics:
                 source = self._sources[key] = build_source(find_workload(), (metric,), infer_quantity(metric))
             except NoSourceError as error:
                 raise CalculationError(f"the metric {metric} has no source: {error}") from None
-            label = source.workload.label
-            self._journal.assume(label, f"The metric {metric} is {source.describe()}.", f"workloads.{label}.metrics")
+            self._journal.assume(source.workload.label, f"The metric {metric} is {source.describe()}.", "metrics")
         return self._sources[key]
 
     def _list_sampled_pods(self, namespace: str, selector: str) -> list[PodState]:

@@ -92,8 +92,7 @@ class ModelTriggers:
             # With a fallback, KEDA's own status would not show this.
             self._journal.warn(f"{scaled['kind']} {meta.key(scaled)}", "failing", f"It cannot scale: {problem}.")
             raise TriggerReadError(problem) from None
-        label = source.workload.label
-        self._journal.assume(label, f"The {type_} trigger reads {source.describe()}.", f"workloads.{label}.metrics")
+        self._journal.assume(source.workload.label, f"The {type_} trigger reads {source.describe()}.", "metrics")
         return source, _parse_target(given)
 
 

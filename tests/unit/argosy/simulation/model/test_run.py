@@ -6,10 +6,11 @@ import msgspec
 import pytest
 
 from argosy.simulation.model.run import run_scenario
-from argosy.simulation.scenario import Scenario, ScenarioError
+from argosy.simulation.scenario import Scale, Scenario, ScenarioError, Upgrade
 from tests.unit.argosy.simulation.model.scenarios import (
     build_deployment,
     build_hpa,
+    build_object,
     build_scenario,
     integrate,
     nodes,
@@ -65,3 +66,22 @@ def test_a_rejected_object_is_an_error_that_names_its_file() -> None:
     expected = r"^web.yaml line 3: the API server rejected Deployment shop/web: .*spec.replicas: Invalid value: -1"
     with pytest.raises(ScenarioError, match=expected):
         run_scenario(scenario, 1)
+
+
+@pytest.mark.soak
+def test_pods_without_a_readiness_probe_lose_their_part_while_they_start() -> None:
+    deployment = build_deployment(1)
+    del deployment["spec"]["template"]["spec"]["containers"][0]["readinessProbe"]
+    events = (Scale(at_s=10, workload="web", replicas=2),)
+    result = run_scenario(build_scenario(web(steps(80)), deployment, events=events), 1)
+    assert result.workloads[0].lost == pytest.approx({"starting_pod": 40 * 10}, abs=4)
+    assert "Give them a readiness probe" in result.warnings[0].text
+
+
+@pytest.mark.soak
+def test_a_job_starts_at_time_zero_and_is_not_evicted_once_it_has_finished() -> None:
+    template = build_deployment(restartPolicy="Never")["spec"]["template"]
+    job, model = build_object("batch/v1", "Job", {"template": template}), web(None, kind="Job", run_time_s=30.0)
+    [workload] = run_scenario(build_scenario(model, job, events=(Upgrade(at_s=10, max_surge=3),)), 1).workloads
+    assert (workload.ready_pods.values, workload.evictions) == ((0, 1, 0), 0)
+    assert workload.ready_pods.times_s[-1] == pytest.approx(1 + 30, abs=0.2)

@@ -50,7 +50,8 @@ def test_an_upgrade_with_surge_keeps_the_budget_and_loses_nothing() -> None:
 
 def test_a_blocked_drain_is_reported_with_its_budget() -> None:
     result = run(Upgrade(at_s=10), build_pdb(3), duration_s=130.0)
-    [warning] = list_warnings(result)
+    warning, unfinished = list_warnings(result)
+    assert unfinished == "Upgrade of all nodes: It had not finished when the run ended."
     assert "node pool-1: Its drain was blocked for 60s, and it was still blocked when the run ended." in warning
     assert "The disruption budget web needs 3 healthy pods" in warning
     assert (result.workloads[0].evictions, result.events[0].end_s) == (0, 130)
@@ -78,3 +79,10 @@ def test_the_pod_of_a_failed_node_is_replaced_after_its_toleration() -> None:
     [workload] = run(NodeFailure(at_s=10), duration_s=500.0).workloads
     _, noticed_s, replaced_s = workload.ready_pods.times_s
     assert replaced_s - noticed_s == pytest.approx(300 + 11.5, abs=6)
+
+
+@pytest.mark.soak
+def test_an_upgrade_does_not_wait_for_the_pods_of_a_failed_node() -> None:
+    events = NodeFailure(at_s=5), Upgrade(at_s=10, max_surge=3)
+    result = run_scenario(build_scenario(web(None), build_deployment(3), events=events), 1)
+    assert result.events[1].end_s == pytest.approx(10 + 60, abs=5)
