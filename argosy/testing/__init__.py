@@ -18,7 +18,7 @@ TYPE_CHECKING = False  # The typing module is slow to import.
 if TYPE_CHECKING:
     from argosy.testing.clusters import Cluster, Process
     from argosy.testing.commands import BRIEF, Spawned, run
-    from argosy.testing.failures import CommandFailed, NoContainers, NotSo
+    from argosy.testing.failures import CommandFailed, NoContainers, NotSo, SimulationFailed
     from argosy.testing.fixtures import _containers, cluster, cluster_flags, cluster_kubectl, heal_faults
     from argosy.testing.options import pytest_addoption, pytest_load_initial_conftests
     from argosy.testing.reports import pytest_configure
@@ -37,6 +37,7 @@ __all__ = [
     "Process",
     "RunningOperator",
     "SimulatedCluster",
+    "SimulationFailed",
     "Spawned",
     "_containers",
     "cluster",
@@ -61,6 +62,7 @@ _lazy_names.install_lazy_attributes(
         "CommandFailed": "argosy.testing.failures",
         "NoContainers": "argosy.testing.failures",
         "NotSo": "argosy.testing.failures",
+        "SimulationFailed": "argosy.testing.failures",
         "_containers": "argosy.testing.fixtures",
         "cluster": "argosy.testing.fixtures",
         "cluster_flags": "argosy.testing.fixtures",

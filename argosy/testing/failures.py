@@ -1,4 +1,4 @@
-"""The assertion errors that cluster operations raise. pytest reports them at the test's own line."""
+"""The errors that cluster operations raise. pytest reports them at the test's own line."""
 
 from __future__ import annotations
 
@@ -19,8 +19,15 @@ class NotSo(AssertionError):
     """A wait timed out. The message includes the last state seen and a diagnosis."""
 
 
+class SimulationFailed(Exception):
+    """An operator in a simulated cluster raised an exception, which is the cause, or tried to do real I/O.
+
+    It is not an AssertionError, so that `eventually` does not take it for a failed attempt.
+    """
+
+
 def should_hide_traceback(failure: pytest.ExceptionInfo[BaseException] | None) -> bool:
     """Return whether pytest should hide the plugin's stack frames for this failure (`__tracebackhide__`). They are
     hidden for ordinary test failures and shown for unexpected exceptions.
     """
-    return failure is None or failure.errisinstance((AssertionError, ApiError, ValueError))
+    return failure is None or failure.errisinstance((AssertionError, ApiError, ValueError, SimulationFailed))

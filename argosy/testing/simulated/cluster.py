@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import math
 import os
+import re
 from collections.abc import Callable, Coroutine, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
-from typing import TYPE_CHECKING, Any, TypeVar
+from typing import TYPE_CHECKING, Any, Final, TypeVar
 
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -24,6 +25,8 @@ if TYPE_CHECKING:
     from argosy.testing.simulated.simulation import Simulation
 
 T = TypeVar("T")
+_NEEDS_REAL_CLUSTER: Final = re.compile(r"\n( *)(?:Next: |Could not look up the log ).*(?:\n\1 .*)*")
+"""Matches the parts of a diagnosis that suggest commands or miss logs, neither of which a simulated cluster has."""
 __tracebackhide__ = True
 
 
@@ -40,9 +43,8 @@ class RunningOperator:
     def __enter__(self) -> RunningOperator:
         return self
 
-    def __exit__(self, error_type: type[BaseException] | None, *_: object) -> None:
-        if error_type is None:
-            self.stop()
+    def __exit__(self, *_: object) -> None:
+        self.stop()
 
 
 class SimulatedCluster(BaseCluster):
@@ -61,6 +63,11 @@ class SimulatedCluster(BaseCluster):
     def __repr__(self) -> str:
         return f"<SimulatedCluster with seed {self.seed}>"
 
+    @property
+    def has_failed(self) -> bool:
+        """Whether a call has raised `SimulationFailed`, as every later one will."""
+        return self._simulation.failure is not None
+
     def run_operator(
         self,
         operator: Operator | type[Reconciler[Any]] | type[Controller[Any]],
@@ -71,8 +78,8 @@ class SimulatedCluster(BaseCluster):
         """Install the CRDs and webhooks of an `Operator`, or of `Reconciler` and `Controller` classes, and start it.
 
         It runs as an administrator, without leader election. `config` replaces the operator's own. An exception in it
-        fails the test, unless it is an ApiError, a PermanentError or one of `expected_errors`. So does any use of
-        sockets, threads or subprocesses.
+        makes the current call raise `SimulationFailed`, unless it is an ApiError, a PermanentError or one of
+        `expected_errors`. So does any use of sockets, threads or subprocesses.
         """
         import asyncio
         from dataclasses import replace
@@ -96,8 +103,9 @@ class SimulatedCluster(BaseCluster):
 
         def stop() -> None:
             simulation.webhooks.by_host.pop(webhook_host(declared), None)
-            task.cancel()
-            simulation.run(lambda: asyncio.wait([task]))
+            if simulation.failure is None:
+                task.cancel()
+                simulation.run(lambda: asyncio.wait([task]))
 
         return RunningOperator(stop)
 
@@ -178,6 +186,9 @@ class SimulatedCluster(BaseCluster):
 
     def _run_kubectl(self, *arguments: str, **options: Any) -> str:
         raise ValueError(f"`{' '.join(arguments)}` needs kubectl, which cannot reach a simulated cluster; use `ask`")
+
+    def _diagnose_queried_objects(self) -> list[str]:
+        return [_NEEDS_REAL_CLUSTER.sub("", text) for text in super()._diagnose_queried_objects()]
 
     def _sleep(self, pause_s: float) -> None:
         self.advance(pause_s)

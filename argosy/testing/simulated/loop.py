@@ -18,6 +18,7 @@ from unittest import mock
 import time_machine
 
 from argosy.simulation.core.virtual import VirtualClock, VirtualLoop
+from argosy.testing.failures import SimulationFailed
 
 _REFUSED_EVENTS: Final = {
     "socket.__new__": "open a socket",
@@ -29,16 +30,13 @@ _REFUSED_EVENTS: Final = {
     "os.fork": "start a process",
 }
 """The audit events that mean real I/O."""
-
-
-class RealIoError(RuntimeError):
-    """Code in a simulated cluster tried to use the network, a thread, a process or a blocking sleep."""
+__tracebackhide__ = True
 
 
 class GuardedLoop(VirtualLoop):
     """A virtual loop that can be run in steps. It calls `on_refusal` too, because the code may catch the error."""
 
-    def __init__(self, start_unix_s: float, on_refusal: Callable[[RealIoError], None]) -> None:
+    def __init__(self, start_unix_s: float, on_refusal: Callable[[SimulationFailed], None]) -> None:
         super().__init__()
         self.clock = VirtualClock(self, start_unix_s)
         self._on_refusal = on_refusal
@@ -50,8 +48,8 @@ class GuardedLoop(VirtualLoop):
             self.run_until_complete(until)
 
     def refuse(self, action: str) -> NoReturn:
-        """Raise RealIoError for something that cannot happen on virtual time."""
-        error = RealIoError(
+        """Raise SimulationFailed for something that cannot happen on virtual time."""
+        error = SimulationFailed(
             f"the operator tried to {action}, which is impossible on virtual time. Replace that call with a fake in "
             "this test, or use the `cluster` fixture"
         )

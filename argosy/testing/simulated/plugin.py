@@ -74,7 +74,8 @@ class SimulationPlugin:
         """Let the cluster run on briefly after a test has passed, which raises any exception of the operator."""
         __tracebackhide__ = True
         yield
-        if cluster := item.stash.get(_CLUSTER_KEY, None):
+        # A failure that is already known was raised in the test, which expected it.
+        if (cluster := item.stash.get(_CLUSTER_KEY, None)) and not cluster.has_failed:
             cluster.advance(SETTLE_S)
 
     @pytest.hookimpl(wrapper=True)

@@ -20,7 +20,8 @@ from argosy.simulation.core.failures import SimulationError
 from argosy.simulation.core.settings import ClusterSettings, Hooks, PodBehavior, Shortcut
 from argosy.simulation.scenario import NodeGroup
 from argosy.tasks import background
-from argosy.testing.simulated.loop import GuardedLoop, RealIoError
+from argosy.testing.failures import SimulationFailed
+from argosy.testing.simulated.loop import GuardedLoop
 from argosy.testing.simulated.webhooks import InProcessWebhooks
 
 T = TypeVar("T")
@@ -47,7 +48,8 @@ class Simulation:
         self.expected_errors: tuple[type[BaseException], ...] = ()
         self.behaviors: list[tuple[selectors.Selector, dict[str, Any]]] = []
         """The fields of `PodBehavior` for the pods that match each selector. Later entries win."""
-        self._refusal: RealIoError | None = None
+        self.failure: SimulationFailed | None = None
+        """What ended the simulation. `run` raises it, and does nothing else from then on."""
         self._stop = asyncio.Event()
         # The garbage collector would run finalizers at moments that differ between runs.
         self._collects = gc.isenabled()
@@ -60,25 +62,23 @@ class Simulation:
         self.run(self._started.wait)
 
     def run(self, work: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """Run the cluster until `work` returns. Raises SimulationError or RealIoError if something in it failed."""
+        """Run the cluster until `work` returns. Raises SimulationFailed if something in it failed."""
         if asyncio._get_running_loop() is not None:
             raise RuntimeError(
                 "simulated_cluster runs its own event loop, so it cannot be called from a coroutine. Write the test "
                 "with `def`, and pass coroutines to `simulated_cluster.ask`"
             )
-        self.raise_failure()
-        task = self.loop.create_task(work())
-        first = asyncio.wait([task, self._owner], return_when=asyncio.FIRST_COMPLETED)
-        self.loop.run_step(self.loop.create_task(first))
-        self.raise_failure()
+        if self.failure is None:
+            task = self.loop.create_task(work())
+            first = asyncio.wait([task, self._owner], return_when=asyncio.FIRST_COMPLETED)
+            self.loop.run_step(self.loop.create_task(first))
+        if self.failure is None and self._owner.done():
+            error = self._owner.exception()
+            self.failure = SimulationFailed(str(error))
+            self.failure.__cause__ = error.__cause__ if isinstance(error, SimulationError) else error
+        if self.failure is not None:
+            raise self.failure
         return task.result()
-
-    def raise_failure(self) -> None:
-        """Raise the error that ended the simulation, if there is one."""
-        if self._refusal is not None:
-            raise self._refusal
-        if self._owner.done():
-            raise self._owner.exception() or SimulationError("the simulated cluster has stopped")
 
     def close(self) -> None:
         """Stop the cluster and save its recording. Errors are dropped, because the test's result is already known."""
@@ -127,10 +127,10 @@ class Simulation:
         await self.loop.shutdown_asyncgens()
 
     def _is_expected(self, error: BaseException) -> bool:
-        return isinstance(error, self.expected_errors) and not isinstance(error, RealIoError)
+        return isinstance(error, self.expected_errors)
 
-    def _note_refusal(self, error: RealIoError) -> None:
-        self._refusal = self._refusal or error
+    def _note_refusal(self, error: SimulationFailed) -> None:
+        self.failure = self.failure or error
 
     def _behavior_of(self, pod: JsonObject) -> PodBehavior:
         finishes = meta.spec(pod).get("restartPolicy") != "Always"

@@ -1,22 +1,18 @@
 """Test the `simulated_cluster` fixture as an operator's author uses it."""
 
 import asyncio
-import contextlib
 import socket
 import subprocess
 import threading
 import time
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
 
 from argosy import Controller, CustomResource, Denied, JsonObject, Model, Operator, Reconciler, ResourceName
-from argosy.simulation.core.failures import SimulationError
-from argosy.testing import CommandFailed, NotSo, SimulatedCluster
-from argosy.testing.simulated.loop import RealIoError
-from argosy.testing.simulated.simulation import Simulation
+from argosy.testing import CommandFailed, NotSo, SimulatedCluster, SimulationFailed
 
 CONFIG_MAPS = ResourceName("", "v1", "configmaps")
 
@@ -58,14 +54,6 @@ def calling(action: Callable[[], object]) -> type[Reconciler[JsonObject]]:
                 await result
 
     return Calling
-
-
-@pytest.fixture
-def doomed() -> Iterator[SimulatedCluster]:
-    """Provide a cluster whose failure, unlike that of `simulated_cluster`, does not fail the test afterwards."""
-    with contextlib.closing(Simulation(1, 1, "")) as simulation:
-        simulation.start()
-        yield SimulatedCluster(simulation, 1)
 
 
 def test_an_hours_requeue_follows_virtual_time_and_survives_a_restart(simulated_cluster: SimulatedCluster) -> None:
@@ -141,8 +129,9 @@ def test_pods_and_nodes_behave_as_the_test_says(simulated_cluster: SimulatedClus
     simulated_cluster.set_pod_behavior("app=bad", crash_after_s=0)
     simulated_cluster.apply(tmp_path / "workloads.yaml")
     simulated_cluster.wait("job/migrate", "condition=Complete", "-n", "shop")
-    with pytest.raises(NotSo, match=r"(?s)timed out after 60 s.*exit\w* (with )?code 1"):
+    with pytest.raises(NotSo, match=r"(?s)timed out after 60 s.*exit\w* (with )?code 1") as caught:
         simulated_cluster.wait("pod/bad", "jsonpath={.status.phase}=Succeeded")
+    assert "kubectl" not in str(caught.value) and "--kubelet" not in str(caught.value)
     simulated_cluster.crash_node("node-2")
     simulated_cluster.wait("node/node-2", "condition=Ready=Unknown", timeout_s=120)
     simulated_cluster.start_node("node-2")
@@ -159,14 +148,14 @@ def test_pods_and_nodes_behave_as_the_test_says(simulated_cluster: SimulatedClus
         asyncio.run(from_a_coroutine())
 
 
-def test_an_exception_in_the_operator_is_not_taken_for_a_failed_attempt(doomed: SimulatedCluster) -> None:
+def test_an_exception_in_the_operator_is_not_taken_for_a_failed_attempt(simulated_cluster: SimulatedCluster) -> None:
     async def fail_later() -> None:
         await asyncio.sleep(30)
         raise KeyError("spec")
 
-    doomed.run_operator(calling(fail_later))
-    with pytest.raises(SimulationError, match=r"seed 1 .* reconcile failed") as caught:
-        doomed.eventually(lambda: doomed.get("configmap/never"))
+    simulated_cluster.run_operator(calling(fail_later))
+    with pytest.raises(SimulationFailed, match=r"seed 1 .* reconcile failed") as caught:
+        simulated_cluster.eventually(lambda: simulated_cluster.get("configmap/never"))
     assert isinstance(caught.value.__cause__, KeyError)
 
 
@@ -186,9 +175,9 @@ SOAK = pytest.mark.soak
     ],
 )
 def test_real_io_fails_the_test_even_if_the_operator_expects_errors(
-    doomed: SimulatedCluster, action: Callable[[], object], message: str
+    simulated_cluster: SimulatedCluster, action: Callable[[], object], message: str
 ) -> None:
-    with pytest.raises(RealIoError, match=f"the operator tried to {message}.*use the `cluster` fixture"):
-        doomed.run_operator(calling(action), expected_errors=[Exception])
-        doomed.advance(1)
+    with pytest.raises(SimulationFailed, match=f"the operator tried to {message}.*use the `cluster` fixture"):
+        simulated_cluster.run_operator(calling(action), expected_errors=[Exception])
+        simulated_cluster.advance(1)
     socket.socket().close()
