@@ -72,14 +72,22 @@ def test_pods_reach_the_host_but_not_its_loopback(demo: Cluster) -> None:
         demo.vm.run("systemctl --user stop witness")
 
 
-@pytest.mark.parametrize("fault", ["partition node-1", "pause node-1", "delay node-1 --by 3s"])
-def test_a_fault_of_the_node_interrupts_the_demo(demo: Cluster, fault: str) -> None:
+@pytest.mark.parametrize(
+    ("fault", "command"),
+    [
+        ("partition node-1", f"timeout 30 kubectl logs {CLIENT}"),
+        ("pause node-1", REQUEST_DEMO),
+        ("delay node-1 --by 3s", REQUEST_DEMO),
+    ],
+    ids=["partition", "pause", "delay"],
+)
+def test_the_node_is_unreachable_until_a_fault_is_healed(demo: Cluster, fault: str, command: str) -> None:
     demo.vm.run(f"argosy chaos {fault}")
     try:
-        assert demo.vm.attempt(REQUEST_DEMO).returncode != 0
+        assert demo.vm.attempt(command).returncode != 0
     finally:
         demo.vm.run("argosy chaos heal")
-    demo.vm.wait_for(REQUEST_DEMO)
+    demo.vm.wait_for(command)
 
 
 def test_a_new_supervisor_from_the_login_session_boots_a_node(demo: Cluster) -> None:
