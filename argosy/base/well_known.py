@@ -56,7 +56,9 @@ def _user_state_dir(kind: str) -> str:
 
 
 _IS_ROOT: Final = is_host_root()
-STATE_ROOT: Final = "/var/lib/argosy" if _IS_ROOT else _user_state_dir("clusters")
+SYSTEM_STATE_ROOT: Final = "/var/lib/argosy"
+"""The directory of root's clusters."""
+STATE_ROOT: Final = SYSTEM_STATE_ROOT if _IS_ROOT else _user_state_dir("clusters")
 RUN_ROOT: Final = "/run/argosy" if _IS_ROOT else _user_state_dir("run")
 LOGS_ROOT: Final = "/var/log/argosy" if _IS_ROOT else _user_state_dir("logs")
 POD_BRIDGE: Final = "cni0"

@@ -134,6 +134,8 @@ def _prepare_host(layout: Layout, options: UpOptions, known: ClusterConfig | Non
     wanted = options.uplink if options.uplink is not None else preflight.has_default_route()
     if os.geteuid() != 0:
         preflight.check_can_run_rootless(uplink=known.uplink if known else wanted)
+        if known is None and os.path.exists(f"{well_known.SYSTEM_STATE_ROOT}/{layout.name}"):
+            print(f"Note: root also has a cluster {layout.name!r}. This is another, and takes its kubectl context.")
         namespaces.enter(layout)
     return wanted and (bool(options.uplink) or limits.can_open_tun())
 
