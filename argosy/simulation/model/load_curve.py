@@ -3,9 +3,11 @@
 from __future__ import annotations
 
 import math
+from array import array
 from bisect import bisect_left, bisect_right
+from collections.abc import Iterator
 from dataclasses import dataclass
-from itertools import accumulate, pairwise
+from itertools import accumulate, islice, pairwise
 from typing import Final
 
 from argosy.simulation.model.series import BUCKETS, SeriesRecorder
@@ -34,9 +36,8 @@ class LoadCurve:
     def __init__(self, load: Load) -> None:
         self.rate_at = load.rate_at
         self._times_s, self._rates = load.times_s, load.rates_per_s
-        self._segments = list(pairwise(zip(load.times_s, load.rates_per_s, strict=True)))
-        areas = ((end_s - start_s) * (first + last) / 2 for (start_s, first), (end_s, last) in self._segments)
-        self._totals = list(accumulate(areas, initial=0.0))
+        areas = ((end_s - start_s) * (first + last) / 2 for (start_s, first), (end_s, last) in self._segments())
+        self._totals = array("d", accumulate(areas, initial=0.0))
 
     def mean(self, start_s: float, end_s: float) -> float:
         """Return the mean rate over a period that is not empty."""
@@ -59,14 +60,14 @@ class LoadCurve:
         after = bisect_right(self._times_s, time_s)
         if not 0 < after < len(self._times_s):
             return math.inf
-        (start_s, first), (end_s, last) = self._segments[after - 1]
+        (start_s, end_s), (first, last) = self._times_s[after - 1 : after + 1], self._rates[after - 1 : after + 1]
         return math.inf if first == last else start_s + (rate - first) / (last - first) * (end_s - start_s)
 
     def find_spikes(self, duration_s: float) -> list[Rise]:
         """Return the rises before `duration_s` that are large and fast enough to be called spikes."""
         rises: list[Rise] = []
         slope = 0.0
-        for (start_s, first), (end_s, last) in self._segments[: bisect_left(self._times_s, duration_s)]:
+        for (start_s, first), (end_s, last) in islice(self._segments(), bisect_left(self._times_s, duration_s)):
             if last <= first:
                 slope = 0.0 if (start_s, first) != (end_s, last) else slope
                 continue
@@ -87,7 +88,7 @@ class LoadCurve:
     def to_series(self, duration_s: float) -> Series:
         """Return the load as steps. On a slope, each step has the higher of its two ends, so that peaks are kept."""
         recorder = SeriesRecorder(duration_s)
-        for (start_s, first), (end_s, last) in self._segments:
+        for (start_s, first), (end_s, last) in self._segments():
             count = 1 if first == last else math.ceil((end_s - start_s) / max(1.0, duration_s / BUCKETS))
             for step in range(count):
                 time_s = start_s + (end_s - start_s) * step / count
@@ -98,6 +99,10 @@ class LoadCurve:
         if self._times_s[-1] < duration_s:
             recorder.record(self._times_s[-1], self._rates[-1])
         return recorder.to_series()
+
+    def _segments(self) -> Iterator[tuple[tuple[float, float], tuple[float, float]]]:
+        """Yield the (time, rate) at both ends of each straight part."""
+        return pairwise(zip(self._times_s, self._rates, strict=True))
 
     def _total_until(self, time_s: float) -> float:
         before = max(bisect_right(self._times_s, time_s) - 1, 0)

@@ -33,11 +33,13 @@ class ProblemFinder:
         for scaler in self._scaling.autoscalers.values():
             if scaler.problem and scaler.is_failing(now_s):
                 self._journal.warn(scaler.title, "failing", f"It cannot scale: {_as_clause(scaler.problem)}.")
-            elif scaler.wants_more_than_max:
-                text = f"It needed more than its maximum of {scaler.max_replicas} replicas."
-                self._journal.warn(scaler.title, "maximum", text)
         for workload in self._workloads:
-            supply = workload.supply
+            supply, own = workload.supply, workload.supply.autoscaler
+            # A ScaledObject does not say that it wants more.
+            is_short = workload.spikes.short_since_s is not None and 0 < supply.desired <= supply.available
+            if own and (own.wants_more_than_max or (is_short and supply.desired >= own.max_replicas)):
+                text = f"It needed more than its maximum of {own.max_replicas} replicas."
+                self._journal.warn(own.title, "maximum", text)
             if supply.rejection:
                 text = f"The API server rejected new pods: {_as_clause(supply.rejection)}."
                 self._journal.warn(workload.label, "rejected", text)

@@ -3,7 +3,7 @@
 Every moment in which the load exceeds the capacity is charged to exactly one cause, so the phases add up. While the
 autoscaler has asked for too few pods, the cause is only known afterwards. If the autoscaler acts next, the wait was
 for metrics until the last sample that it saw, and for the autoscaler after that. If a pod becomes ready next, the
-wait was for that pod.
+wait was for that pod. It was also for a node that was already booting, if the added pods need no other.
 """
 
 from __future__ import annotations
