@@ -8,6 +8,7 @@ from typing import Final
 
 from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
+from argosy.scheduling.resources import spec_requests
 from argosy.simulation.core.node_objects import GROUP_LABEL
 from argosy.simulation.core.settings import MachineChange
 from argosy.simulation.model.journal import Journal
@@ -52,6 +53,7 @@ class NodeLedger:
         self.max_boot_s = max((group.boot_s for group in scenario.node_groups), default=0.0)
         self._journal = journal
         self._booting: set[str] = set()
+        self._evicted: set[str] = set()
         self._groups = {
             group.name: _GroupState(group, SeriesRecorder(scenario.duration_s), SeriesRecorder(scenario.duration_s))
             for group in scenario.node_groups
@@ -85,11 +87,18 @@ class NodeLedger:
         name = meta.name(node)
         if exists and conditions.is_true(node, "Ready"):
             group.ready.add(name)
+            self._evicted.discard(name)
         elif name in group.ready:
             group.ready.remove(name)
             if exists:
                 self._journal.log(now_s, f"The control plane marked node {name} as not ready.")
         group.ready_series.record(now_s, len(group.ready))
+
+    def on_taint_eviction(self, now_s: float, node: str) -> None:
+        """Note that a pod is evicted because it no longer tolerates that its node is lost."""
+        if node not in self._evicted:
+            self._evicted.add(node)
+            self._journal.log(now_s, f"Pods on node {node} are evicted, because their toleration has run out.")
 
     def is_down(self, name: str) -> bool:
         """Return whether a node's machine has no power or no longer exists."""
@@ -105,11 +114,14 @@ class NodeLedger:
             return "scheduling"
         if self._booting - self.lost:
             return "node_boot"
-        is_full = [group.size >= group.spec.max_size for group in self._groups.values()]
-        may_get_node = not all(is_full) and now_s - max(oldest.stage_since_s, self.changed_s) < STUCK_AFTER_S
-        if may_get_node or now_s - self.changed_s < SCHEDULER_BACKOFF_S:
+        full = [group.spec for group in self._groups.values() if group.size >= group.spec.max_size]
+        is_recent = now_s - max(oldest.stage_since_s, self.changed_s) < STUCK_AFTER_S
+        if (is_recent and len(full) < len(self._groups)) or now_s - self.changed_s < SCHEDULER_BACKOFF_S:
             return "scheduling"
-        return "max_nodes" if any(is_full) and any(part in message for part in NO_ROOM_MESSAGES) else "unschedulable"
+        is_large_enough = any(_fits(oldest.pod, group) for group in full)
+        return (
+            "max_nodes" if is_large_enough and any(part in message for part in NO_ROOM_MESSAGES) else "unschedulable"
+        )
 
     def finish(self, now_s: float) -> tuple[NodeGroupResult, ...]:
         """Return the measurements of all groups at the end of the run."""
@@ -127,6 +139,15 @@ class NodeLedger:
                 )
             )
         return tuple(results)
+
+
+def _fits(pod: JsonObject, group: NodeGroup) -> bool:
+    """Return whether an empty node of the group has all the resources that the pod requests."""
+    amounts = {"cpu": group.cpus * 1000, "memory": group.memory_bytes, **group.extended_resources}
+    requests = spec_requests(pod).items()
+    return all(
+        amount <= amounts.get(name, 0) for name, amount in requests if name not in ("pods", "ephemeral-storage")
+    )
 
 
 def get_scheduler_message(pod: JsonObject) -> str:

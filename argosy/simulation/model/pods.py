@@ -73,6 +73,8 @@ class PodTracker:
             state.pod = new
             if old is not None and self._traffic.now_s >= 0:
                 _count_incidents(state, old, new)
+                if state.stage == "stranded" and _get_disruption(new) == "DeletionByTaintManager":
+                    self._nodes.on_taint_eviction(self._traffic.advance(), meta.spec(new)["nodeName"])
             self._update(state)
         elif old is not None and (state := self._pods.pop(meta.uid(old), None)) is not None:
             self._apply(state, PodActivity(), None, is_ready=False)
@@ -162,6 +164,10 @@ def _count_incidents(state: PodState, old: JsonObject, new: JsonObject) -> None:
         workload.evictions += conditions.is_true(new, "DisruptionTarget") > conditions.is_true(
             old, "DisruptionTarget"
         )
+
+
+def _get_disruption(pod: JsonObject) -> str:
+    return str((conditions.get(pod, "DisruptionTarget") or {}).get("reason") or "")
 
 
 def _count_restarts(pod: JsonObject) -> int:

@@ -10,8 +10,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from argosy.objects import meta, quantity
-from argosy.objects.effective_resources import effective_resources
 from argosy.objects.types import JsonObject
+from argosy.scheduling.resources import spec_requests
 from argosy.simulation.core.settings import PodBehavior
 from argosy.simulation.model.fluid import PodCpu
 from argosy.simulation.scenario import Event, Rollout, Workload
@@ -49,13 +49,10 @@ class Version:
     def to_cpu(self, pod: JsonObject) -> PodCpu:
         """Return how a pod of this version uses CPU. The application runs in its first container."""
         model, spec = self.model, meta.spec(pod)
-        requests = effective_resources(
-            pod, "requests", lambda listed: {"cpu": quantity.parse_milli(listed.get("cpu", 0))}
-        )
         return PodCpu(
             per_request_s=model.cpu_per_request_s,
             idle_cores=model.idle_cpu_cores,
-            request_cores=requests.get("cpu", 0) / 1000,
+            request_cores=spec_requests(pod).get("cpu", 0) / 1000,
             limit_cores=min(_cpu_limit(spec), _cpu_limit(spec["containers"][0])),
             max_rate_per_s=math.inf if model.max_rate_per_pod_per_s is None else model.max_rate_per_pod_per_s,
             error_fraction=self.error_fraction,

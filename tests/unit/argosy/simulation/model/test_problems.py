@@ -70,6 +70,13 @@ LIMITED["spec"]["template"]["spec"]["containers"][0]["resources"]["limits"]["mem
             marks=pytest.mark.soak,
         ),
         pytest.param(
+            build_scenario(SPIKE, build_deployment(cpu="64")),
+            "unschedulable",
+            "web: Pods found no node: 0/3 nodes are available: 3 Insufficient cpu.",
+            id="larger than a node",
+            marks=pytest.mark.soak,
+        ),
+        pytest.param(
             build_scenario(SPIKE, LIMITED),
             "readiness",
             "web: Pods were OOM-killed, because they use 64 MiB.",

@@ -76,8 +76,10 @@ def test_a_spot_node_takes_with_it_only_the_pods_that_its_drain_could_not_move(
 
 @pytest.mark.soak
 def test_the_pod_of_a_failed_node_is_replaced_after_its_toleration() -> None:
-    [workload] = run(NodeFailure(at_s=10), duration_s=500.0).workloads
-    _, noticed_s, replaced_s = workload.ready_pods.times_s
+    result = run(NodeFailure(at_s=10), duration_s=500.0)
+    _, noticed_s, replaced_s = result.workloads[0].ready_pods.times_s
+    [evicted_s] = [entry.time_s for entry in result.timeline if "toleration has run out" in entry.text]
+    assert evicted_s == pytest.approx(replaced_s - 11.5, abs=1)
     assert replaced_s - noticed_s == pytest.approx(300 + 11.5, abs=6)
 
 
