@@ -32,15 +32,9 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
     """Convert the flags to a Config. Raises UsageError, or OSError for an unreadable file."""
     if not (servers := flags.get_strings("etcd-servers")):
         raise UsageError("--etcd-servers must be specified")
-    # Test suites for releases before 1.20 pass no key. No tokens are issued then.
-    signing = flags.get_string("service-account-signing-key-file")
-    issuer = flags.get_string("service-account-issuer")
-    if bool(signing) != bool(issuer):
-        raise UsageError("--service-account-signing-key-file and --service-account-issuer must be used together")
     check_feature_gates(flags)
     _check_apis(flags)
-    if signing:
-        keys.check_verification_keys(signing, flags.get_strings("service-account-key-file"))
+    signing, issuer = _signing_key_and_issuer(flags)
     address, port = flags.get_string("bind-address", "127.0.0.1"), flags.get_int("secure-port", 6443)
     certificate, key = _serving_pair(flags, address, host)
     defaults = Config(etcd_servers=servers)
@@ -99,6 +93,17 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
         ),
         compaction_interval_s=flags.get_duration_s("etcd-compaction-interval", defaults.compaction_interval_s),
     )
+
+
+def _signing_key_and_issuer(flags: FlagSet) -> tuple[str, str]:
+    # Test suites for releases before 1.20 pass no key. No tokens are issued then.
+    signing = flags.get_string("service-account-signing-key-file")
+    issuer = flags.get_string("service-account-issuer")
+    if bool(signing) != bool(issuer):
+        raise UsageError("--service-account-signing-key-file and --service-account-issuer must be used together")
+    if signing:
+        keys.check_verification_keys(signing, flags.get_strings("service-account-key-file"))
+    return signing, issuer
 
 
 def _serving_pair(flags: FlagSet, address: str, host: Host) -> tuple[str, str]:

@@ -1,7 +1,7 @@
 """The ServiceAccount plugin, which assigns each pod a ServiceAccount and mounts its token.
 
-As in plugin/pkg/admission/serviceaccount, the projected volume `kube-api-access-XXXXX` holds a token valid for 3607
-s, the root CA certificate and the namespace. It is mounted in each container that has no mount at that path.
+As in plugin/pkg/admission/serviceaccount, the projected volume `kube-api-access-XXXXX` holds a token requested for
+3607 s, the root CA certificate and the namespace. It is mounted in each container that has no mount at that path.
 """
 
 from __future__ import annotations
