@@ -67,11 +67,16 @@ log = logs.get("autoscaler.nodes.controller")
 
 
 UNSCHEDULABLE_INDEX: Final = "unschedulable"
+TERMINATING_INDEX: Final = "terminating"
 PROVIDER_ID_INDEX: Final = "providerID"
 
 
 def _by_unschedulable(pod: JsonObject) -> Iterable[str]:
     return ("",) if scale_up.is_unschedulable(pod) else ()
+
+
+def _by_terminating(pod: JsonObject) -> Iterable[str]:
+    return ("",) if meta.is_deleting(pod) else ()
 
 
 def _by_provider_id(node: JsonObject) -> Iterable[str]:
@@ -110,6 +115,7 @@ class NodeAutoscaler(Controller[Config]):
         self._nodes = self.informer(NODES)
         self._pods.add_index(NODE_INDEX, by_node)
         self._pods.add_index(UNSCHEDULABLE_INDEX, _by_unschedulable)
+        self._pods.add_index(TERMINATING_INDEX, _by_terminating)
         self._nodes.add_index(PROVIDER_ID_INDEX, _by_provider_id)
         if isinstance(self._provider, NodeLookupUser):
             self._provider.set_node_lookup(self._node_of)
@@ -234,11 +240,13 @@ class NodeAutoscaler(Controller[Config]):
         """Return the times at which a timeout, a backoff or the age of a pod may change what a scan does."""
         now_s, config = cluster.now_s, self.config
         if self.registry.requests or any(
-            state.group.target_size != len(state.ready) or self.registry.backoff.get_active(name, now_s)
+            state.group.target_size != len(state.ready) + len(state.unready)
+            or self.registry.backoff.get_active(name, now_s)
             for name, state in cluster.group_states.items()
         ):
             return [now_s]
         times_s = [
+            *map(drain.stuck_terminating_s, self._pods.by_index(TERMINATING_INDEX, "")),
             *(creation_time_s(node, now_s) + config.max_node_startup_time for node in cluster.nodes),
             *(
                 creation_time_s(pod, now_s) + config.blocking_system_pod_distruption_timeout

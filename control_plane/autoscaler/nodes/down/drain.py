@@ -14,9 +14,11 @@ from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.cluster_state import creation_time_s
 from argosy.objects import meta, selectors
 from argosy.objects.selectors import Selector, SelectorError
+from argosy.objects.times import parse_rfc3339
 from argosy.objects.types import JsonObject
 
 SAFE_TO_EVICT_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/safe-to-evict"
+LONG_TERMINATING_S: Final = 30.0
 EVICT_ON_COMPLETION: Final = "on-completion"
 """A value of SAFE_TO_EVICT_ANNOTATION: the pod is not evicted, and its node is removed after it completes."""
 DS_EVICTION_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/enable-ds-eviction"
@@ -102,6 +104,15 @@ class PdbTracker:
                 self._left[key] -= 1
 
 
+def stuck_terminating_s(pod: JsonObject) -> float:
+    """Return the time from which a drain no longer waits for a terminating pod, whose kubelet may be gone.
+
+    This follows upstream's `IsPodLongTerminating`.
+    """
+    grace_s = int(meta.spec(pod).get("terminationGracePeriodSeconds", 30))
+    return parse_rfc3339(meta.metadata(pod)["deletionTimestamp"]) + grace_s + LONG_TERMINATING_S
+
+
 def plan_drain(
     pods: Iterable[JsonObject], pdbs: PdbTracker, settings: NodeAutoscalerConfig, now_s: float
 ) -> DrainPlan:
@@ -114,7 +125,8 @@ def plan_drain(
             result.daemon_pods.append(pod)
             continue
         if meta.is_deleting(pod):
-            result.pods.append(pod)
+            if now_s < stuck_terminating_s(pod):
+                result.pods.append(pod)
             continue
         if meta.annotations(pod).get(SAFE_TO_EVICT_ANNOTATION) == EVICT_ON_COMPLETION:
             result.pods_to_await.append(pod)

@@ -87,3 +87,10 @@ def test_flags_allow_draining_otherwise_blocking_pods() -> None:
     for item in (pod("a", volumes=EMPTY_DIR), pod("a", namespace="kube-system"), pod("a", owner="Gizmo")):
         assert blocking_reason(item, settings=loose) is None
     assert blocking_reason(pod("a", owner=""), settings=loose) is BlockingReason.NOT_REPLICATED
+
+
+@pytest.mark.parametrize(("overdue_s", "is_awaited"), [(59, True), (61, False)])
+def test_pod_that_is_stuck_terminating_does_not_keep_a_lost_node(overdue_s: int, is_awaited: bool) -> None:
+    item = pod("stuck")
+    item["metadata"]["deletionTimestamp"] = rfc3339(NOW - overdue_s)
+    assert drain.plan_drain([item], PdbTracker([]), SETTINGS, NOW).pods == ([item] if is_awaited else [])
