@@ -1,11 +1,10 @@
 """A whole cluster on virtual time: the real API server, controllers, scheduler and autoscalers with simulated nodes.
 
-async def main() -> None:
+Use it inside a coroutine that `virtual.run` runs:
+
     async with SimulatedCluster(ClusterSettings(seed=1)) as cluster:
         await cluster.client().deployments.create(deployment)
         await asyncio.sleep(3600)
-
-virtual.run(main())
 """
 
 from __future__ import annotations

@@ -22,7 +22,8 @@ class _LoggedExceptionHandler(logging.Handler):
         self._handler = handler
 
     def emit(self, record: logging.LogRecord) -> None:
-        if record.exc_info and record.exc_info[1] is not None:
+        # This loop reports to its exception handler, so what asyncio logs is about the garbage of an earlier loop.
+        if record.exc_info and record.exc_info[1] is not None and record.name != "asyncio":
             self._handler(f"{record.name}: {record.getMessage()}", record.exc_info[1])
 
 
