@@ -90,6 +90,7 @@ def test_webhooks_change_and_reject_objects_until_the_operator_stops(simulated_c
         simulated_cluster.apply(ticket("late"))
 
 
+@pytest.mark.soak
 def test_a_controller_gets_its_config_and_may_raise_expected_errors(simulated_cluster: SimulatedCluster) -> None:
     class Flaky(Controller[list[str]]):
         name, watches, writes = "flaky", (CONFIG_MAPS,), ()

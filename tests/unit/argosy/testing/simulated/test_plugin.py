@@ -73,6 +73,7 @@ def test_some_seeds_find_a_race_and_the_printed_command_replays_it(pytester: pyt
     assert f"Open the recording in a browser: {recording}" in replay.stdout.str()
 
 
+@pytest.mark.soak
 def test_an_exception_that_the_last_line_causes_fails_the_test(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_crashing=CRASHING)
     result = run(pytester, "--show-capture=no")
@@ -80,6 +81,7 @@ def test_an_exception_that_the_last_line_causes_fails_the_test(pytester: pytest.
     result.stdout.fnmatch_lines(['>*obj[[]"spec"]', "E*KeyError: 'spec'", "*pytest*--argosy-seed=1"])
 
 
+@pytest.mark.soak
 def test_options_override_the_marker_and_mistakes_are_named(pytester: pytest.Pytester) -> None:
     pytester.makepyfile(test_racy=RACY)
     assert re.findall(r"seed\d+", run(pytester, "--co", "--argosy-seeds=2").stdout.str()) == ["seed1", "seed2"]
