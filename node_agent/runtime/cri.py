@@ -131,7 +131,7 @@ class CriRuntime:
         """Create and start a pod sandbox, and return its ID."""
         request = pb.RunPodSandboxRequest(config=sandbox_config_to_proto(config), runtime_handler=config.handler)
         got = await self.call("RunPodSandbox", request, pb.RunPodSandboxResponse, timeout_s=SANDBOX_TIMEOUT_S)
-        await asyncio.to_thread(pod_link.fix_pod_interface, got.pod_sandbox_id)
+        await asyncio.to_thread(pod_link.set_pod_interface_options, got.pod_sandbox_id)
         return got.pod_sandbox_id
 
     @finish_despite_cancel

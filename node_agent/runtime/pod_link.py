@@ -26,7 +26,7 @@ TX_QUEUE_LENGTH: Final = 1000
 _SIOCSIFTXQLEN: Final = 0x8943
 
 
-def fix_pod_interface(sandbox_id: str) -> None:
+def set_pod_interface_options(sandbox_id: str) -> None:
     """Set the queue length and IPv6 address retention of a pod's network interface, which older CNI plugins leave
     unset.
 

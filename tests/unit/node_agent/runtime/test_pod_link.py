@@ -18,10 +18,10 @@ def test_pod_link_has_a_tx_queue_and_keeps_its_ipv6_address(tmp_path, monkeypatc
         pod.ip("link set eth0 txqueuelen 0")
         result = {"result": {"interfaces": [{"name": "cni0"}, {"name": "eth0", "sandbox": pod.path}]}}
         (tmp_path / "others-1-eth0").write_text(json.dumps(result))
-        pod_link.fix_pod_interface("1")
+        pod_link.set_pod_interface_options("1")
         assert "qlen" not in pod.ip("link show eth0")
         (tmp_path / "argosy-1-eth0").write_text(json.dumps(result))
-        pod_link.fix_pod_interface("1")
+        pod_link.set_pod_interface_options("1")
         assert "qlen 1000" in pod.ip("link show eth0")
         pod.ip("link set eth0 down")
         assert pod.ips[6] in pod.ip("addr show eth0")
