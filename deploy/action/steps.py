@@ -231,7 +231,10 @@ def post() -> None:
 
 
 def print_log_tails(folder: Path) -> None:
-    """Print the tail of each file to the job's log, because it is too late to upload artifacts."""
+    """Print the end of each log file in `folder` to the GitHub Actions job's log.
+
+    This runs in the action's cleanup step, after which no step can upload the files as artifacts.
+    """
     files = [file for file in folder.rglob("*") if file.is_file() and file.stat().st_size]
     files = [file for file in files if file.suffix not in (".yaml", ".json")]  # the tail of an object dump is useless
     files.sort(key=lambda file: (file.relative_to(folder).parts[0] == "processes", file))

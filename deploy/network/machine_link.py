@@ -4,8 +4,8 @@ This lets `curl` on the host reach load balancers, node ports and the ingress. O
 and only towards the cluster:
 
 - The LAN's namespace drops everything but replies, so nodes and pods cannot reach the host's services this way.
-- The LAN accepts only a source address that the host uses on this veth alone. Its link scope keeps the kernel from
-  masquerading forwarded traffic to it, so other machines and container networks cannot get in.
+- The LAN accepts packets only from the host's address on this veth. That address has link scope, so the kernel never
+  uses it to masquerade forwarded packets. Other machines and container networks therefore cannot get in.
 - IPv6 has no such scope, so the host sends with the maximum hop limit, which forwarded packets cannot have (RFC
   5082).
 

@@ -310,8 +310,8 @@ class PeerAdmission:
         """Record the newer freshness marks that a peer has seen, and decide again whether to admit the members that
         made them.
 
-        A freshness mark is a numbered token that exposes an older copy of a data directory. `marked` is keyed by data
-        directory identity.
+        A member saves numbered random marks in its data directory. If it cannot show a mark that a peer remembers,
+        it was restored from an older copy and is not admitted. `marked` is keyed by data directory identity.
         """
         known, met = self._identity.known_peers.values(), self._marks.peer_marks
         new = {

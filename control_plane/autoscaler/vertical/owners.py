@@ -54,7 +54,7 @@ class OwnerCache:
             return None
 
     async def check_target_is_topmost(self, autoscaler: JsonObject) -> None:
-        """Raise TargetLookupError if no pod can have the VPA's target as its topmost controller."""
+        """Raise TargetLookupError if the VPA's target has a parent controller, or is not a scalable workload."""
         top = await self._find_topmost(meta.namespace(autoscaler), get_target_ref(autoscaler))
         if top is None:
             raise TargetLookupError("The targetRef is neither a well-known controller nor has a scale subresource")

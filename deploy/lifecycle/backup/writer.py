@@ -59,7 +59,10 @@ class BackupWriter:
             self._add_entry(name, handle, os.fstat(handle))
 
     def add_tree(self, name: str, folder: str, is_skipped: Callable[[str], bool] = lambda _: False) -> None:
-        """Add a directory and everything below it, except sockets, other file systems and skipped member names."""
+        """Add the directory `folder` and everything below it to the backup archive, under the path `name`.
+
+        Sockets and other file systems are left out, as is each archive path for which `is_skipped` returns True.
+        """
         with open_files.open_descriptor(folder, os.O_PATH | os.O_DIRECTORY) as handle:
             self._add_directory(name, handle, os.fstat(handle), is_skipped)
 

@@ -193,8 +193,8 @@ class ServerSideApply:
         """Return the fields that the applied configuration sets, limited to those that the request's subresource can
         write.
 
-        The result still includes fields that never have an owner, such as metadata.name. Without them, the removal of
-        fields that are no longer applied would delete those too.
+        The result includes fields that never have an owner, such as metadata.name. Server-side apply removes the
+        fields that a manager has stopped setting, and must not remove the name with them.
         """
         return self._writable(to_field_set(self._applied, self._type))
 
