@@ -12,6 +12,7 @@ from argosy.config_file.documents import STANDARD_INPUT, display_name
 from argosy.objects.names import check_dns_label
 from argosy.simulation.inputs import workloads
 from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.containers import put_application_first
 from argosy.simulation.inputs.documents import read_documents
 from argosy.simulation.inputs.events import build_events
 from argosy.simulation.inputs.flags import InputFlags
@@ -153,6 +154,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
     objects, models, catalog = draft.setup.objects, draft.setup.models, draft.catalog
     defaults, settings, built = _merge(models, "defaults"), _merge(models, "settings"), []
     assumptions = [*shared, *(Note("run", text) for text in _describe_run(draft, timeline, settings))]
+    manifests = {key: manifest.obj for key, manifest in objects.manifests.items()}
     for key, label in catalog.labels.items():
         fields, load = {**defaults, **draft.fields[key]}, None
         if key in draft.rates:
@@ -160,6 +162,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         elif draft.rates:
             assumptions.append(Note(label, "It gets no load. Add some with `--load WORKLOAD=FILE`."))
         built.append(workloads.build_workload(key, catalog, fields, load, assumptions))
+        manifests[key] = put_application_first(key, catalog, fields.get("container", ""), assumptions)
     groups = build_node_groups(models, catalog, assumptions)
     events = build_events(models, catalog, groups, duration_s, assumptions)
     ordered = _sort_for_creation(objects)
@@ -167,7 +170,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         name=draft.setup.name,
         duration_s=duration_s,
         start_unix_s=timeline.start_unix_s,
-        objects=tuple(objects.manifests[key].obj for key in ordered),
+        objects=tuple(manifests[key] for key in ordered),
         sources=tuple(objects.manifests[key].where for key in ordered),
         workloads=tuple(built),
         node_groups=groups,

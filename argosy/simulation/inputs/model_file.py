@@ -154,6 +154,7 @@ WORKLOAD: Final = _record(
     startup=_DURATION,
     memory=_MEMORY,
     podSetup=_DURATION,
+    container=StringType(),
     serves=StringType(("requests", "queue")),
     maxRatePerPod=NumberType(1e-6, MAX_RATE_PER_S, is_integer=False),
     runTime=_converted(_convert_duration, least_s=1),
