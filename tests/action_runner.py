@@ -17,7 +17,7 @@ FILES = ("GITHUB_OUTPUT", "GITHUB_PATH", "GITHUB_STATE")
 
 
 class Job:
-    """One job that uses the action once. `installed`: an environment that stands for the one that pip would make."""
+    """One job that uses the action once. `installed` is a virtual environment to use instead of running pip."""
 
     def __init__(self, folder: Path, installed: Path | None, **inputs: str) -> None:
         self.workspace, self.temp, self._inputs = folder / "workspace", folder / "temp", inputs

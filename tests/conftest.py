@@ -24,7 +24,9 @@ GC_THRESHOLD = 50_000
 
 
 def pytest_collection_finish() -> None:
-    """What was imported and collected stays to the end, so the garbage collector need not search it in every test."""
+    """Freeze everything imported and collected so far, so that the garbage collector does not scan it in every
+    test.
+    """
     gc.collect()
     gc.freeze()
     gc.set_threshold(GC_THRESHOLD)
@@ -32,10 +34,10 @@ def pytest_collection_finish() -> None:
 
 @pytest.hookimpl(wrapper=True)
 def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """No garbage collection while pytest parses a failed test's source.
+    """Disable garbage collection while pytest parses a failed test's source.
 
-    What is collected may log a traceback, for which Python parses too; before 3.11.8 the outer parse then ends with a
-    SystemError (github.com/python/cpython/issues/106905), and with it the whole session instead of one test.
+    A collected object may log a traceback, which also parses source. Before Python 3.11.8 the outer parse then raises
+    SystemError (github.com/python/cpython/issues/106905), which ends the whole session instead of one test.
     """
     if call.excinfo is None:
         return (yield)

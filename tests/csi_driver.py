@@ -1,7 +1,7 @@
-"""A small CSI driver: the Node service, and its own registration. Volumes are folders, or files for block devices.
+"""A small CSI driver with the Node and registration services. Volumes are directories, or files for block devices.
 
-Unit tests run it in their own loop, where it mounts nothing. As a program on a node it bind-mounts for real:
-`python csi_driver.py KUBELET_FOLDER DATA_FOLDER`. It refuses calls that come out of the order which CSI prescribes.
+Unit tests run it in their own event loop, where it mounts nothing. Run as a program on a node, it makes real bind
+mounts: `python csi_driver.py KUBELET_DIR DATA_DIR`. It rejects calls that are not in the order that CSI requires.
 """
 
 import asyncio
@@ -32,9 +32,9 @@ class DirectoryDriver:
         self.abilities = {"STAGE_UNSTAGE_VOLUME", "GET_VOLUME_STATS", "EXPAND_VOLUME"}
         self.info = pb.NodeGetInfoResponse(node_id="id-1", accessible_topology=pb.Topology(segments={ZONE: "a"}))
         self.staged: dict[str, str] = {}
-        """Paths by volume."""
+        """The staging path of each volume ID."""
         self.published: dict[str, str] = {}
-        """Volumes by path."""
+        """The volume ID at each target path."""
         self.sizes: dict[str, int] = {}
         self.requests: list[tuple[str, Any]] = []
         self.failing: dict[str, Code] = {}

@@ -29,10 +29,10 @@ class DevicePlugin:
         self.broken: set[str] = set()
         self.options = pb.DevicePluginOptions()
         self.failing: set[str] = set()
-        """Methods that answer with an error."""
+        """The methods that return an error."""
         self.allocate_s = 0.0
         self.calls: list[tuple[str, list[str]]] = []
-        """Allocate and PreStartContainer, with their devices."""
+        """The Allocate and PreStartContainer calls received, with their device IDs."""
         self._news = asyncio.Event()
         self._server: Server | None = None
 

@@ -1,4 +1,4 @@
-"""Image archives as `docker save` writes them; `argosy.deploy.images.oci` makes the plain ones."""
+"""Builds image archives in the formats of `docker save`. `argosy.deploy.images.oci` builds plain OCI archives."""
 
 from __future__ import annotations
 

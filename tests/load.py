@@ -35,7 +35,7 @@ class RequestStats:
         self.sent = 0
         self.failed = 0
         self._errors: dict[str, tuple[int, str, str]] = {}
-        """By kind: how many, the first one's time and the last one's."""
+        """The count and the first and last time of each kind of error."""
         self.answers: collections.Counter[str] = collections.Counter()
         self.taken_ms: list[float] = []
 
@@ -73,7 +73,7 @@ class LoadGenerator:
         self._loop = asyncio.get_running_loop()
         self._start = self._looked = self._loop.time()
         self._under_way: dict[asyncio.Task[None], float] = {}
-        """With the time it has left to run, in the time that this process got; oldest first."""
+        """The requests in flight, oldest first, with their deadlines on a clock that excludes stalls."""
         self._run_s = 0.0
         self.stalled_s = 0.0
         self.whole, self.second = RequestStats(), RequestStats()

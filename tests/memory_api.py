@@ -49,7 +49,7 @@ def apply_merge_patch(target: Any, patch: Any) -> Any:
 
 
 def apply_container_patch(old: JsonObject, patch: JsonObject) -> JsonObject:
-    """A strategic merge patch of a pod, whose containers merge by name."""
+    """Apply a strategic merge patch to a pod, merging containers by name."""
     changed = {item["name"]: item for item in (patch.get("spec") or {}).get("containers") or ()}
     listed = [
         apply_merge_patch(item, changed.get(item["name"], {})) for item in meta.spec(old).get("containers") or ()
@@ -59,7 +59,7 @@ def apply_container_patch(old: JsonObject, patch: JsonObject) -> JsonObject:
 
 
 def apply_status_patch(old: JsonObject, patch: JsonObject) -> JsonObject:
-    """A strategic merge patch of a status: conditions are merged by their type."""
+    """Apply a strategic merge patch to a status, merging conditions by type."""
     listed = (old.get("status") or {}).get("conditions") or []
     for each in patch["status"].get("conditions") or ():
         listed = conditions.with_condition(listed, each)
@@ -107,7 +107,7 @@ class MemoryApi:
             stop.set()
         self._wake()
 
-    # Direct access for tests, past the wire.
+    # Direct access for tests, bypassing the RPC layer.
 
     def all(self, resource: str, namespace: str | None = None) -> list[JsonObject]:
         return [o for (r, s, _), o in self.objects.items() if r == resource and namespace in (None, s)]
@@ -116,7 +116,7 @@ class MemoryApi:
         return self.objects.get((resource, *meta.split_key(key)))
 
     def put(self, resource: str, obj: JsonObject) -> JsonObject:
-        """Create or replace, as some other client would; status included."""
+        """Create or replace an object, including its status, as another client would."""
         key = (resource, meta.namespace(obj), meta.name(obj))
         if key in self.objects:
             old = self.objects[key]

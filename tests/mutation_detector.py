@@ -46,7 +46,7 @@ def _text(obj: JsonObject) -> bytes:
 
 
 def _difference(before: object, after: object, path: str = "") -> str:
-    """The first field that differs, with both values."""
+    """Describe the first field that differs, with both values."""
     if isinstance(before, dict) and isinstance(after, dict):
         pairs = [(f"{path}.{key}", before.get(key), after.get(key)) for key in {**before, **after}]
     elif isinstance(before, list) and isinstance(after, list) and len(before) == len(after):

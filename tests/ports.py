@@ -1,4 +1,4 @@
-"""Ports on loopback for servers that a test starts, and may start again."""
+"""Finds free loopback ports for servers that a test starts and may restart."""
 
 from __future__ import annotations
 
@@ -10,10 +10,10 @@ LOWEST = 12_000
 
 
 def free_ports(count: int) -> list[int]:
-    """Ports on 127.0.0.1 that nobody listens on, different from each other.
+    """Return distinct unused ports on 127.0.0.1.
 
-    None is of the range from which the kernel takes the ports of outgoing connections: such a one could be taken in
-    the moment between this and the server's start, or while the server is down.
+    They are below the ephemeral range, where an outgoing connection could take a port before the server starts or
+    while it is down.
     """
     with open("/proc/sys/net/ipv4/ip_local_port_range", encoding="ascii") as file:
         ephemeral = int(file.read().split()[0])

@@ -1,4 +1,4 @@
-"""Where the checkout is, for tests that read its pages or start its programs."""
+"""The root of the checkout, for tests that read its documentation or run its programs."""
 
 from pathlib import Path
 from typing import Final

@@ -47,7 +47,7 @@ NAMES = (
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
     *("churn", "ingress", "proxy", "chain", "page", "client", "explore", "reconcile", "simulate"),
 )
-"""In this order: the cluster is young for `idle`, and gone before `store` and what follows."""
+"""The benchmarks in running order: `idle` needs a fresh cluster, and `store` and later ones need it gone."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")
 
 

@@ -1,7 +1,7 @@
-"""The API server over REST: single ConfigMaps, lists, pages of lists, memory.
+"""Benchmarks the API server over REST: single ConfigMaps, lists, paginated lists and memory.
 
-Where PEERS names a folder with the programs, kube-apiserver with etcd is measured in the same run: both have one
-store member and no controllers, and each figure is the median of rounds taken in turn.
+If PEERS names a directory of upstream's binaries, kube-apiserver and etcd are measured in the same run. Both sides
+have one etcd member and no controllers, and each figure is the median of alternating rounds.
 """
 
 from __future__ import annotations
@@ -19,16 +19,16 @@ from tests.ports import free_ports
 
 ROUNDS = 3
 WRITES = ((1, 200), (32, 1000))
-"""(requests at once, objects that are created, changed and deleted in a round)"""
+"""Pairs of concurrent requests and the number of objects created, updated and deleted per round."""
 GETS_PER_OBJECT = 3
 """The number of GET requests for each object."""
 FILL_AT_ONCE = 32
 CONFIGMAPS_BY_NAMESPACE = {"few": 500, "some": 2_500, "many": 10_000, "rest": 12_000}
-"""ConfigMaps by namespace."""
+"""The number of ConfigMaps in each namespace."""
 LISTS = (("few", 0), ("many", 0), ("some", 500), ("", 500))
-"""(namespace, or all of them; limit of a page)"""
+"""Pairs of a namespace (empty for all) and a page size (0 for no limit)."""
 OBJECTS_PER_ROUND = 20_000
-"""So many objects are read in a round."""
+"""The number of objects listed per round."""
 ACCEPT_HEADERS = {
     "JSON": "application/json",
     "protobuf": "application/vnd.kubernetes.protobuf",

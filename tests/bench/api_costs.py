@@ -1,6 +1,6 @@
-"""What single requests cost the API server: creates and long lists by REST, and a pod's writes by gRPC.
+"""Measures the API server's cost per request: creates and long lists over REST, and a pod's writes over gRPC.
 
-REST is measured beside kube-apiserver where PEERS names it, as in `api`, but without gzip.
+As in `api`, REST is compared with kube-apiserver if PEERS is set, but here without gzip.
 """
 
 from __future__ import annotations
@@ -15,7 +15,7 @@ from tests.bench.rest import Server, configmaps_path
 from tests.bench.table import Table
 
 CREATES = ((1, 300), (32, 2000))
-"""(requests at once, objects in a round)"""
+"""Pairs of concurrent requests and objects per round."""
 LISTED = 500
 LISTS = 300
 LISTS_AT_ONCE = 4
@@ -57,7 +57,7 @@ def _rate_and_cost(load: Callable[[Server], float], count: int, server: Server) 
 
 
 async def _pods(server: Server) -> Table:
-    account = {"name": "default", "namespace": pod_writes.NAMESPACE}  # the controllers may have made it or not
+    account = {"name": "default", "namespace": pod_writes.NAMESPACE}  # the controllers may not have created it
     server.cluster.apply({"apiVersion": "v1", "kind": "ServiceAccount", "metadata": account})
     costs: dict[str, list[float]] = {}
     async with server.cluster.client() as client, pod_writes.PodWrites(client) as writes:

@@ -1,4 +1,4 @@
-"""`argosy up --api-only`, from the command to its end, and kube-apiserver with etcd from their start to `/readyz`."""
+"""Times `argosy up --api-only` until it returns, and kube-apiserver with etcd until `/readyz` succeeds."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ ROUNDS = 5
 
 @dataclass
 class StartupSamples:
-    """What each start took."""
+    """The time and memory of each start."""
 
     seconds: list[float] = field(default_factory=list)
     pss_bytes: list[int] = field(default_factory=list)

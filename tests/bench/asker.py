@@ -1,6 +1,6 @@
-"""`asker.py URL PODS`: asks, each time on a new connection, until that many different pods have answered.
+"""`asker.py URL PODS` sends requests, each on a new connection, until PODS different pods have responded.
 
-Run inside a node's network by the demo bench, with the standard library alone.
+The demo benchmark runs it in a node's network namespace. It uses only the standard library.
 """
 
 import sys

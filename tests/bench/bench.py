@@ -26,12 +26,12 @@ STEP = re.compile(r"✓ (?P<what>.*?)\s+(?P<seconds>[\d.]+) s$", re.MULTILINE)
 
 
 class CannotMeasure(Exception):
-    """Something that a bench needs is not there; the message says what."""
+    """A benchmark cannot produce a result. The message says what is missing or failed."""
 
 
 @dataclass(frozen=True)
 class StartupTiming:
-    """How long one `argosy up` took, from the command to its end."""
+    """The time that one `argosy up` command took."""
 
     wall_s: float
     cpu_s: float
@@ -57,7 +57,7 @@ class Bench:
             raise CannotMeasure("a real cluster needs root")
 
     def cluster(self) -> Cluster:
-        """The cluster of 3 nodes and 3 store members, started if it is not there."""
+        """Return the shared cluster of 3 nodes and 3 etcd members, starting it if necessary."""
         if self._cluster is None:
             self.require_root()
             self.start()
@@ -94,13 +94,13 @@ class Bench:
             shutil.rmtree(self._folder, ignore_errors=True)
 
     def node_command(self, node: str, *command: str) -> list[str]:
-        """The command line that runs `command` in a node's network."""
+        """Return the command line that runs `command` in a node's network namespace."""
         pid = self.cluster().processes()[node].pid
         return ["nsenter", f"--net=/proc/{pid}/ns/net", *command]
 
 
 def require_programs(*programs: str) -> None:
-    """Raises CannotMeasure naming what is not installed."""
+    """Check that the programs are installed. Raise CannotMeasure naming any that are not."""
     missing = [name for name in programs if shutil.which(name) is None]
     if missing:
         raise CannotMeasure(f"not installed: {', '.join(missing)} (deploy/install.sh installs what there is)")
@@ -120,7 +120,7 @@ def median(values: Sequence[float]) -> float:
 
 
 def quantile(values: Sequence[float], share: float) -> float:
-    """The smallest value that `share` of them do not exceed."""
+    """Return the quantile of the values at `share`, which is between 0 and 1, without interpolating."""
     ordered = sorted(values)
     return ordered[min(len(ordered) - 1, int(share * len(ordered)))]
 

@@ -1,4 +1,4 @@
-"""A Deployment of 2,000 pods on 500 hollow nodes: how long until all are ready, and what a pod costs meanwhile.
+"""Measures the time until 2,000 pods of a Deployment are ready on 500 hollow nodes, and the cost per pod.
 
 The last Events arrive after the pods are ready, especially with ARGOSY_DEFER_WRITES=1, so both times are reported.
 """
@@ -19,17 +19,17 @@ from tests.bench.table import Table
 NODES = 500
 PODS = 2000
 EVENTS_OF_A_POD = 4
-"""Scheduled, Pulled, Created, Started; a node's first pod has Pulling, too."""
+"""The Events Scheduled, Pulled, Created and Started. A node's first pod also has Pulling."""
 WRITES = ("POST", "PUT", "PATCH", "DELETE")
 MIN_REPORTED_PER_POD = 0.02
-"""What a pod causes less often than this, or costs in milliseconds, has no row."""
+"""Rows with fewer writes or CPU milliseconds per pod than this are omitted."""
 
 
 def measure(bench: Bench) -> Iterator[Table]:
     bench.require_root()
     bench.start("--nodes", "0", "--hollow-nodes", str(NODES))
     cluster = bench.cluster()
-    # The supervisor is charged with its ended children, which have nothing to do with these pods.
+    # The supervisor's CPU time includes its exited children, which are unrelated to these pods.
     pids = {name: each.pid for name, each in cluster.processes().items() if each.pid and name != "supervisor"}
     written, used = _writes(cluster), _cpu_s(pids)
     begun = time.monotonic()

@@ -1,4 +1,4 @@
-"""The demo on a cluster that is up: from `kubectl apply` to 3 pods Ready that all answer by VIP (aim: 15 s)."""
+"""Times the demo on a running cluster, from `kubectl apply` until 3 pods respond through the Service (aim: 15 s)."""
 
 from __future__ import annotations
 

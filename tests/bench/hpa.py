@@ -1,7 +1,7 @@
-"""The horizontal autoscaler's reaction with default periods: a pod gets busy; until more replicas are asked for.
+"""Measures the time from a pod getting busy until the HPA raises the replica count, with the default periods.
 
-The metrics server and, for each autoscaler since it was made, the controller look each 15 seconds. Several workloads,
-made one after the other and busy one after the other in the opposite order, meet several phases of the two.
+The metrics server polls every 15 seconds, and so does the controller, counted from each HPA's creation. To sample
+different phases of the two, several workloads are created in sequence and made busy in the opposite order.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def measure(bench: Bench) -> Iterator[Table]:
             cluster.apply(_deployment(name), _autoscaler(name))
             time.sleep(STAGGER_S)
         for name in names:
-            # Its first numbers are there: what is measured is a change.
+            # Wait for the first metrics, so that only the reaction to a change is measured.
             cluster.wait(f"hpa/{name}", "condition=ScalingActive", "-n", NAMESPACE, timeout_s=LIMIT_S)
         found = asyncio.run(_react(cluster, names))
     finally:
@@ -111,7 +111,7 @@ async def _react(cluster: Cluster, names: list[str]) -> list[tuple[float, float]
 
 
 async def _metrics_seen(api: Client, waiting: set[str]) -> dict[str, float]:
-    """When each one's usage was first served as high enough to act on."""
+    """Return the time at which each workload's reported usage first became high enough to scale up."""
     metrics = api.resource("metrics.k8s.io", "v1beta1", "pods")
     result: dict[str, float] = {}
     while waiting:

@@ -1,6 +1,6 @@
-"""A whole cluster at rest: memory and processor time of each process (aims: 300 MiB in all, 15 % of one core).
+"""Measures the memory and CPU time of each process in an idle cluster (aims: 300 MiB in all, 15 % of one core).
 
-containerd, its shims and what runs in containers are counted apart.
+containerd, its shims and the containers' processes are counted separately.
 """
 
 from __future__ import annotations

@@ -1,8 +1,8 @@
-"""Requests through a cluster's ingress, beside a plain nginx in the same place that sends straight to the same pods.
+"""Compares the request rate through the cluster's ingress with that of a plain nginx that proxies to the same pods.
 
-The peer is what somebody would write by hand: one upstream with the pods' addresses, kept connections, no access log.
-It runs in the namespace of the ingress's control-plane group, so both have the same way to the pods. Two kinds of
-pods: nginx of the node's own (they cost little, so the edge's own cost shows), and the demo's.
+The plain nginx has a typical handwritten configuration: one upstream with the pod IPs, keep-alive and no access log.
+It runs in the ingress's network namespace, so both have the same route to the pods. There are two kinds of pods: the
+demo's, and ones that run the node's nginx, which are cheap enough to expose the proxy's own cost.
 """
 
 from __future__ import annotations
@@ -50,7 +50,7 @@ http {{
 }}
 """
 WORKERS = 2
-"""The ingress's own number (`--workers`)."""
+"""The number of nginx workers, the same as the ingress's `--workers`."""
 
 
 def measure(bench: Bench) -> Iterator[Table]:
@@ -74,7 +74,7 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 @dataclass(frozen=True)
 class _Pods:
-    """A Deployment with an Ingress of its name, and how it is measured."""
+    """A Deployment with an Ingress of the same name, and the settings for measuring it."""
 
     space: str
     name: str
@@ -102,7 +102,7 @@ def _compare(bench: Bench, cluster: Cluster, pods: _Pods, peer_port: int) -> Tab
         edges = {"plain": peer.pid, "ingress": cluster.processes()["ingress-1"].pid}
         for number in range(pods.rounds):
             rates = {}
-            # Neighbours on the machine weigh on all three alike, or nearly, when they take turns.
+            # Rotate the order, so that other load on the machine affects all three about equally.
             for way in list(to)[number % 3 :] + list(to)[: number % 3]:
                 edge = edges.get(way)
                 before = usage.read_process_tree(edge) if edge else {}
@@ -123,7 +123,7 @@ def _compare(bench: Bench, cluster: Cluster, pods: _Pods, peer_port: int) -> Tab
 
 
 def _nginx_pods() -> Sequence[JsonObject]:
-    """Two pods that run the nginx of their node."""
+    """Return the manifests for two pods that run their node's nginx binary."""
     shared = {"/usr": "/usr", "/lib": "/usr/lib", "/lib64": "/usr/lib64"}
     mounts = [{"name": f"at{number}", "mountPath": path, "readOnly": True} for number, path in enumerate(shared)]
     volumes: list[JsonObject] = [
@@ -175,11 +175,11 @@ def _addresses(cluster: Cluster, pods: _Pods) -> list[str]:
 
 @contextlib.contextmanager
 def _peer(bench: Bench, pods: Sequence[str], ip: str, port: int) -> Iterator[subprocess.Popen[bytes]]:
-    """A plain nginx before the pods, in the namespace where the ingress is."""
-    folder = Path("/tmp") / f"{bench.name}-peer-{port}"  # its workers are another user
+    """Run a plain nginx in front of the pods, in the ingress's network namespace."""
+    folder = Path("/tmp") / f"{bench.name}-peer-{port}"  # its workers run as another user
     folder.mkdir(mode=0o755)
     file = folder / "nginx.conf"
-    # Left to itself it would hold a pod for dead for ten seconds that once refused a connection.
+    # By default, nginx would avoid a pod for ten seconds after one refused connection.
     servers = " ".join(f"server {pod} max_fails=0;" for pod in pods)
     file.write_text(PEER.format(workers=WORKERS, folder=folder, servers=servers, ip=ip, port=port))
     command = bench.node_command("ingress-1", "nginx", "-p", str(folder), "-c", str(file), "-g", "daemon off;")
@@ -206,7 +206,7 @@ def _responds(cluster: Cluster, url: str, address: str) -> bool:
 @dataclass(frozen=True)
 class _Load:
     rate: float
-    """Requests answered with 200, per second."""
+    """The number of 200 responses per second."""
     failed: int
 
 

@@ -1,4 +1,4 @@
-"""100 Jobs of one short pod each on 3 nodes: from the first create call to the last Complete condition."""
+"""Times 100 Jobs of one short pod each on 3 nodes, from the first create to the last Complete condition."""
 
 from __future__ import annotations
 
@@ -48,7 +48,7 @@ def _seconds(job: JsonObject, field: str) -> float:
 
 
 async def _run(cluster: Cluster) -> tuple[float, float, list[JsonObject], list[JsonObject]]:
-    """(seconds to create all, seconds until all are Complete, the Jobs, their pods)."""
+    """Return the seconds to create all Jobs, the seconds until all are Complete, the Jobs and their pods."""
     api = cluster.client()
     jobs, pods = api.resource("batch", "v1", "jobs"), api.resource("", "v1", "pods")
     waiting = {f"job-{number}" for number in range(COUNT)}

@@ -1,4 +1,4 @@
-"""Opening the page of 1,000 nodes and 10,000 pods, and dragging its time: in Chromium, without a graphics card."""
+"""Times opening the web UI with 1,000 nodes and 10,000 pods and dragging its slider, in Chromium without a GPU."""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
-"""Kubernetes' own API server and etcd, started from the folder that the environment variable PEERS names.
+"""Starts upstream's kube-apiserver and etcd from the directory that the environment variable PEERS names.
 
-It holds the programs `kube-apiserver` and `etcdx`, which is etcd started as `etcdx CONFIG.yaml`, and for one bench
-`kube-scheduler`. They listen on loopback, keep their files in the bench's folder, and end with the bench.
+The directory holds `kube-apiserver`, `etcdx` (etcd, run as `etcdx CONFIG.yaml`) and, for one benchmark,
+`kube-scheduler`. They listen on loopback, keep their files in the benchmark's directory, and stop when it ends.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def programs_dir() -> Path | None:
 
 @contextlib.contextmanager
 def kube_apiserver(programs: Path, files: Path) -> Iterator[tuple[Cluster, tuple[int, int]]]:
-    """A cluster that is no more than an API server and its store, and the pids of both."""
+    """Run kube-apiserver and etcd, and yield a Cluster for them together with their PIDs."""
     files.mkdir()
     client, peer, port = free_ports(3)
     store, address = f"http://127.0.0.1:{client}", f"https://127.0.0.1:{port}"
@@ -70,8 +70,10 @@ def kube_apiserver(programs: Path, files: Path) -> Iterator[tuple[Cluster, tuple
 
 @contextlib.contextmanager
 def kube_scheduler(programs: Path, files: Path) -> Iterator[int]:
-    """The pid of a scheduler for the `kube_apiserver` of that folder, without its client's limit of 50 requests a
-    second. Raises CannotMeasure."""
+    """Run kube-scheduler for the `kube_apiserver` in `files`, and yield its PID.
+
+    Its client rate limit of 50 requests per second is disabled. Raise CannotMeasure if the binary is missing.
+    """
     if not os.access(programs / "kube-scheduler", os.X_OK):
         raise CannotMeasure(f"PEERS={programs} has no program kube-scheduler")
     settings = {

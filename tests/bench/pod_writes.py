@@ -1,6 +1,6 @@
-"""What the writes of a pod cost the API server over gRPC, with the watchers that they reach.
+"""Measures what a pod's writes cost the API server over gRPC, including their delivery to watchers.
 
-The pods are those of one ReplicaSet. Each node watches its own, and some controllers watch all.
+The pods belong to one ReplicaSet. Each node watches its own pods, and some controllers watch all of them.
 """
 
 from __future__ import annotations
@@ -39,7 +39,7 @@ class PodWrites:
         for watch in self._watches:
             watch.cancel()
         await asyncio.gather(*self._watches, return_exceptions=True)
-        await asyncio.sleep(1.0)  # grpcio tells the loop of cancelled calls later, and offers nothing to wait for
+        await asyncio.sleep(1.0)  # grpcio reports cancelled calls to the loop later, with nothing to await
 
     async def _follow(self, fields: str, version: str) -> None:
         async for _ in self._pods.watch_batches(fields=fields, resource_version=version):

@@ -1,4 +1,4 @@
-"""Pod start: from the create call to Running as a watcher sees it, beside the bare CRI calls on one containerd."""
+"""Times pod startup from the create until a watch shows Running, and the bare CRI calls on the same containerd."""
 
 from __future__ import annotations
 
@@ -23,7 +23,7 @@ COMMAND = ["sleep", "3600"]
 NAMESPACE = "bench-pods"
 NODE = "node-1"
 REST_S = 0.3
-"""Before each start: the kernel frees the network of the pod before after the runtime has answered."""
+"""The pause before each start. The kernel is still freeing the previous pod's network after the runtime responds."""
 
 
 def measure(bench: Bench) -> Iterator[Table]:
@@ -68,7 +68,7 @@ async def _all(cluster: Cluster) -> tuple[list[float], list[float], float]:
 
 
 async def _until_empty(runtime: CriRuntime) -> None:
-    """A pod's end takes as long as its start, and shall not run beside the next one's."""
+    """Wait until earlier pods are gone. Teardown takes as long as startup and must not overlap the next one."""
     async with asyncio.timeout(60):
         while any(sandbox.namespace == NAMESPACE for sandbox in await runtime.list_sandboxes()):
             await asyncio.sleep(0.05)
@@ -93,7 +93,7 @@ async def _bare(runtime: CriRuntime, image: str, number: int) -> float:
 
 
 async def _through(cluster: Cluster, names: list[str], *, node: str = "") -> float:
-    """Seconds until a watcher has seen all of them Running; they are deleted then."""
+    """Create the pods, return the seconds until a watch shows all of them Running, and delete them."""
     api = cluster.client()
     pods = api.resource("", "v1", "pods")
     waiting = set(names)

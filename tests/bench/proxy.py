@@ -1,4 +1,6 @@
-"""The service rules of 1,000 services with 10 endpoints each, in a namespace of their own: whole, and one change."""
+"""Times a full sync and one change of the rules for 1,000 Services of 10 endpoints, in a private network
+namespace.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,7 @@ SERVICES = 1000
 ENDPOINTS = 10
 CHANGES = 10
 KUBE_PROXY = {"iptables": (6.3, 0.1), "nftables": (0.38, 0.26)}
-"""Seconds for all and for one change, as ARCHITECTURE.md has them."""
+"""kube-proxy's seconds for a full sync and for one change, as given in ARCHITECTURE.md."""
 NODE = ProxyNodeInfo("node-1", ("10.244.0.0/16",))
 
 

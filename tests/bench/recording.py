@@ -1,8 +1,8 @@
-"""What a recording adds to a cluster's processor time (aim: at most 3 %).
+"""Measures how much CPU time recording adds to a cluster (aim: at most 3 %).
 
-Two like clusters do the same work at the same time, and take turns at being recorded: so whatever else the machine
-does meets both. Processor time is the kernel's count in nanoseconds, of all that `argosy status` lists. The
-difference is taken of the processes that record, as the others would only add their noise to it.
+Two identical clusters do the same work at the same time and take turns being recorded, so that other load on the
+machine affects both. CPU time is the kernel's nanosecond count for all processes that `argosy status` lists. The
+difference is taken only over the processes that record, because the others would just add noise.
 """
 
 from __future__ import annotations
@@ -28,10 +28,11 @@ WRITERS = ("supervisor", "apiserver-1", "control-plane")
 WRITES = 480
 """The writes in each turn: one third each of creates, updates and deletes."""
 REST_S = 10.0
-"""A whole number of periods of what a cluster does at rest, such as renewing leases."""
+"""A whole multiple of the periods of an idle cluster's work, such as renewing leases."""
 SETTLE_S = 1.2
-"""After a start the supervisor reads all logs and looks twice at what nodes use, which is no part of what
-a recording costs while it goes on."""
+"""The wait after recording starts. The supervisor first reads all logs and samples node usage twice, which is not
+part of the steady-state cost.
+"""
 CHATTER = ("sh", "-c", "trap exit TERM; while sleep 1 & wait; do echo a line of a log; done")
 
 
@@ -85,7 +86,7 @@ def _compare(twins: Sequence[Cluster], work: Callable[[], None], rounds: int) ->
             time.sleep(SETTLE_S)
             before = {twin: {name: _cpu_ms(pid) for name, pid in own.items()} for twin, own in pids.items()}
             work()
-            time.sleep(1.2 * FLUSH_INTERVAL_S)  # the last lines are written
+            time.sleep(1.2 * FLUSH_INTERVAL_S)  # wait for the last lines to be flushed
             for twin, own in pids.items():
                 taken_ms = {name: _cpu_ms(pid) - before[twin][name] for name, pid in own.items()}
                 writers_ms = sum(taken_ms.get(name, 0.0) for name in WRITERS)
@@ -106,7 +107,7 @@ def _cpu_ms(pid: int) -> float:
 
 
 def _write(twins: Sequence[Cluster], clients: int) -> None:
-    """Each write to both at once, so that neither runs ahead."""
+    """Send each write to both clusters at once, so that neither gets ahead."""
 
     async def write() -> None:
         async with twins[0].client() as one, twins[1].client() as other:

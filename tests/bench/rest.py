@@ -1,6 +1,6 @@
-"""An API server under load over REST, as Go's clients send it: HTTP/2, all requests on one connection.
+"""Loads an API server over REST as Go clients do: with HTTP/2 and all requests on one connection.
 
-h2load asks, so that the load costs little beside what is measured.
+h2load sends the requests, so that generating the load costs little compared with serving it.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ SILENT_S = 60.0
 
 
 def configmaps_path(namespace: str = NAMESPACE) -> str:
-    """The path of a namespace's ConfigMaps, or of all."""
+    """Return the URL path of a namespace's ConfigMaps, or of all ConfigMaps if `namespace` is empty."""
     return f"/api/v1/namespaces/{namespace}/configmaps" if namespace else "/api/v1/configmaps"
 
 
@@ -59,7 +59,7 @@ class Server:
 
     @contextlib.contextmanager
     def watch(self, path: str) -> Iterator[Iterable[bytes]]:
-        """The lines of a watch, undecoded."""
+        """Open a watch and yield its undecoded lines."""
         request = urllib.request.Request(self._address + path, headers={"Authorization": f"Bearer {self._token}"})
         with urllib.request.urlopen(request, context=insecure_tls_context(), timeout=SILENT_S) as answer:
             yield answer
@@ -84,7 +84,7 @@ class Server:
         accept: str = "application/json",
         gzip: bool = True,
     ) -> float:
-        """Requests per second for `paths` in turn, `count` in all; every one succeeded. Raises CannotMeasure."""
+        """Send `count` requests to `paths` in turn, and return their rate. Raise CannotMeasure if any fails."""
         uris = self.folder / "uris"
         uris.write_text("\n".join(self._address + path for path in paths))
         headers = [f"authorization: Bearer {self._token}", f"accept: {accept}"]

@@ -1,6 +1,6 @@
-"""Rates of the API server over gRPC, as Argosy's own components ask it: ConfigMaps, 3 store members, TLS.
+"""Measures the API server's request rates over gRPC, as Argosy's components use it: ConfigMaps, 3 etcd members, TLS.
 
-argosy.client asks, in this process.
+The requests come from argosy.client in this process.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ def _meta(**fields: str) -> dict[str, Any]:
 
 
 async def _rates(connect: Callable[[], Client], clients: int) -> dict[str, float]:
-    """Calls per second by argosy.client, all clients on one connection."""
+    """Return the calls per second of each operation, with all clients sharing one connection."""
     api = connect()
     maps = api.resource("", "v1", "configmaps")
     made: list[str] = []
@@ -76,7 +76,7 @@ async def _rates(connect: Callable[[], Client], clients: int) -> dict[str, float
 
 
 async def _rate(call: Callable[[], Awaitable[bool]], clients: int) -> float:
-    """Calls per second; a call that gives False ends its client."""
+    """Return the calls per second of concurrent clients. A client stops when its call returns False."""
     done = 0
     begun = time.monotonic()
 

@@ -1,8 +1,8 @@
-"""Pods created and bound per second by a store, an API server and a scheduler, with 500 and 5,000 Node objects.
+"""Measures the pods created and bound per second by etcd, an API server and a scheduler, with 500 and 5,000 Nodes.
 
-The whole way is measured, as upstream's scheduler_perf does: h2load creates pods as fast as they go in, and a watch
-counts those that have a node. Where PEERS names a folder with the programs, etcd, kube-apiserver and kube-scheduler
-are measured in the same run, by the same client; each figure is the median of rounds taken in turn.
+Like upstream's scheduler_perf, it measures end to end: h2load creates pods as fast as they are accepted, and a watch
+counts those that are bound. If PEERS is set, the same client measures upstream's etcd, kube-apiserver and
+kube-scheduler in the same run. Each figure is the median of alternating rounds.
 """
 
 from __future__ import annotations
@@ -101,7 +101,7 @@ def _compare(stacks: Sequence[Stack], nodes: int) -> Table:
 
 
 def _round(stack: Stack, namespace: str, count: int) -> list[float]:
-    """Pods/s until the last is bound and until the last event is written; each process's milliseconds a pod."""
+    """Return pods per second until the last binding and until the last Event, and each process's CPU ms per pod."""
     server, cluster = stack.server, stack.server.cluster
     cluster.kubectl("create", "namespace", namespace)
     cluster.kubectl("create", "serviceaccount", "default", "-n", namespace)

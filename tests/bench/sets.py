@@ -1,4 +1,4 @@
-"""A StatefulSet of 3 with a volume each, from the create call to Ready; a DaemonSet's pod on a node that joins."""
+"""Times a StatefulSet of 3 pods with volumes from creation to Ready, and a DaemonSet's pod on a new node."""
 
 from __future__ import annotations
 
@@ -98,7 +98,7 @@ def _daemon(cluster: Cluster, round_: int) -> float:
 
 
 async def _joining(api: Client, cluster: Cluster) -> float:
-    """Seconds between the node's readiness and its pod's, as a watch shows them."""
+    """Add a node, and return the seconds from it becoming Ready until its pod does, as seen by watches."""
 
     async def ready(plural: str, namespace: str, mine: object) -> float:
         resource = api.resource("", "v1", plural)

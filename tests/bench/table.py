@@ -13,7 +13,7 @@ Cell = str | int | float | None
 
 @dataclass
 class Table:
-    """One subject's figures; `columns` carry the units."""
+    """The results of one benchmark. The names in `columns` include the units."""
 
     title: str
     columns: Sequence[str]
@@ -59,7 +59,7 @@ def _shown(cell: Cell) -> str:
 
 
 def program_version(*command: str) -> str:
-    """The first line that a program says of itself; empty where it is not installed."""
+    """Return the first line that a version command prints, or "" if the program is not installed."""
     try:
         done = subprocess.run(command, capture_output=True, text=True, timeout=10, check=False)
     except OSError:

@@ -1,4 +1,4 @@
-"""`argosy up`, from the command to all nodes Ready: 3 real ones, and 500 hollow ones beside them."""
+"""Times `argosy up` until all nodes are Ready, with 3 real nodes and then with 500 hollow nodes as well."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ def measure(bench: Bench) -> Iterator[Table]:
     bench.require_root()
     yield _table(bench, rounds=5, aim_s=3.0)
     yield _table(bench, "--hollow-nodes", str(HOLLOW_NODES), rounds=3, aim_s=8.0)
-    bench.stop()  # other benches want no hollow nodes
+    bench.stop()  # the other benchmarks must not have hollow nodes
 
 
 def _table(bench: Bench, *flags: str, rounds: int, aim_s: float) -> Table:

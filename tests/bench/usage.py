@@ -1,4 +1,4 @@
-"""Memory and processor time of a cluster's processes, from /proc: the supervisor's whole tree, nodes included."""
+"""Reads the memory and CPU time of a cluster's processes from /proc: the supervisor's whole tree, including nodes."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ from dataclasses import dataclass
 
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
 RUNTIME_COMMANDS = ("containerd", "containerd-shim", "runc", "crun", "ctr", "pause")
-"""Commands that are not ours."""
+"""The container runtime's commands, which are not counted as Argosy's."""
 
 
 @dataclass(frozen=True)

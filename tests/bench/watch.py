@@ -1,4 +1,4 @@
-"""Watch fan-out: events per second that reach 1 and 100 watchers of one resource, every event to each."""
+"""Measures watch fan-out: the events per second delivered to 1 and to 100 watchers that each receive every event."""
 
 from __future__ import annotations
 
@@ -39,7 +39,7 @@ def measure(bench: Bench) -> Iterator[Table]:
 
 
 async def _fan_out(connect: Callable[[], Client], watchers: int) -> float:
-    """Seconds from the first write until every watcher has seen every one."""
+    """Return the seconds from the first write until every watcher has seen every write."""
     api = connect()
     maps = api.resource("", "v1", "configmaps")
     prefix = f"w-{watchers}-"

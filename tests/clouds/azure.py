@@ -49,7 +49,7 @@ class Azure:
         self.requests: list[str] = []
         self.sets: dict[str, dict[str, Any]] = {}
         self.members: dict[str, dict[str, dict[str, Any]]] = {}
-        """By set, by name."""
+        """The VMs, by scale set and then by name."""
         self.noticed: set[str] = set()
         self.launch_error = ""
         """If set, VMs are created in the Failed state with this error code."""
@@ -105,7 +105,7 @@ class Azure:
                 state = "Failed"
                 status = {"code": f"ProvisioningState/failed/{self.launch_error}", "message": "Allocation failed."}
             members[f"{name}_{number}"] = {
-                # This is how Azure spells the group here, whatever its owner wrote.
+                # Azure returns the resource group in upper case here, however it was spelled at creation.
                 "id": f"{SETS.format(RESOURCE_GROUP.upper())}/{self.sets[name]['name']}/virtualMachines/{number}",
                 "name": f"{name}_{number}",
                 "instanceId": number,

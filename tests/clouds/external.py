@@ -1,6 +1,6 @@
-"""A program that serves AWS' groups by externalgrpc, as a cloud's own would: `python -m … FOLDER ADDRESS FLAGS…`.
+"""Serves AWS node groups over externalgrpc, like an out-of-tree provider: `python -m … DIRECTORY ADDRESS FLAGS…`.
 
-FOLDER has ca.crt, server.crt and server.key; FLAGS are the autoscaler's.
+DIRECTORY holds ca.crt, server.crt and server.key. FLAGS are the autoscaler's flags.
 """
 
 from __future__ import annotations

@@ -19,7 +19,7 @@ from tests.clouds.loopback import ISOLATED_SDK_ENV, Handler, json_response, pagi
 
 PROJECT, ZONE = "shop-1", "europe-west1-b"
 BASE = f"https://www.googleapis.com/compute/v1/projects/{PROJECT}"
-"""What links in answers begin with; nobody follows them."""
+"""The prefix of the links in responses. They are never followed."""
 DISCOVERY = "mig:namePrefix=po,min=0,max=5"
 MACHINE_TYPES = {
     "e2-standard-2": {"guestCpus": 2, "memoryMb": 8192},

@@ -1,4 +1,4 @@
-"""A cloud's provider as the autoscaler opens it, for tests that need no event loop of their own."""
+"""Opens a cloud provider as the autoscaler does, for tests that have no event loop of their own."""
 
 from __future__ import annotations
 

@@ -39,7 +39,7 @@ READ_ONLY = {
     "recording show", "service url", "status", "store get", "store keys", "store members", "store watch",
     "token list", "ui", "why", "help", "version",
 }  # fmt: skip
-"""They change no cluster."""
+"""The commands that change no cluster."""
 NOT_SWEPT = {
     "addons enable": "It is another name for `addons add`.",
     "addons disable": "It is another name for `addons remove`.",

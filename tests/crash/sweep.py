@@ -21,16 +21,16 @@ class Scenario:
     line: str
     """The command under test."""
     undo: Sequence[Action] = ()
-    """Leads from the state after the command back to the state before it."""
+    """The actions that lead from the state after the command back to the state before it."""
     prepare: Sequence[Action] = ()
     restore: Sequence[Action] = ()
     """These lead from the site's usual state to the state before the command, and back."""
     site: str = "small"
     """The name of the fixture."""
     observe: Callable[[Site], object] = lambda _: None
-    """Returns what the command changes beyond `Site.state`."""
+    """A function that returns what the command changes beyond `Site.state`."""
     verify: Callable[[Site], object] = lambda _: None
-    """Makes further assertions right after the command has succeeded."""
+    """A function that makes further assertions right after the command has succeeded."""
     ignored: Sequence[str] = ()
     """Parts of the state that need not be the same after each run."""
     reports: bool = True
@@ -117,7 +117,7 @@ def _interrupt(
 
 
 def _without_files(state: State) -> State:
-    """A context in a kubeconfig may outlast its cluster for a moment, without any command reporting success on it."""
+    """Ignore written files if the cluster is absent, because a kubeconfig context may briefly outlast its cluster."""
     return {**state, "written": None} if state["listed as"] == "absent" else state
 
 

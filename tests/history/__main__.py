@@ -23,7 +23,7 @@ def main() -> int:
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--keep", action="store_true", help="keep the members' files even for seeds that pass")
     options = parser.parse_args()
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that nothing is left
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that cleanup runs
     first, _, last = options.seeds.partition("-")
     failed = []
     for seed in range(int(first), int(last or first) + 1):

@@ -44,7 +44,7 @@ def _merged(watches: list[list[Event]]) -> tuple[dict[int, dict[str, str | None]
 
 
 def _watch_problems(history: History, log: Log) -> Iterator[str]:
-    """Each watch has every event once, in order."""
+    """Check that each watch received every event once and in order."""
     wanted = [(revision, key) for revision in sorted(log) for key in sorted(log[revision])]
     for number, events in enumerate(history.watches):
         seen = [(event.revision, event.key) for event in events]
@@ -125,7 +125,7 @@ def _order(operations: list[Operation], log: Log) -> Iterator[str]:
                 newest = max(newest, ended[position].revision)
             position += 1
         revision = operation.revision
-        if not operation.done:  # where it took effect all the same, that was after it began
+        if not operation.done:  # if it took effect anyway, it did so after it began
             revision = next((places[value] for value in operation.values.values() if value in places), newest + 1)
         if operation.kind == "write" and revision <= newest:
             yield f"written in {revision}, though {newest} had been seen before it began: {operation.values}"

@@ -31,7 +31,7 @@ MAX_POWER_CUT_ATTEMPTS = 3
 SYNC_DELAY_S = 0.05
 DAY_S = 86400.0
 DISK_FULL_EXIT_CODES = {1, 4}
-"""Exit codes of members whose disk refuses."""
+"""The exit codes of a member whose disk writes fail."""
 
 
 class FaultInjector:
@@ -174,7 +174,7 @@ class FaultInjector:
             )
             rows = dict(line.rsplit(" ", 1) for line in answer.body.decode().splitlines() if line[:1] != "#")
             figure = "etcd_disk_wal_fsync_duration_seconds"
-            quick = rows.get(f'{figure}_bucket{{le="0.032"}}', "0")  # none before the first sync
+            quick = rows.get(f'{figure}_bucket{{le="0.032"}}', "0")  # absent before the first sync
             return int(float(rows.get(f"{figure}_count", "0")) - float(quick))
 
         before = 0

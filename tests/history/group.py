@@ -33,7 +33,7 @@ T = TypeVar("T")
 M = TypeVar("M", bound=Message)
 
 NAMES = ("m1", "m2", "m3", "m4", "m5")
-"""Who may be a member; there are addresses for so many."""
+"""The possible member names, each of which has an address."""
 INITIAL_MEMBERS = NAMES[:3]
 COPY_HOST = "elsewhere"
 """A sixth host, for running a second copy of a member."""
@@ -44,7 +44,7 @@ SMALL_LOG_FLAGS = ("--segment-bytes=200000", "--snapshot-bytes=50000", "--retain
 READ = pb.RangeRequest(key=b"any").SerializeToString()
 JOIN_TIMEOUT_S = 30.0
 LOST_DISK_EXIT_CODE = 5
-"""The exit code of a member that is known by another folder."""
+"""The exit code of a member whose peers know it with a different data directory."""
 SITECUSTOMIZE = """
 import struct, time
 import argosy.etcd.consensus.admission
@@ -106,7 +106,7 @@ class Group:
         self.channels: dict[str, Channel] = {}
 
     def play(self, body: Callable[[], Awaitable[T]]) -> T:
-        """Make everything, run the founders and `body`, and remove everything."""
+        """Set up the cluster, run its initial members and `body`, and clean up. Return the result of `body`."""
 
         async def main() -> T:
             network = Http2Network()
@@ -241,7 +241,7 @@ class Group:
         """
         dead = [self.members[name] for name in names if name in self.members]
         processes = [member.process for member in dead if member.process is not None]
-        # Of one that is just starting, the copy of what is synced is not whole yet.
+        # A member that is still starting does not yet have a complete copy of its synced data.
         recorded = [member.name for member in dead if self.has_served(member)]
         for member in dead:
             member.holds += 1
@@ -274,7 +274,7 @@ class Group:
             if name in self.members:
                 self.members[name].holds = max(0, self.members[name].holds - 1)
 
-    # What members say
+    # Requests to members
 
     async def call_member(
         self, name: str, method: str, request: Message, answer: type[M], timeout_s: float = 2.0
@@ -286,7 +286,7 @@ class Group:
         return answer.FromString(data)
 
     async def wait_until_serving(self, name: str) -> None:
-        """Return once it serves, as one of a majority."""
+        """Wait until a member serves a linearizable read, which shows that it is part of a quorum."""
         await wait_ready(self.channels[name], "/etcdserverpb.KV/Range", READ, timeout_s=JOIN_TIMEOUT_S)
 
     async def leader(self) -> str:

@@ -10,7 +10,7 @@ from argosy.deploy.linux import netns
 from argosy.host import RealRng
 
 GATEWAY: Final = "10.66.0.254"
-"""The address of whoever talks with the places, in the namespace that has the bridge."""
+"""The address of the bridge, which clients use to reach the hosts."""
 
 
 def address(places: Sequence[str], place: str) -> str:
@@ -60,6 +60,6 @@ class Lan:
         )
 
     def dropped_packets(self, place: str) -> int:
-        """How many packets were kept from it since `drop_packets_from`."""
+        """Return the number of packets to `place` that were dropped since `drop_packets_from`."""
         shown = netns.run_command(["ip", "netns", "exec", self._space(place), "nft", "list", "table", "inet", "cuts"])
         return int(shown.partition("counter packets ")[2].split()[0])

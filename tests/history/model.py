@@ -1,4 +1,4 @@
-"""What a client of the store saw: its operations with their times, and the events of its watches."""
+"""The history that etcd's clients observed: their operations with timestamps, and their watch events."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import msgspec
 
 
 class Operation(msgspec.Struct, omit_defaults=True):
-    """One request. Times are of one clock, in nanoseconds."""
+    """One request. All times are nanoseconds on the same clock."""
 
     kind: Literal["write", "read", "stale-read"]
     begun: int
@@ -17,7 +17,7 @@ class Operation(msgspec.Struct, omit_defaults=True):
     revision: int = 0
     """The revision in the response header. For a write, this is the write's own revision."""
     values: dict[str, str | None] = {}
-    """What was written or read by key; None: deleted, or not there. No value is written twice."""
+    """The values written or read, by key. None means deleted or absent. No value is written twice."""
     modified: dict[str, int] = {}
     """For reads, the mod revision of each key found. For conditional writes, the expected mod revision."""
 
@@ -31,6 +31,6 @@ class Event(msgspec.Struct, array_like=True):
 class History(msgspec.Struct):
     operations: list[Operation]
     watches: list[list[Event]]
-    """Each followed everything from the first revision on, on whichever members would serve it."""
+    """The events of each watch, which followed all keys from the first revision on any available member."""
     last_revision: int
-    """As a member said after the last operation; each watch was given time to come so far."""
+    """The revision after the last operation. Each watch was given time to reach it."""

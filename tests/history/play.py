@@ -20,7 +20,7 @@ CLIENTS = 9
 MAX_FAULT_ATTEMPTS = 4
 """A fault with no visible effect is retried, because it may have hit a member that was leaving."""
 CHANGE_TIMEOUT_S = 120.0
-"""A change of members takes this at most, whatever befalls them."""
+"""The maximum duration of a membership change, even during faults."""
 
 
 class Outcome(msgspec.Struct):
@@ -28,14 +28,14 @@ class Outcome(msgspec.Struct):
 
     problems: list[str]
     played: list[str]
-    """Faults and changes, and when they were over."""
+    """The faults and membership changes, each with the time at which it ended."""
     operations: int
     answered: int
     revisions: int
     pause_s: float
-    """The longest time in which no client was answered."""
+    """The longest period in which no client got a response."""
     paused_at_s: float
-    """When it began, as `played` has it."""
+    """The start of that period, on the same clock as `played`."""
 
     def __str__(self) -> str:
         said = "; ".join(self.problems) or "well"
@@ -71,7 +71,7 @@ async def _play(group: Group, random: Random, rounds: int) -> Outcome:
     recorder = Recorder(list(group.channels.values()), random.random())
     operator = MembershipChanger(group, random)
     faults = FaultInjector(group, random, operator.leaving)
-    for name in INITIAL_MEMBERS:  # whose disk is lost before it has joined, nobody could tell from a new one
+    for name in INITIAL_MEMBERS:  # a member that loses its disk before joining would look like a new one
         await group.wait_until_serving(name)
     played = FaultLog()
     recording = asyncio.create_task(recorder.run(CLIENTS))
@@ -91,7 +91,7 @@ async def _play(group: Group, random: Random, rounds: int) -> Outcome:
 
 
 async def _round(operator: MembershipChanger, faults: FaultInjector, random: Random, played: FaultLog) -> None:
-    """One change after the other, each with some of the faults meanwhile."""
+    """Apply each membership change in turn, with a share of the faults injected during each."""
     changes, kinds = list(operator.kinds), list(faults.kinds)
     random.shuffle(changes)
     random.shuffle(kinds)

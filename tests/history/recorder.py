@@ -18,7 +18,7 @@ from tests.history.model import Event, History, Operation
 KEYS = tuple(f"/history/{letter}" for letter in "abcde")
 TIMEOUT_S = 2.0
 OPERATION_INTERVAL_S = 0.02
-"""Between two operations of a client: what is done during faults is tested, not how much."""
+"""The pause between a client's operations. This tests correctness during faults, not throughput."""
 COMPACT_S = 3.0
 KEPT_REVISIONS = 200
 SETTLE_S = 60.0
@@ -32,7 +32,7 @@ class Recorder:
         self._stop = asyncio.Event()
         self.compactions = 0
         self._seen = dict.fromkeys(KEYS, 0)
-        """Of which revision each key last was, for conditions."""
+        """The last seen mod revision of each key, for conditional writes."""
         self.operations: list[Operation] = []
         self.watches: list[list[Event]] = []
 
@@ -58,7 +58,7 @@ class Recorder:
         self._stop.set()
 
     async def _settle(self) -> int:
-        """Write once more, and let every watch come so far."""
+        """Make a final write, wait for every watch to reach it, and return its revision."""
         deadline = asyncio.get_running_loop().time() + SETTLE_S
         last = 0
         for number in itertools.count():

@@ -81,7 +81,7 @@ def inspector(page: Page) -> Locator:
 
 
 def open_view(page: Page, name: str) -> Locator:
-    """Opens one of the main views, at any width."""
+    """Open one of the main views at any page width, and return its panel."""
     if inspector(page).count():
         page.get_by_role("button", name="Close the object").click()
     page.get_by_role("main").get_by_role("tab", name=name).click()

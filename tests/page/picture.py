@@ -1,4 +1,4 @@
-"""`make picture`: lets tests/page/shop.py fail on a real cluster, and takes a picture of the page that it leaves."""
+"""`make picture` runs the failing test tests/page/shop.py on a real cluster and takes a screenshot of its report."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ def main(picture: str) -> None:
             inspector(page).get_by_role("tab", name="History").click()
             expect(inspector(page).get_by_role("insertion").first).to_be_visible()
             shot = Image.open(io.BytesIO(page.screenshot())).convert("RGB")
-    # With a palette it is a third of the size.
+    # A palette shrinks the file to a third of its size.
     shot.quantize(method=Image.Quantize.MAXCOVERAGE, dither=Image.Dither.NONE).save(picture, optimize=True)
 
 

@@ -1,4 +1,4 @@
-"""Recordings written by hand, for tests that need one thing in them or a size that no test cluster has."""
+"""Handwritten recordings, for tests that need specific content or a size that no test cluster reaches."""
 
 from __future__ import annotations
 
@@ -91,7 +91,7 @@ class RecordingBuilder:
 
 
 def build_large_recording(nodes: int, pods: int) -> RecordingBuilder:
-    """In a minute all pods of 50 ReplicaSets are created and start; then a few crash and a few nodes are lost."""
+    """Build a recording in which 50 ReplicaSets start their pods in a minute, and then a few pods and nodes fail."""
     run = RecordingBuilder(f"{nodes:,} nodes, {pods:,} pods")
     hosts = [run.node(f"node-{number}") for number in range(nodes)]
     size = {"replicas": pods // 50}

@@ -11,7 +11,7 @@ from tests.root import ROOT
 
 FENCE = re.compile(r"```console( kubectl 1\.(?P<kubectl>\d+))?")
 ELLIPSIS = "…"
-"""Alone on its line, where a long output is cut."""
+"""On a line by itself, this marks where a long output is cut."""
 NEWEST_KUBECTL_MINOR = 1000
 """A kubectl minor version high enough to run every block."""
 

@@ -5,11 +5,11 @@ without groups is optional.
 """
 
 _APPLIED = r"^\S+/web (created)$"
-"""Another test may have left it."""
+"""Another test may have left the object behind, so that it is not reported as created."""
 
 VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
     "addons": (r"^(?:registry|scaled-objects|vpa) +(no)",),  # the shared cluster may have them
-    "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)".*/reason":("")',),  # a slow one says more
+    "audit": (r'"requestURI":"[^"?]*([^"]*)".*"userAgent":"([^"]*)".*/reason":("")',),  # a slow request logs more
     "autoscaling": (
         r"CPU(\(%\)).*MEMORY(\(%\))",  # `CPU%` in older kubectls
         r"cpu: (\d+)%/",
@@ -23,7 +23,7 @@ VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
     ),
     "faults": (
         r"is the link of (.*)\)",
-        r"^ +([\d.]+ s  for .*)",  # by which components there are
+        r"^ +([\d.]+ s  for .*)",  # depends on which components run
         r"^etcd-(\d) leads term (\d+)",
     ),
     "first-test": (r"state: (.*)", r"pod/hello-\w+-\w+( and 1 more): ", r"test_a_website_answers-(\w+)"),
@@ -39,11 +39,11 @@ VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
         r"kube-root-ca\.crt( .*)",
     ),
     "tour": (
-        r'^(I\d+ .*")POST(" url=")https.*s(\?.*")201 Created(.*)',  # kubectl's own log, which its versions differ in
+        r'^(I\d+ .*")POST(" url=")https.*s(\?.*")201 Created(.*)',  # kubectl's log varies by version
         r"evaluated=(\d+)",
         r"^ +(\d+) ps",
         r"KUBE-SEP-(\w+)",
-        # Controllers work side by side, and an agent reports as often as it finds something new.
+        # Controllers run concurrently, and a kubelet reports status whenever it sees a change.
         r"created  /registry/(?:endpoints|discovery)",
         r"changed  \S+  status$",
     ),
@@ -56,4 +56,4 @@ VARYING_BY_PAGE: dict[str, tuple[str, ...]] = {
         r"^error when evicting (pods/\S+ -n \S+ )\(will retry",
     ),
 }
-"""By the page's name, without `.md`."""
+"""The patterns for each page, by its name without `.md`."""

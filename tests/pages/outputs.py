@@ -13,16 +13,17 @@ from tests.pages.blocks import ELLIPSIS
 
 _AGE = r"\d+[smhd](?:\d+[smh])?"
 _REPEATED = rf"(?: \(x\d+ over {_AGE}\))?"
-"""After the age of an event."""
+"""The optional repeat count that follows an Event's age."""
 _DURATION = r"\d+(?:\.\d+)? (?:s|ms)"
 _RANDOM = "[bcdfghjklmnpqrstvwxz2456789]"
-"""What generated names are made of."""
+"""The characters of generated name suffixes."""
 _DAY, _MONTH = "(?:Mon|Tue|Wed|Thu|Fri|Sat|Sun)", "(?:Jan|Feb|Mar|Apr|May|Jun|Jul|Aug|Sep|Oct|Nov|Dec)"
 _CLOCK = r"\d\d:\d\d:\d\d(?:[.,]\d+)?"
 _MEMBER = r"\b{}-\d+\b"
 
 VARYING: tuple[tuple[str, str], ...] = (
-    # (how it is found on a page, what may be printed in its place: the same, if empty); the first that fits counts
+    # Pairs of a pattern on the page and the pattern that output must match (the same, if empty). The first match
+    # wins.
     (rf"\d{{4}}-\d\d-\d\d[T ]{_CLOCK}(?:Z|[+-]\d\d:\d\d)?", ""),
     (rf"{_DAY},? (?:{_MONTH} +\d+ {_CLOCK}(?: [A-Z]+)? \d{{4}}|\d+ {_MONTH} \d{{4}} {_CLOCK})", ""),
     (rf"(?<![\w:]){_CLOCK}(?![\w:])", ""),
@@ -51,20 +52,21 @@ VARYING_COLUMNS = {
 _HEAD = re.compile(r"[A-Z][-A-Z0-9_ ]*(?:\([A-Za-z%]+\))?%?")
 _CELL = re.compile(r"\S+(?: \S+)*")
 _OF_NAMESPACE = re.compile(r'(?<=" deleted) from \S+ namespace$')
-"""What kubectl adds since 1.34."""
+"""The suffix that kubectl adds to deletion messages since 1.34."""
 _PROGRESS = re.compile(r"Waiting for .*(?:\.\.\.|…)")
-"""Said by `kubectl rollout status` of each state that it happens to see."""
+"""A progress line, which `kubectl rollout status` prints for each state that it happens to see."""
 
 Span = tuple[int, int, str]
-"""Begin, end, and an expression for what may stand there."""
+"""A start offset, an end offset, and a regular expression for the text that may appear there."""
 
 
 def first_missing_line(
     shown: Sequence[str], printed: str, command: str = "", leeway: Sequence[str] = ()
 ) -> str | None:
-    """The first line of `shown` that was not printed; None if all were.
+    """Return the first line of `shown` that was not printed, or None if all were.
 
-    Lines come in their order, the rows of a table in any; others may come between, as the cluster is shared.
+    Lines must appear in order, except for the rows of a table. Extra lines are allowed, because the cluster is
+    shared.
     """
     lines = [_OF_NAMESPACE.sub("", line.strip()) for line in printed.split("\n")]
     head: list[re.Match[str]] = []
@@ -90,12 +92,12 @@ def first_missing_line(
 
 
 def _frees(pattern: str, line: str) -> bool:
-    """A leeway without groups is about whole lines, which need not be printed."""
+    """Return whether a pattern without groups matches the line, which makes the line optional."""
     return not re.compile(pattern).groups and re.search(pattern, line) is not None
 
 
 def _varying(line: str, head: Sequence[re.Match[str]], command: str, leeway: Sequence[str]) -> Iterator[Span]:
-    """What need not be printed to the letter; of spans that overlap, the first counts."""
+    """Yield the spans of a line that may vary. If spans overlap, the first one wins."""
     for pattern in leeway:
         for found in re.finditer(pattern, line):
             groups = range(1, found.re.groups + 1)
@@ -132,6 +134,6 @@ def _expression(line: str, spans: Sequence[Span]) -> re.Pattern[str]:
 
 
 def _literal(text: str) -> str:
-    """Columns are as wide as their longest cell; `…` in a draft is any text."""
+    """Return a pattern for `text` that allows any column width, and any text in place of a draft's `…`."""
     drafted = re.split(rf"\s*{ELLIPSIS}\s*", text)
     return ".*".join(r"\s+".join(map(re.escape, re.split(r"\s+", part))) for part in drafted)

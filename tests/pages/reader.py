@@ -63,7 +63,7 @@ def _type(cluster: Cluster, typed: dict[str, str], page: Path, step: blocks.Step
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=TIMEOUT_S, check=False,
         )  # fmt: skip
         said.append(normalize_output(done.stdout, cluster.name, typed["PWD"]))
-        # What cannot be done twice complains of that from then on, which hides why the first time would not do.
+        # Show the first output too: retrying a command that is not idempotent hides why its first attempt failed.
         told = said[-1] if said[0] == said[-1] else f"{said[-1]}\nand at first:\n{said[0]}"
         lacking = outputs.first_missing_line(step.shown, said[-1], step.command, VARYING_BY_PAGE.get(page.stem, ()))
         assert lacking is None, f"no line like\n{lacking}\nin:\n{told}"

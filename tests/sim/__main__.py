@@ -44,7 +44,9 @@ def summary(outcome: Outcome) -> str:
 
 
 def run_seeds(seeds: range, workers: int, plant: str, replays: int) -> int:
-    """`replays`: so many of them are played a second time, with another hash seed, and must be the same runs."""
+    """Run the seeds and return an exit code. The first `replays` must give the same outcome with another hash
+    seed.
+    """
     failed: list[int] = []
     with Pool(workers) as pool:
         pool.submit(*(Job(seed, plant, hash_seed=1) for seed in seeds[:replays]))
@@ -82,8 +84,11 @@ def run_with_bug(seed: int, plant: str, trace: Trace | None = None) -> Outcome:
 
 
 def run_worker() -> int:
-    """For tests.sim.pool. A process per job, forked from one that has compiled schemas and bootstrapped a cluster:
-    each begins in the same state, and its garbage goes with it."""
+    """Run jobs from stdin as a worker of tests.sim.pool.
+
+    Each job is forked from a process that has compiled the schemas and bootstrapped a cluster, so that all jobs start
+    in the same state and leave no garbage behind.
+    """
     warm_up()
     gc.collect()
     gc.disable()

@@ -99,7 +99,7 @@ def _check_node(world: World, nodes: dict[str, str], pod: JsonObject, item: KeyV
 def _check_room(
     world: World, running: dict[str, tuple[str, float]], allocatable: dict[str, float], pod: JsonObject, key: str
 ) -> None:
-    """`running` has each running pod's node and CPUs."""
+    """Update `running`, the node and CPU request of each running pod, and report an overcommitted node."""
     running.pop(key, None)
     if not pod or (pod.get("status") or {}).get("phase") != "Running":
         return
@@ -116,7 +116,7 @@ def _cpus(resources: JsonObject) -> float:
 
 
 def _targets(obj: JsonObject) -> Iterator[tuple[str, str]]:
-    """(pod uid, address) of an EndpointSlice or Endpoints."""
+    """Yield the pod UID and address of each endpoint in an EndpointSlice or Endpoints object."""
     for endpoint in obj.get("endpoints") or ():
         for address in endpoint["addresses"]:
             yield endpoint["targetRef"]["uid"], address
@@ -166,7 +166,7 @@ async def describe_unconverged(client: Client, world: World, desired: JsonObject
 
 
 def _pod_state(world: World, pod: JsonObject, desired: JsonObject) -> str:
-    """What is wrong with it; empty when it is ready, of the wanted version, and really there on its node."""
+    """Describe what is wrong with a pod, or return "" if it is ready, up to date and running on its node."""
     if meta.metadata(pod).get("deletionTimestamp"):
         return "terminating"
     if not conditions.is_true(pod, "Ready"):
@@ -181,7 +181,7 @@ def _pod_state(world: World, pod: JsonObject, desired: JsonObject) -> str:
 async def check_watch_caches(
     client: Client, world: World, watched: dict[str, dict[str, JsonObject]], plural: str
 ) -> None:
-    """Copies kept by watches are what a quorum read gives. `watched` is objects by watcher and name."""
+    """Check that each watcher's objects match a quorum read. `watched` holds them by watcher and name."""
     found = {
         meta.name(item): item for item in (await client.resource("", "v1", plural).list(namespace="default")).items
     }

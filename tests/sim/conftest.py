@@ -1,7 +1,7 @@
-"""Simulated seeds run beside the other tests: they want processors, the end-to-end tests mostly wait.
+"""Runs the simulation's seeds in the background, because they need CPU while the end-to-end tests mostly wait.
 
-The pool starts with the session, on all seeds that are selected and at the lowest priority; the simulation's tests
-come last and collect what it found.
+The pool starts all selected seeds at the lowest priority when the session begins. The simulation's tests run last and
+collect the results.
 """
 
 from __future__ import annotations
@@ -37,7 +37,7 @@ def pytest_collection_finish(session: pytest.Session) -> None:
     pool.submit(*(Job(seed) for seed in dict.fromkeys((*seeds, *replays))))
     for bug in bugs:
         pool.search(planted_bugs.jobs(bug), planted_bugs.ALL[bug].is_detected)
-    # Last, as each needs a worker of its own.
+    # Submit replays last, because a different hash seed needs a new worker process.
     pool.submit(*(Job(seed, hash_seed=1) for seed in replays))
 
 
@@ -49,5 +49,5 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 
 @pytest.fixture
 def pool(request: pytest.FixtureRequest) -> Pool:
-    """Works on all selected seeds since the session began, in their order."""
+    """Return the pool, which has been running the selected seeds in order since the session began."""
     return request.config.stash[POOL]

@@ -38,12 +38,12 @@ async def leader_crash(world: World) -> None:
 
 
 async def all_stores_crash(world: World) -> None:
-    """The power goes: all three at once, every disk cut back to what was synced."""
+    """Cut power to all etcd members at once, so that their disks keep only what was synced."""
     await _restart(world, *STORES, power=True, outage_s=5.0)
 
 
 async def rolling_store_crash(world: World) -> None:
-    """One after the other, each as soon as the one before is back."""
+    """Cut power to each etcd member in turn, as soon as the previous one has been restarted."""
     for name in STORES:
         await _restart(world, name, power=True, outage_s=3.0)
 
@@ -83,7 +83,7 @@ async def node_lost(world: World) -> None:
 
 
 async def cut_pair(world: World) -> None:
-    """No message between two hosts, or none in one direction."""
+    """Partition two hosts from each other, in one direction or both."""
     one = world.rng.choice(world.hosts)
     two = world.rng.choice([host for host in world.hosts if host != one])
     await _cut(world, [(one, two)], world.rng.random() < 0.4)
@@ -109,7 +109,7 @@ async def isolate_leader(world: World) -> None:
 
 
 async def split(world: World) -> None:
-    """The hosts fall into two groups."""
+    """Partition the hosts into two random groups."""
     left = [host for host in world.hosts if world.rng.random() < 0.5]
     pairs = [(one, two) for one in left for two in world.hosts if two not in left]
     await _cut(world, pairs, False)
@@ -129,7 +129,7 @@ async def _cut(world: World, pairs: list[tuple[str, str]], one_way: bool) -> Non
 
 
 async def delay(world: World) -> None:
-    """Every message of one host takes long."""
+    """Add latency to all of one host's messages."""
     host, latency_s = world.rng.choice(world.hosts), 0.02 + 0.4 * world.rng.random()
     world.trace.line("slow", host=host, latency_s=latency_s)
     for other in world.hosts:
@@ -152,7 +152,7 @@ async def slow_disk(world: World) -> None:
 
 
 async def fill_disk(world: World) -> None:
-    """Writes fail; the member ends, and comes back for good once there is room."""
+    """Fill an etcd member's disk, so that the member keeps exiting until there is space again."""
     host = world.rng.choice(STORES)
     world.disks[host].full = True
     world.trace.line("full disk", host=host)
@@ -162,7 +162,7 @@ async def fill_disk(world: World) -> None:
 
 
 async def skew_clock(world: World) -> None:
-    """One host's wall clock jumps, forwards or back, and stays there over its restarts."""
+    """Move one host's wall clock forwards or backwards. The skew is never healed and survives restarts."""
     host = world.rng.choice(world.hosts)
     skew_s = 600 * (world.rng.random() - 0.5)
     world.skews_s[host] = skew_s

@@ -29,7 +29,7 @@ class Ledger:
         return order[-1] if order else FIRST_REVISION - 1
 
     def read(self, member: str, history: MvccHistory) -> None:
-        """Take what the member has applied since the last call."""
+        """Record the changes that a member has applied since the last call."""
         known, up_to = self._read_up_to.get(member, (history, 0))
         if known is not history:
             up_to = 0
@@ -47,7 +47,7 @@ class Ledger:
         self._read_up_to[member] = (history, history.revision)
 
     def items(self, prefix: bytes = b"", after: int = 0, up_to: int | None = None) -> Iterator[KeyVersion]:
-        """Changes under a prefix in revision order, from `after` exclusively to `up_to` inclusively."""
+        """Yield the changes under a prefix in revision order, from `after` (exclusive) to `up_to` (inclusive)."""
         order = self._order()
         for revision in islice(order, bisect_right(order, after), None):
             if up_to is not None and revision > up_to:
@@ -57,11 +57,11 @@ class Ledger:
                     yield item
 
     def _order(self) -> list[int]:
-        """All revisions, sorted once for all who ask between two changes."""
+        """Return all revisions in order. The list is cached until a revision is added."""
         if len(self._sorted) != len(self.changes):
             self._sorted = sorted(self.changes)
         return self._sorted
 
     def missing(self) -> list[int]:
-        """Revisions that nobody was seen to apply."""
+        """Return the revisions that no member was seen to apply."""
         return [number for number in range(FIRST_REVISION, self.revision + 1) if number not in self.changes]

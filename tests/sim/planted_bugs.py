@@ -1,6 +1,6 @@
-"""Bugs to plant, each of a kind that the simulation exists to find: a run with one of them must fail.
+"""Deliberate bugs of the kinds that the simulation exists to find. A run with one of them must fail.
 
-`plant(name)` breaks the product in this process for good; `python -m tests.sim SEED --plant NAME` does it by hand.
+`plant(name)` patches Argosy for the rest of this process. To try one, run `python -m tests.sim SEED --plant NAME`.
 """
 
 from __future__ import annotations
@@ -41,13 +41,13 @@ from tests.unit.etcd.resending import acknowledge_and_resend
 
 
 def stock_truncation() -> None:
-    """pysyncobj's own: a leader resends entries, and a follower cuts off everything behind the first of them."""
+    """Restore pysyncobj's bug: a leader resends entries, and a follower truncates its log after the first of them."""
     RaftEngine.acknowledge = acknowledge_and_resend  # type: ignore[method-assign]
     RaftGuard.strip_known_entries = lambda self, message: None  # type: ignore[method-assign]
 
 
 def lost_store_event() -> None:
-    """The store's fan-out forgets one change in 200."""
+    """Make etcd's watch fan-out drop one change in 200."""
     rng = SeededRng("lost")
     flush = watch_hub.WatcherGroup.flush
 
@@ -60,7 +60,7 @@ def lost_store_event() -> None:
 
 
 def lost_api_event() -> None:
-    """The API server's watch cache forgets to tell a watcher of one change in 200."""
+    """Make the API server's watch cache drop one in 200 changes to a watcher."""
     rng = SeededRng("lost")
     push = CacheWatcher.push
 
@@ -72,7 +72,7 @@ def lost_api_event() -> None:
 
 
 def repeated_store_event() -> None:
-    """A watcher that caught up is told the last change again."""
+    """Make etcd repeat the last change to a watcher that is catching up."""
     catch_up = watch_hub.WatchHub.catch_up
 
     def repeating(self: watch_hub.WatchHub, watcher: watch_hub.Watcher) -> list[bytes]:
@@ -83,13 +83,13 @@ def repeated_store_event() -> None:
 
 
 def early_acknowledgement() -> None:
-    """What is only buffered counts as on disk."""
+    """Make the WAL treat buffered entries as durable."""
     sim_member.DEFAULT_DISK_LATENCY_S = 0.3
     Wal.durable_index = property(lambda self: self.last_index, lambda self, value: None)  # type: ignore[assignment]
 
 
 def lone_majority() -> None:
-    """The leader takes its own log for a majority's."""
+    """Make the leader assume that every follower has its whole log."""
     tick = Raft.tick
 
     def alone(self: Raft) -> None:
@@ -102,7 +102,7 @@ def lone_majority() -> None:
 
 
 def unconfirmed_reads() -> None:
-    """A leader answers reads without asking whether it still leads."""
+    """Make the leader serve reads without confirming that it is still the leader."""
     begin = LinearizableReads._begin
 
     def alone(self: LinearizableReads) -> None:
@@ -115,12 +115,12 @@ def unconfirmed_reads() -> None:
 
 
 def lying_disk() -> None:
-    """datasync returns without doing anything."""
+    """Make datasync do nothing."""
     disk._SimFile.datasync = lambda self: None  # type: ignore[method-assign]
 
 
 def duplicate_ordinal() -> None:
-    """The StatefulSet controller does not wait until a pod is gone from its node before it makes the next."""
+    """Make the StatefulSet controller replace a pod before it has stopped on its node."""
     reconcile = StatefulSetController.reconcile
 
     async def impatient(self: StatefulSetController, key: str) -> float | None:
@@ -135,22 +135,22 @@ def duplicate_ordinal() -> None:
 
 
 def forgotten_dependents() -> None:
-    """The garbage collector does not look at what an object that went had owned."""
+    """Make the garbage collector ignore the dependents of a deleted object."""
     GarbageCollector._gone = lambda self, uid: None  # type: ignore[method-assign]
 
 
 def leaked_watch() -> None:
-    """The API server's watch cache keeps watchers whose clients are gone."""
+    """Make the API server's watch cache keep watchers whose clients are gone."""
     ResourceCache.remove_watcher = lambda self, watcher: None  # type: ignore[method-assign]
 
 
 def leaked_service_allocation() -> None:
-    """Addresses and ports of a deleted Service are not given back."""
+    """Make the API server keep a deleted Service's cluster IPs and node ports allocated."""
     services.ServiceAllocator.plan_delete = lambda self, obj: services.NO_ALLOCATIONS  # type: ignore[method-assign]
 
 
 def overlapping_runs() -> None:
-    """The CronJob controller starts a Job whatever still runs."""
+    """Make the CronJob controller start a Job even if another is still running."""
     sync = CronJobController._sync
 
     async def careless(self: CronJobController, cron_job: JsonObject, status: JsonObject) -> float | None:
@@ -160,10 +160,10 @@ def overlapping_runs() -> None:
 
 
 def undrained_node() -> None:
-    """The node autoscaler takes a node away with the pods that are on it."""
+    """Make the node autoscaler remove a node without draining it."""
 
     async def none(self: NodeRemoval) -> None:
-        """Nothing is evicted."""
+        """Evict nothing."""
 
     NodeRemoval._drain = none  # type: ignore[method-assign]
 

@@ -1,11 +1,12 @@
-"""Seeds on all cores: worker processes that take one seed at a time and answer with its outcome.
+"""Runs seeds on all cores, in worker processes that each take one job at a time and return its outcome.
 
     with Pool(workers=2) as pool:
-        for job in jobs: pool.submit(Job(seed))
+        pool.submit(Job(17), Job(18))
         outcome = pool.result(Job(17))
 
-A worker is `python -m tests.sim --worker` with a fixed PYTHONHASHSEED and the lowest priority: a job a line on stdin,
-an outcome a line on stdout. It forks a process for each, so that a planted bug goes with the job.
+A worker is `python -m tests.sim --worker` with a fixed PYTHONHASHSEED and the lowest priority. It reads one job per
+line from stdin and writes one outcome per line to stdout. It forks for each job, so that a planted bug affects only
+that job.
 """
 
 from __future__ import annotations
@@ -28,12 +29,12 @@ from tests.sim.scenario import Outcome
 class Job:
     seed: int
     plant: str = ""
-    """A bug of tests.sim.planted_bugs."""
+    """The name of a bug in tests.sim.planted_bugs, or empty for none."""
     hash_seed: int = 0
 
 
 class WorkerDied(Exception):
-    """A worker ended without an answer; the message is what it said."""
+    """A worker exited without returning an outcome. The message names the job and the exit status."""
 
 
 class Pool:
@@ -43,7 +44,7 @@ class Pool:
         self._submitted: dict[Job, None] = {}
         self._outcomes: dict[Job, Outcome | WorkerDied] = {}
         self._searches: dict[Job, tuple[Sequence[Job], Callable[[Outcome], bool]]] = {}
-        """What follows on a job whose outcome is not the one that is looked for."""
+        """For each job in a search, the jobs to try next and the predicate that ends the search."""
         self._changed = threading.Condition()
         self._closed = False
         count = workers or os.cpu_count() or 1
@@ -64,20 +65,20 @@ class Pool:
             thread.join()
 
     def submit(self, *jobs: Job) -> None:
-        """Jobs that were not submitted before join the queue."""
+        """Queue the jobs, skipping any that were submitted before."""
         with self._changed:
             self._jobs.extend(job for job in jobs if job not in self._submitted)
             self._submitted.update(dict.fromkeys(jobs))
             self._changed.notify_all()
 
     def search(self, jobs: Sequence[Job], found: Callable[[Outcome], bool]) -> None:
-        """Submit them one after the other, up to the first whose outcome is the one that is looked for."""
+        """Run the jobs one after another, stopping at the first whose outcome satisfies `found`."""
         with self._changed:
             self._searches[jobs[0]] = jobs[1:], found
             self.submit(jobs[0])
 
     def result(self, job: Job) -> Outcome:
-        """Wait for a submitted job. Raises WorkerDied."""
+        """Wait for a submitted job and return its outcome. Raise WorkerDied if its worker exited first."""
         with self._changed:
             self._changed.wait_for(lambda: job in self._outcomes)
             outcome = self._outcomes[job]

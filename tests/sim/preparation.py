@@ -1,6 +1,6 @@
-"""The stores' disks of a cluster that was set up before: namespaces, roles and bindings are there.
+"""Builds the etcd disks of a bootstrapped cluster, which already has its namespaces, roles and bindings.
 
-Every process makes them once, alike; most seeds begin with copies, which spares each its first second of work.
+Each process builds identical disks once. Most seeds start from copies, which saves each about a second of work.
 """
 
 from __future__ import annotations
@@ -14,7 +14,7 @@ from tests.sim.trace import Trace
 from tests.sim.world import STORES, World
 
 BOOTSTRAP_AGE_S = 60.0
-"""By the clocks of the seeds that begin with them."""
+"""How long ago the disks appear to have been bootstrapped, on the clocks of a seed that starts from them."""
 
 
 @cache

@@ -1,6 +1,6 @@
-"""Every write that an API server said was done, whoever asked for it, and whether or not the answer arrived.
+"""Records every write that an API server acknowledged to any client, whether or not the response arrived.
 
-An answer carries the object as it is stored, at its revision: just that must be in the ledger.
+A response holds the object as stored, with its revision. Exactly that object must be in the ledger.
 """
 
 from __future__ import annotations
@@ -20,11 +20,11 @@ _OBJECT = b'{"apiVersion":'
 class AcknowledgedWrites:
     def __init__(self) -> None:
         self._answers: dict[int, bytes] = {}
-        """By revision: an update that changes nothing is answered with an old one."""
+        """The responses by revision. An update that changes nothing returns an earlier revision."""
 
     @property
     def count(self) -> int:
-        """Acknowledged writes so far."""
+        """The number of writes acknowledged so far."""
         return len(self._answers)
 
     def record(self, answer: bytes) -> None:
@@ -42,7 +42,11 @@ class AcknowledgedWrites:
 
 
 def _is_answer(item: KeyVersion, revision: int, answer: bytes) -> bool:
-    """A write may delete, when it takes the last finalizer; addresses and ports are written along with a Service."""
+    """Return whether a change in the ledger matches a response.
+
+    A deletion matches, because removing the last finalizer deletes the object. A Service's IP and port allocations
+    share its revision but do not match.
+    """
     if not item.version:
         return True
     return item.value.startswith(_OBJECT) and codec.insert_resource_version(item.value, revision) in answer

@@ -1,7 +1,7 @@
-"""One seed: a cluster, clients that write and watch, a user who changes the Deployment, and faults all the while.
+"""The scenario of one seed: clients write and watch, and a user changes a Deployment, while faults are injected.
 
-`run_seed(seed)` runs it and says what was wrong, if anything. At least 10 virtual minutes, 5 faults and 1,000
-acknowledged writes; afterwards everything heals, and has to become what was asked for.
+`run_seed(seed)` runs it and reports any violations. A run has at least 10 virtual minutes, 10 faults and 1,000
+acknowledged writes. All faults are then healed, and the cluster must converge to the desired state.
 """
 
 from __future__ import annotations
@@ -37,13 +37,13 @@ WRITERS = 6
 WRITE_PAUSE_S = 9.0
 CENSUS_AFTER_S = 5.0
 WRITE_IN_FLIGHT_S = 0.03
-"""Writes that began together are on their way that long."""
+"""How long the writes of a burst stay in flight."""
 FRESH_EVERY = 5
-"""Seeds divisible by this begin with empty disks, the others with tests.sim.preparation's."""
+"""Seeds divisible by this start with empty disks. The others use the disks from tests.sim.preparation."""
 WORKLOADS_EVERY = 13
-"""Seeds divisible by this have all PARTS, too; were it all, the suite would take too long."""
+"""Seeds divisible by this also run all WORKLOADS. Running them in every seed would take too long."""
 SHORT_PATIENCE_S = 120.0
-"""Of a run with few faults, which has less to make up for."""
+"""The timeout for convergence in a run with few faults, which has less to recover from."""
 UNREADY = "fake.argosy.dev/ready"
 
 
@@ -165,7 +165,7 @@ def pick_fault(rng: Rng, number: int, kinds: tuple[Fault, ...] = faults.ALL) -> 
 
 
 def faults_for_seed(seed: int) -> tuple[Fault, ...]:
-    """The faults of a whole seed, whatever else happens in it: a change of the product leaves them as they are."""
+    """Return the faults of a full run of a seed. They depend only on the seed, not on Argosy's behaviour."""
     rng = SeededRng(f"faults{seed}")
     return tuple(pick_fault(rng, number) for number in range(FAULTS))
 
@@ -176,7 +176,7 @@ class Workload(Protocol):
     async def begin(self) -> None: ...
 
     async def run(self) -> None:
-        """Change things, for ever."""
+        """Keep changing the workload until cancelled."""
 
     async def settle(self) -> None:
         """Apply the final desired state, after the faults have healed."""
@@ -261,7 +261,7 @@ class Scenario:
             await self.world.close()
 
     async def _break(self) -> None:
-        """Faults, mostly one after the other, until there were enough of everything."""
+        """Inject faults, mostly one at a time, until the run has had enough faults, writes and virtual time."""
         world, loop = self.world, asyncio.get_running_loop()
         using = [loop.create_task(user.run()) for user in (self._user, *self._more)]
         pending: list[asyncio.Future[None]] = []
@@ -372,10 +372,10 @@ def run_seed(
     only_faults: int = 0,
     parts: tuple[Callable[[World], Workload], ...] | None = None,
 ) -> Outcome:
-    """Run one seed to its end, or to where something is known to be wrong.
+    """Run one seed to its end, or until a violation is found.
 
-    With `only_faults` it ends as soon as everything has come back after so many, whatever was written until then.
-    `parts` are used beside the Deployment; by default the seed decides.
+    With `only_faults`, the run ends once the cluster has recovered from that many faults, however few writes there
+    were. `parts` are the workloads to run besides the Deployment; by default the seed chooses them.
     """
     if parts is None:
         parts = () if seed % WORKLOADS_EVERY else WORKLOADS

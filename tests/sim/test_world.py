@@ -1,5 +1,5 @@
-"""The whole cluster under seeded faults: what was acknowledged survives, watches have no gaps, and everything comes
-back to what was asked for. tests/sim/scenario.py says what a seed is.
+"""Tests the whole cluster under seeded faults: acknowledged writes survive, watches have no gaps, and the cluster
+converges. tests/sim/scenario.py describes what a seed runs.
 
 Replay one with `.venv/bin/python -m tests.sim SEED`, or `pytest tests/sim/test_world.py -k 'seed[SEED]'`.
 """
@@ -15,8 +15,9 @@ from tests.sim.scenario import DURATION_S, FAULTS, WRITES, faults_for_seed
 pytestmark = pytest.mark.timeout(1200)
 
 SEEDS = (83980, 84831)
-"""`make soak` plays many. These two have every kind of fault; the first has workloads, too, and begins with empty
-disks, the second has two of each control plane process."""
+"""Two seeds that together have every kind of fault; `make soak` runs many more. The first also has the extra
+workloads and starts with empty disks. The second has two of each control plane process.
+"""
 REPLAYED = (84831,)
 
 
@@ -36,7 +37,7 @@ def test_the_seeds_have_every_kind_of_fault() -> None:
 
 @pytest.mark.parametrize("seed", REPLAYED)
 def test_replay(pool: Pool, seed: int) -> None:
-    """Another process, with another hash seed, sends the same messages at the same moments."""
+    """A process with a different hash seed sends the same messages at the same virtual times."""
     assert pool.result(Job(seed, hash_seed=1)) == pool.result(Job(seed))
 
 

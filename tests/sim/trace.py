@@ -1,6 +1,6 @@
-"""What a simulated run did, line by line with its virtual time, and one digest of all of it.
+"""Records what a simulated run did, as lines with virtual timestamps and as one digest.
 
-Two runs of a seed are the same run when their digests are equal: every message on the wire, fault and answer counts.
+Two runs of a seed are identical if their digests are equal. The digest covers every message, fault and response.
 """
 
 from __future__ import annotations
@@ -19,14 +19,14 @@ HASHED_AT_ONCE = 500
 
 
 class Trace:
-    """`show` gets the lines as text; messages only with `messages`. A `recording` gets the lines, too."""
+    """Passes each line to `show` and `recording`. Network messages are shown only if `messages` is set."""
 
     def __init__(
         self, show: Callable[[str], None] | None = None, messages: bool = False, recording: Recording | None = None
     ) -> None:
         self.recording = recording
         self.recent: list[str] = []
-        """The last lines that were not messages."""
+        """The most recent lines, excluding network messages."""
         self.messages = 0
         self._show = show
         self._show_messages = messages
@@ -56,7 +56,7 @@ class Trace:
             self.recording.add_trace_line(what, pairs)
 
     def message(self, source: str, target: str, method: str, data: bytes) -> None:
-        """A message was sent: `argosy.wire.memory.MessageObserver`."""
+        """Record a sent message. This implements `argosy.wire.memory.MessageObserver`."""
         self.messages += 1
         now = self._loop.time()
         self._pending.append((now, source, target, method, zlib.crc32(data)))

@@ -1,8 +1,8 @@
-"""A whole cluster in one process on virtual time: three stores, API servers, controllers, schedulers, hollow nodes.
+"""A whole cluster in one process on virtual time: etcd, API servers, controllers, schedulers and hollow nodes.
 
-`World` builds it from a seed and plays the supervisor: it boots processes, crashes them, and starts again what ends
-by itself. Every process is a host of the memory network, so that a partition or a crash hits all that it does.
-`tests/sim/faults.py` breaks it, `tests/sim/scenario.py` runs it.
+`World` builds it from a seed and acts as the supervisor: it starts processes, crashes them, and restarts those that
+exit. Each process is a host on the in-memory network, so a partition or crash affects everything it does.
+`tests/sim/faults.py` injects the faults, and `tests/sim/scenario.py` runs the scenario.
 """
 
 from __future__ import annotations
@@ -49,21 +49,21 @@ IMAGE = "example/web:1"
 LATENCY_S = 0.001
 JITTER_S = 0.004
 GRAIN_S = 0.002
-"""What comes together is worked on together: shared log entries, ticks and watch responses, and fewer of them."""
+"""The granularity of delivery times. Messages that arrive together share log entries, ticks and watch responses."""
 OBSERVE_S = 1.0
 RESTART_S = 1.0
 RESTART_LAST_S = 10.0
 STEADY_S = 10.0
 """A process that ran this long has its restart backoff reset."""
 HEARTBEAT_S = 0.4
-"""Slower than by default: most of what happens in an idle minute is heartbeats."""
+"""Longer than the default, because heartbeats are most of the work in an idle minute."""
 ELECTION_RETRY_S = 4.0
-"""Twice the default, to the same end."""
+"""Twice the default, also to reduce idle work."""
 PATIENCE_S = 300.0
-"""What takes longer to be done or to come to rest is a violation."""
+"""A request or a convergence that takes longer than this is a violation."""
 MAX_VIOLATIONS = 20
 KEPT_PLANS = 8192
-"""As many transactions as a seed has: three stores apply each, and again after each of their crashes."""
+"""Enough to cache all of a seed's transactions. Three members apply each one, and again after every crash."""
 write_requests._read_cached = lru_cache(KEPT_PLANS)(write_requests._read)
 AUTOSCALING: dict[str, Any] = {
     "node_provider": "unix:/cloud",
@@ -76,18 +76,20 @@ AUTOSCALING: dict[str, Any] = {
     "initial_node_group_backoff_duration": 30.0,
     "max_node_group_backoff_duration": 60.0,
 }
-"""Its waits are made for hours; nodes come and go several times in a seed's minutes."""
+"""The node autoscaler's settings. Its default delays suit hours, but nodes must come and go several times per
+seed.
+"""
 
 
 class _OfLeader(msgspec.Struct, tag_field="type", tag="append_entries"):
-    """As little of an AppendEntries as shows who leads."""
+    """The part of an AppendEntries message that is needed to identify a term's leader."""
 
     term: int
 
 
 _OF_LEADER = msgspec.msgpack.Decoder(_OfLeader)
 _HEAD_BYTES = 32
-"""Of a message between members: its type and, in an AppendEntries, its term."""
+"""The length of the prefix of a peer message that holds its type and, in an AppendEntries, its term."""
 
 
 class World:
@@ -100,9 +102,9 @@ class World:
         elastic: bool = False,
         disks: Mapping[str, SimDisk] | None = None,
     ) -> None:
-        """With `twins` there are two of each control plane process, with `elastic` autoscalers, too.
+        """Build a cluster whose etcd members start from copies of `disks`, if given.
 
-        The stores begin with copies of `disks`.
+        `twins` runs two of each control plane process, and `elastic` adds autoscalers.
         """
         count = 2 if twins else 1
         self.seed = seed
@@ -118,21 +120,21 @@ class World:
         self._addresses = {name: f"10.77.3.{number}" for number, name in enumerate(NODES, 1)}
         self.disks = {name: disks[name].copy() if disks else SimDisk() for name in STORES}
         self.disk_s = dict.fromkeys(STORES, sim_member.DEFAULT_DISK_LATENCY_S)
-        """How long a write to a store's disk takes."""
+        """The disk write latency of each etcd member."""
         self.clocks: dict[str, VirtualClock] = {}
         self.skews_s: dict[str, float] = {}
         self.members: dict[str, Member] = {}
         self.servers: dict[str, ApiServer] = {}
-        """The API servers that run."""
+        """The running API servers."""
         self.runtimes: dict[str, FakeRuntime] = {}
         self.patience_s = PATIENCE_S
         self.violations: list[str] = []
         self.ledger = Ledger(self.violation)
         self.receipts = receipts.AcknowledgedWrites()
         self.leaders: dict[int, str] = {}
-        """Who led in each Raft term."""
+        """The leader of each Raft term."""
         self._seen_heads: dict[tuple[str, bytes], None] = {}
-        """What each member's messages began with: who leads need not be looked up in every one."""
+        """The message prefixes already seen from each member, so that not every message has to be decoded."""
         self.boots = 0
         self._tasks: dict[str, asyncio.Task[None]] = {}
         self._observer: asyncio.Task[None] | None = None
@@ -152,7 +154,7 @@ class World:
     # Processes
 
     async def start(self, *names: str) -> None:
-        """Boot the hosts of these names, all by default."""
+        """Boot the named hosts, or all of them by default."""
         self._closing.enter_context(reporting_failures(self._on_failure))
         for name in names or self.hosts:
             self.boot(name)
@@ -169,13 +171,13 @@ class World:
         return name in self._tasks
 
     def boot(self, name: str) -> None:
-        """Start the process of that name, and again whenever it ends, until `crash`."""
+        """Start the named process, and restart it whenever it exits until `crash` is called."""
         if name not in self._tasks:
             self.trace.line("boot", name=name)
             self._tasks[name] = asyncio.get_running_loop().create_task(self._keep(name), name=name)
 
     def join(self, name: str) -> None:
-        """One more node, beside those of `hosts`."""
+        """Start a node in addition to those in `hosts`."""
         self._addresses[name] = f"10.77.4.{len(self._addresses)}"
         self.boot(name)
 
@@ -183,9 +185,9 @@ class World:
         await self.crash(name, power=True)
 
     async def crash(self, *names: str, power: bool = False, silent: bool = False) -> None:
-        """End processes at the same moment.
+        """Kill the named processes at the same moment.
 
-        With `power` their disks keep only what was synced; with `silent` nobody is told.
+        With `power`, their disks keep only what was synced. With `silent`, their peers are not notified.
         """
         self.trace.line("crash", names=",".join(names), power=power, silent=silent)
         dead = {name: task for name in names if (task := self._tasks.pop(name, None)) is not None}
@@ -296,7 +298,7 @@ class World:
         runtime = self.runtimes.setdefault(name, FakeRuntime(host, images=[IMAGE]))
         return build_hollow_kubelet(name, self._addresses[name], host, self.client(name), runtime).run
 
-    # What is seen of it
+    # Observation
 
     def leader(self) -> str:
         """Return an etcd member that believes it is the leader, or else any running member."""
@@ -313,7 +315,7 @@ class World:
             await asyncio.sleep(OBSERVE_S)
 
     def observe(self) -> None:
-        """Bring the ledger up to date. Compaction leaves minutes for it."""
+        """Bring the ledger up to date. This must happen before compaction, which leaves minutes to spare."""
         for name, member in self.members.items():
             self.ledger.read(name, member.state_machine.history)
 
@@ -326,7 +328,7 @@ class World:
             self._observe_leader(source, data)
 
     def _observe_leader(self, source: str, data: bytes) -> None:
-        """Only one member may lead in each term."""
+        """Check that each term has only one leader."""
         try:
             term = _OF_LEADER.decode(data).term
         except msgspec.DecodeError:

@@ -28,10 +28,10 @@ FLAGS = (
     *("--flag", "autoscaler:--scale-down-delay-after-add=10"),
 )
 QUIET_S = 3.0
-"""So much of how it was before is in the picture."""
+"""How long the idle state before the load is recorded."""
 SCALE_DOWN_TIMEOUT_S = 120.0
 POLL_S = 1.0
-"""The load says every second how it goes."""
+"""The interval at which the load generator reports."""
 LOAD_BEGINS_S = 60.0
 LOAD_ENDS_S = 120.0
 
@@ -50,8 +50,11 @@ class SpikeRun:
         least_requests: int = 0,
         network: str = "",
     ) -> None:
-        """With `least_requests` the load ends as soon as all that follows it is there and so many are answered.
-        It comes from the namespace at the path `network`, or else from node-1."""
+        """Prepare a run whose load comes from the network namespace at the path `network`, or else from node-1.
+
+        With `least_requests`, the load ends as soon as the cluster has scaled up and that many requests have been
+        served.
+        """
         self._network = network
         self._cluster, self._way = cluster, way
         self._rate, self._load_s = rate, load_s
@@ -60,8 +63,10 @@ class SpikeRun:
         self._begun = threading.Event()
 
     def go(self) -> Timeline:
-        """Steps that did not happen in time are missing in the timeline, no error. Raises AssertionError when there
-        is nothing to scale, or nothing to load it with."""
+        """Run the spike and return its timeline, which omits any step that did not happen in time.
+
+        Raise AssertionError if the workload or the load generator does not start.
+        """
         self._way.prepare(self._cluster)
         observer, timeline = self._observer, self._observer.timeline
         observer.start()
@@ -99,7 +104,7 @@ class SpikeRun:
         reader = threading.Thread(target=self._read, args=(lines,), daemon=True)
         try:
             reader.start()
-            # Its own start takes a while on a machine with much to do.
+            # The load generator can be slow to start on a busy machine.
             assert self._begun.wait(LOAD_BEGINS_S), "the load did not begin"
             timeline.load_from_s = observer.now_s()
             while (left_s := timeline.load_from_s + self._load_s - observer.now_s()) > 0 and not self._is_enough():

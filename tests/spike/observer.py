@@ -1,4 +1,4 @@
-"""Follows a workload's pods, its Deployment, the nodes and the node autoscaler's events by watch."""
+"""Watches a workload's pods and Deployment, the nodes, and the node autoscaler's Events."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from argosy.objects.types import JsonObject
 from tests.spike.timeline import State, Timeline
 
 SCALE_UP_MESSAGE = "size set to"
-"""In the events ScaledUpGroup of the node autoscaler: the provider took it."""
+"""The text in the node autoscaler's ScaledUpGroup Event that shows that the provider accepted the request."""
 
 
 def summarize_state(
@@ -36,14 +36,14 @@ def summarize_state(
 
 @functools.cache
 def event_loop() -> asyncio.AbstractEventLoop:
-    """One for all observers of the process, in a thread of its own: gRPC's own thread clings to the first it saw."""
+    """Return the background event loop that all observers share, because grpcio binds to the first loop it sees."""
     loop = asyncio.new_event_loop()
     threading.Thread(target=loop.run_forever, name="observers", daemon=True).start()
     return loop
 
 
 class Observer:
-    """`timeline.states` grows with each change, from `start` to `stop`. Times are since `start`."""
+    """Appends each change to `timeline.states` between `start` and `stop`. Times are relative to `start`."""
 
     def __init__(self, client: Callable[[], Client], app: str, namespace: str = "default") -> None:
         self._client = client
@@ -59,7 +59,7 @@ class Observer:
         self.timeline = Timeline()
 
     def start(self) -> None:
-        """Returns once the present state is known."""
+        """Start watching, and wait until the current state is known."""
         self._following = asyncio.run_coroutine_threadsafe(self._run(), event_loop())
         self.wait(lambda state: True, timeout_s=30.0, what="the cluster's state is known")
 
@@ -72,7 +72,10 @@ class Observer:
         return self._clock.monotonic() - self._began_s
 
     def wait(self, check: Callable[[State], bool], *, timeout_s: float, what: str = "") -> bool:
-        """Until the latest state passes. With `what` it raises AssertionError when that does not come in time."""
+        """Wait until the latest state passes `check`, and return whether it did in time.
+
+        If `what` is given, raise AssertionError on timeout instead.
+        """
 
         def passes() -> bool:
             if self._problem is not None:

@@ -1,4 +1,4 @@
-"""A timeline as text with lines of bars, and as SVG. Pure."""
+"""Renders a timeline as text with bar charts, and as SVG."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ SVG_WIDTH, SVG_HEIGHT, MARGIN = 900, 130, 60
 COLOURS = ("#3366cc", "#cc3333", "#996633", "#339944", "#996600", "#663399")
 
 Points = list[tuple[float, float]]
-"""(seconds since the run began, value from then on)"""
+"""Pairs of the seconds since the run began and the value from then on."""
 
 OF_LOAD: tuple[tuple[str, Callable[[LoadSample], float]], ...] = (
     ("done/s", lambda item: item.done),
@@ -29,11 +29,11 @@ OF_CLUSTER: tuple[tuple[str, Callable[[State], float]], ...] = (
 
 
 WHEN = ("before a new pod was Ready", "once all were")
-"""How `Timeline.latencies` are told apart."""
+"""The labels for the two results of `Timeline.latencies`."""
 
 
 def series(timeline: Timeline) -> list[tuple[str, Points]]:
-    """What is drawn; the queue's length only where there is a queue."""
+    """Return the named series to draw. The queue length is included only if it was ever above zero."""
     loads = [(name, [(item.at_s, value(item)) for item in timeline.seconds]) for name, value in OF_LOAD]
     states = [(name, [(item.at_s, value(item)) for item in timeline.states]) for name, value in OF_CLUSTER]
     return [item for item in loads if item[0] != "queued" or any(value for _, value in item[1])] + states
@@ -45,7 +45,7 @@ def end_s(timeline: Timeline) -> float:
 
 
 def text(timeline: Timeline) -> str:
-    """A line of bars for each series, and the steps with their times."""
+    """Render a line of bars for each series, followed by the steps and their times."""
     lines, end = [], end_s(timeline)
     for name, points in series(timeline):
         values = _in_parts(points, end, WIDTH)
@@ -71,7 +71,7 @@ def text(timeline: Timeline) -> str:
 
 
 def _in_parts(points: Points, end: float, count: int) -> list[float]:
-    """The greatest value of each part of the time, in `count` parts."""
+    """Divide the time into `count` equal intervals, and return the maximum value in each."""
     result = []
     edges = [end * index / count for index in range(count + 1)]
     for start, stop in itertools.pairwise(edges):
@@ -82,7 +82,7 @@ def _in_parts(points: Points, end: float, count: int) -> list[float]:
 
 
 def svg(timeline: Timeline, title: str) -> str:
-    """A panel for each series over one time axis; the load is shaded."""
+    """Render a panel for each series over a shared time axis, with the period of the load shaded."""
     panels, end = series(timeline), end_s(timeline)
     height = SVG_HEIGHT * len(panels) + 60
 
@@ -114,7 +114,7 @@ def svg(timeline: Timeline, title: str) -> str:
 
 
 def _drawn(points: Sequence[tuple[float, float]], end: float) -> Points:
-    """A value holds until the next one."""
+    """Return the points of a step line, in which each value holds until the next."""
     result: Points = []
     for at_s, value in points:
         if result:

@@ -1,8 +1,8 @@
-"""Fills a queue in Redis: `python -m tests.spike.queue_load HOST RATE`, until stdin closes; then until it is done.
+"""Fills a Redis queue until stdin closes, then waits for it to drain: `python -m tests.spike.queue_load HOST RATE`.
 
-RATE items a second go into the list `jobs`; workers put `ITEM:NAME` into the list `done`. It prints what
-`tests/load.py --every-second` prints, with the time from an item's coming to its being done as the latency, and
-`queued`: how long the list is. Items that nobody does within `--patience-s` after the last one failed.
+It pushes RATE items per second to the list `jobs`, and workers push `ITEM:NAME` to the list `done`. The output is
+that of `tests/load.py --every-second`, plus the queue length as `queued`. Latency is the time from pushing an item
+until it is done. Items that are not done within `--patience-s` of the last one count as failed.
 """
 
 from __future__ import annotations
@@ -21,7 +21,7 @@ AT_ONCE = 1000
 
 
 class Queue:
-    """What is in it by our count: `begun` holds when each item that is not done came."""
+    """Tracks the queue's items. `begun` holds the time at which each unfinished item was pushed."""
 
     def __init__(self, redis: Redis) -> None:
         self._redis = redis
@@ -37,7 +37,7 @@ class Queue:
             tally.sent += count
 
     async def take(self) -> None:
-        """What was done since; an item that is told twice counts once."""
+        """Record the items finished since the last call. An item that is reported twice counts once."""
         now = asyncio.get_running_loop().time()
         told = await self._redis.lpop("done", AT_ONCE)
         for text in told if isinstance(told, list) else ():

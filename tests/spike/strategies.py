@@ -16,10 +16,10 @@ from tests.spike.observer import Observer
 EXAMPLES = ROOT / "deploy" / "examples"
 AHEAD_REPLICAS = 5
 AHEAD_S = 30.0
-"""So much sooner than the load the schedule begins, at least."""
+"""The minimum time by which the schedule starts before the load."""
 QUEUE_IMAGE = "redis:spike"
 ITEMS_SHARE = 0.375
-"""Items a second for the queue, for each request a second of the other ways: 15 of 40."""
+"""The queue's item rate as a fraction of the other strategies' request rate: 15 items for 40 requests."""
 
 
 class Skipped(Exception):
@@ -30,7 +30,7 @@ class ScalingStrategy(Protocol):
     name: str
     title: str
     app: str
-    """The Deployment that is scaled; its pods have it as their label `app`."""
+    """The name of the Deployment that is scaled, which is also its pods' `app` label."""
 
     def check_prerequisites(self) -> None:
         """Check the prerequisites before a cluster is started. Raise Skipped if one is missing."""
@@ -39,21 +39,21 @@ class ScalingStrategy(Protocol):
         """Deploy the workload and wait until it is ready."""
 
     def before_load(self, cluster: Cluster, observer: Observer, load_s: float) -> None:
-        """Returns when the load is to begin."""
+        """Wait until the load should begin."""
 
     def load(self, cluster: Cluster, rate: float) -> list[str]:
         """Return the command line that generates the load, to be run in a node's network."""
 
 
 class CpuScaling:
-    """CPU rises, the HorizontalPodAutoscaler asks for pods."""
+    """Scaling by a HorizontalPodAutoscaler on CPU usage."""
 
     name = "hpa"
     title = "HPA on CPU"
     app = "shop"
 
     def check_prerequisites(self) -> None:
-        """Nothing but a cluster."""
+        """Do nothing, because this strategy needs only a cluster."""
 
     def prepare(self, cluster: Cluster) -> None:
         cluster.kubectl("apply", "-f", str(EXAMPLES / "spike.yaml"))
@@ -69,7 +69,7 @@ class CpuScaling:
 
 
 class ScheduledScaling(CpuScaling):
-    """A ScaledObject with a schedule has the pods there before the load, and lets them go when it ends."""
+    """Scaling by a ScaledObject whose schedule adds pods before the load and removes them when it ends."""
 
     name = "ahead"
     title = "pre-warmed by schedule"
@@ -85,12 +85,12 @@ class ScheduledScaling(CpuScaling):
         start_s, end_s = window(time.time(), load_s)
         observer.timeline.schedule_from_s = observer.now_s() + start_s - time.time()
         cluster.apply(schedule(start_s, end_s))
-        # The clock alone says when load comes; whether pods are there by then is what is measured.
+        # Start the load at a fixed time, because the point is to measure whether the pods are ready by then.
         observer.wait(lambda _: False, timeout_s=end_s - load_s - time.time())
 
 
 class QueueScaling:
-    """A ScaledObject looks at the length of a list in Redis; without items there is no worker."""
+    """Scaling by a ScaledObject on the length of a Redis list, down to zero workers when it is empty."""
 
     name = "queue"
     title = "queue in Redis"
@@ -124,9 +124,10 @@ def cluster_ip(cluster: Cluster, service: str) -> str:
 
 
 def window(now_s: float, load_s: float) -> tuple[float, float]:
-    """From a coming full minute to the one with which the load ends; pure. Unix times.
+    """Return the start and end of the schedule as Unix times.
 
-    Schedules know whole minutes: the start is not before the next one, the load is the window's last part.
+    Both are whole minutes, as cron requires. The window starts at an upcoming minute, and the load fills its last
+    part.
     """
     start_s = (now_s + 5.0) // 60 * 60 + 60
     minutes = -(-(AHEAD_S + load_s) // 60)
@@ -134,7 +135,7 @@ def window(now_s: float, load_s: float) -> tuple[float, float]:
 
 
 def schedule(start_s: float, end_s: float) -> dict[str, Any]:
-    """The ScaledObject that has pods there in the window; pure."""
+    """Build the ScaledObject that scales the shop up between the two times."""
     start, end = (f"{moment.tm_min} {moment.tm_hour} * * *" for moment in map(time.gmtime, (start_s, end_s)))
     trigger = {
         "type": "cron",

@@ -1,6 +1,7 @@
-"""What happened when: the states of a run, what its load said, the steps in them, and their table. Pure.
+"""The timeline of a run: its cluster states, load samples and scaling steps, and a table that compares runs.
 
-Times are seconds since the run began; steps are told as seconds since the load began (before it: negative) or ended.
+Times are seconds since the run began. Steps are reported in seconds since the load began (negative if before) or
+ended.
 """
 
 from __future__ import annotations
@@ -14,18 +15,18 @@ from tests.bench.table import Cell, Table
 
 @dataclass(frozen=True)
 class State:
-    """What the cluster was like from `at_s` on."""
+    """The state of the cluster from `at_s` on."""
 
     at_s: float
     wanted: int = 0
-    """Replicas asked for."""
+    """The desired replica count."""
     ready: int = 0
     waiting: int = 0
-    """Pods that found no room."""
+    """The number of unschedulable pods."""
     nodes: int = 0
-    """Ready nodes."""
+    """The number of Ready nodes."""
     asked: int = 0
-    """Times that the node autoscaler asked for nodes."""
+    """The number of times that the node autoscaler has requested nodes."""
 
     def same(self, other: State) -> bool:
         return (self.wanted, self.ready, self.waiting, self.nodes, self.asked) == (
@@ -40,28 +41,28 @@ class LoadSample:
 
     at_s: float
     done: int
-    """Requests answered, or items of the queue worked off."""
+    """The number of requests served or queue items finished."""
     failed: int
     p50_ms: float
     p99_ms: float
     doing: int
-    """Pods that did it."""
+    """The number of distinct pods that did this work."""
     queued: int = 0
-    """Items in the queue."""
+    """The number of items in the queue."""
 
 
 @dataclass(frozen=True)
 class Outcome:
-    """The load as a whole."""
+    """The totals for the whole load."""
 
     sent: int
     failed: int
     p50_ms: float
     p99_ms: float
     errors: tuple[str, ...] = ()
-    """How often each kind came."""
+    """A line for each kind of error, with its count."""
     stalled_s: float = 0.0
-    """So long the load itself got no processor."""
+    """How long the load generator itself was starved of CPU."""
 
 
 @dataclass(frozen=True)
@@ -76,13 +77,13 @@ class Latency:
 class Step:
     what: str
     at_s: float | None
-    """None: it did not happen."""
+    """The time of the step, or None if it did not happen."""
     optional: bool = False
 
 
 @dataclass
 class Timeline:
-    """One run. `states` are in order, the first is how it was before anything happened."""
+    """The record of one run. `states` is in time order and starts with the state before any scaling."""
 
     states: list[State] = field(default_factory=list)
     seconds: list[LoadSample] = field(default_factory=list)
@@ -98,23 +99,22 @@ class Timeline:
 
     @property
     def peak_replicas(self) -> int:
-        """The most pods that were asked for while there was load. Averages still rise a little after its end."""
+        """The highest desired replica count up to the end of the load. Averages still rise a little after that."""
         return max(item.wanted for item in self.states if item is self.first or item.at_s <= self.load_to_s)
 
     def is_scaled_down(self, state: State) -> bool:
-        """As many pods and nodes as at the start."""
+        """Return whether `state` has no more pods and nodes than the first state."""
         first = self.first
         return state.wanted <= first.wanted and state.ready <= first.ready and state.nodes <= first.nodes
 
     def has_scaled_up(self) -> bool:
-        """Whether, under load, all pods that were asked for are Ready, on more nodes, and have had a second to answer
-        requests in."""
+        """Return whether nodes were added, and all desired pods are Ready and have served load for a second."""
         first, last = self.first, self.states[-1]
         risen = last.nodes > first.nodes and last.ready >= max(item.wanted for item in self.states) > first.wanted
         return risen and any(item.done and item.at_s > last.at_s + 1.0 for item in self.seconds)
 
     def latencies(self) -> tuple[Latency | None, Latency | None]:
-        """Under load: before the first new pod was Ready, and after all that were asked for were."""
+        """Return the latencies under load before the first new pod was Ready, and after all desired pods were."""
         steps = {step.what: step.at_s for step in self.lag()}
         first, all_s = steps["first new pod Ready"], steps["all asked-for pods Ready"]
         whole_s = self.load_to_s - self.load_from_s
@@ -122,7 +122,7 @@ class Timeline:
         return before, None if all_s is None else self._latency(all_s, whole_s)
 
     def _latency(self, start_s: float, end_s: float) -> Latency | None:
-        """Between two times since the load began; None when nothing was answered."""
+        """Return the latency between two times since the load began, or None if no request was served."""
         within = [item for item in self.seconds if item.done and start_s <= item.at_s - self.load_from_s <= end_s]
         if not within:
             return None
@@ -155,7 +155,10 @@ class Timeline:
         return [lag[0], room, *lag[1:5], Step("all of them answer", all_do, optional=True), *after]
 
     def _since(self, start_s: float, test: Callable[[State], bool], after_s: float | None = None) -> float | None:
-        """Seconds from `start_s` to the first state that passes, of those in force at or after `after_s`."""
+        """Return the seconds from `start_s` to the first state that passes `test`, or None if none does.
+
+        States that had ended by `after_s` are ignored.
+        """
         for index, item in enumerate(self.states):
             if after_s is not None:
                 following = self.states[index + 1 : index + 2]
@@ -167,11 +170,11 @@ class Timeline:
 
 
 COLUMNS = ("scaler asks", "node asked", "node Ready", "first pod", "all pods", "back")
-"""Short names of what `Timeline.lag` gives."""
+"""The column headings for the steps of `Timeline.lag`."""
 
 
 def comparison(runs: Sequence[tuple[str, Timeline]]) -> Table:
-    """The lag of each run, side by side."""
+    """Return a table of each run's scaling delays, latencies and failures."""
     table = Table("the chain's lag, seconds", ("", *COLUMNS, "p50 ms", "p99 ms", "failed", "of"))
     for title, timeline in runs:
         outcome = timeline.outcome

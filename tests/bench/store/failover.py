@@ -16,7 +16,7 @@ from tests.bench.table import Table, ratio
 ROUNDS = 15
 PUT = "/etcdserverpb.KV/Put"
 PUT_TIMEOUT_S = 0.1
-"""How long one put may take before the next member is asked."""
+"""The timeout of each attempt to put."""
 GIVE_UP_S = 30.0
 
 
@@ -64,7 +64,7 @@ async def _without_leader(store: EtcdCluster) -> float:
 
 
 async def _until_taken(channel: Channel, deadline: float) -> float:
-    """When a put was acknowledged."""
+    """Retry a put until it succeeds, and return the time of its acknowledgement."""
     while time.monotonic() < deadline:
         with contextlib.suppress(RpcError):
             await _put(channel, PUT_TIMEOUT_S)

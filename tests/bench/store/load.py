@@ -1,14 +1,14 @@
-"""Puts and linearizable reads of both stores, with fsync, by one client that spreads its calls over all members.
+"""Benchmarks puts and linearizable reads on Argosy's etcd and upstream's, with fsync, spread over all members.
 
-Where the folder that PEERS names has a program `etcdload`, that is the client, and is meant to be etcd's own of Go:
+If the PEERS directory has a program `etcdload`, it generates the load. It is meant to use etcd's Go client:
 
     etcdload HOST:PORT,… put|get CLIENTS OUTSTANDING VALUE_BYTES WARM_UP_S SECONDS
 
-Each of its clients has all endpoints. It ends with an error unless every call succeeded, and prints a line of JSON:
-`rate` and `mean_ms` of the measured seconds, and `requests`, all that it made.
+Each of its clients uses all endpoints. It fails unless every call succeeded, and prints one line of JSON with `rate`
+and `mean_ms` for the measured period and the total number of `requests`.
 
-Otherwise h2load sends one fixed gRPC body. It sees no trailers: that every answer was a success is known by its size,
-as a failed call has no message. Figures are medians of rounds taken in turn.
+Otherwise h2load sends one fixed gRPC body. It cannot see trailers, so success is inferred from the response size: a
+failed call has no message. Figures are medians of alternating rounds.
 """
 
 from __future__ import annotations
@@ -34,7 +34,7 @@ from tests.bench.store.stores import EtcdCluster
 from tests.bench.table import Table, ratio
 
 CONCURRENCY_LEVELS = ((1, 1), (10, 100), (10, 1000))
-"""(clients, requests outstanding on all of them together)"""
+"""Pairs of the number of clients and their total number of outstanding requests."""
 ROUNDS = 3
 SECONDS = 1.8
 WARM_UP_S = 0.3
@@ -49,7 +49,7 @@ REQUESTS = {
 
 @dataclass(frozen=True)
 class LoadResult:
-    """What a client measured."""
+    """The measurements of one load generator run."""
 
     rate: float
     mean_ms: float
@@ -130,7 +130,7 @@ def _spread(folder: Path, store: EtcdCluster, call: str, clients: int, outstandi
 
 
 def _framed(message: bytes, path: Path) -> Path:
-    """A file with one message as gRPC frames it."""
+    """Write one message with gRPC framing to `path`, and return the path."""
     path.write_bytes(b"\0" + len(message).to_bytes(4, "big") + message)
     return path
 
@@ -158,7 +158,7 @@ def _h2load(
         raise CannotMeasure(f"h2load: {text[-500:]}{done.stderr[-500:]}")
     succeeded, failed, errored = (int(count) for count in counted.groups())
     data_bytes = int(traffic.group(2))
-    # Answers that straddle the ends of the measured time are counted on one side only.
+    # Responses that straddle the start or end of the measured period appear in only one of the two counts.
     sure = succeeded - 2 * connections * outstanding
     if failed or errored or not succeeded or data_bytes < sure * least_bytes:
         raise CannotMeasure(f"not every {method} succeeded ({data_bytes} bytes of answers):\n{text[-800:]}")
@@ -168,7 +168,7 @@ def _h2load(
 
 
 async def _answer_bytes(port: int, method: str, request: bytes) -> int:
-    """How large a framed answer is at least: one call made properly, so that its status is seen."""
+    """Return the minimum size of a framed response, from one real gRPC call whose status can be checked."""
     channel = GrpcNetwork().dial(f"127.0.0.1:{port}")
     deadline = time.monotonic() + 60
     try:
@@ -177,7 +177,7 @@ async def _answer_bytes(port: int, method: str, request: bytes) -> int:
                 answer = await channel.unary(KV + method, request, timeout_s=20)
                 break
             except RpcError as error:
-                # Right after a load a server may still be busy with what h2load left behind.
+                # Right after a run, the server may still be busy with requests that h2load abandoned.
                 if time.monotonic() >= deadline:
                     raise CannotMeasure(f"{method}: {error}") from None
                 await asyncio.sleep(0.2)

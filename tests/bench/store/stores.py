@@ -1,6 +1,6 @@
-"""Two stores of three members on loopback, without TLS: Argosy's, and etcd's beside it.
+"""Runs two three-member etcd clusters on loopback without TLS: Argosy's and upstream's.
 
-etcd is the program `etcdx` of the folder that PEERS names, or Debian's etcd-server.
+Upstream's is `etcdx` from the PEERS directory, or else Debian's etcd-server.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ MEMBERS = 3
 
 @dataclass
 class EtcdCluster:
-    """Three running members."""
+    """A running etcd cluster of three members."""
 
     name: str
     lines: list[list[str]]
@@ -35,7 +35,7 @@ class EtcdCluster:
     processes: list[subprocess.Popen[bytes]]
     ports: list[int]
     leader: int = 0
-    """The port of the member that leads."""
+    """The leader's client port."""
 
     def find_leader(self) -> None:
         self.leader = asyncio.run(_leader(self.ports))
@@ -92,7 +92,7 @@ def _ours(folder: Path) -> tuple[str, list[list[str]], list[int]]:
 
 
 def _etcd(folder: Path, programs: Path | None) -> tuple[str, list[list[str]], list[int]]:
-    """By a configuration file, which both programs take."""
+    """Return upstream etcd's name, command lines and client ports. Both binaries accept a configuration file."""
     clients, between = free_ports(MEMBERS), free_ports(MEMBERS)
     cluster = ",".join(f"m{i}=http://127.0.0.1:{port}" for i, port in enumerate(between))
     lines = []
@@ -121,7 +121,7 @@ def _spawn(line: Sequence[str]) -> subprocess.Popen[bytes]:
 
 
 async def _leader(ports: Sequence[int]) -> int:
-    """The port of the member that leads, once there is one and all three answer."""
+    """Wait until all members respond and one is the leader, and return the leader's port."""
     network = GrpcNetwork()
     channels = {port: network.dial(f"127.0.0.1:{port}") for port in ports}
     deadline = time.monotonic() + 60

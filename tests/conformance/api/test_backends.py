@@ -31,7 +31,7 @@ BACKENDS = ["local", pytest.param("etcd", marks=pytest.mark.peer)]
 
 @pytest.fixture(params=BACKENDS)
 def backend(request, tmp_path):
-    """A function that gives an async context with the store's address."""
+    """Return an async context manager factory that runs the backend and yields its address."""
     if request.param == "etcd" and shutil.which("etcd") is None:
         pytest.skip("etcd is not installed")
 

@@ -1,4 +1,4 @@
-"""An API server follows the members of a real etcd, which `etcdctl` changes."""
+"""Tests that an API server follows membership changes that `etcdctl` makes to an upstream etcd cluster."""
 
 from __future__ import annotations
 

@@ -34,7 +34,7 @@ class Api:
         self._channels = channels
         self._turn = 0
         self.prefix = prefix
-        """Every test has key space of its own."""
+        """The key prefix, which is unique to each test."""
         self.token = ""
         """The auth token sent with requests, or empty for none."""
 
@@ -73,7 +73,7 @@ class Api:
         return await self.call("KV/Compact", request, pb.CompactionResponse)
 
     def end(self) -> bytes:
-        """The end of this test's key space."""
+        """Return the range end of this test's key prefix."""
         return self.prefix[:-1] + bytes([self.prefix[-1] + 1])
 
     @contextlib.asynccontextmanager
@@ -105,7 +105,7 @@ class WatchStream:
         return pb.WatchResponse.FromString(await asyncio.wait_for(anext(self._answers), 20))
 
     async def events(self, count: int) -> list[pb.Event]:
-        """The next `count` events, over as many responses as they take."""
+        """Return the next `count` events, reading as many responses as necessary."""
         events: list[pb.Event] = []
         while len(events) < count:
             events.extend((await self.next()).events)
@@ -118,7 +118,7 @@ class WatchStream:
 
 
 class Backend:
-    """Runs a test's body against one store."""
+    """Runs a test's body against one etcd backend."""
 
     def __init__(self, name: str, addresses: list[str]) -> None:
         self.name = name
@@ -186,7 +186,7 @@ async def _until_serving(addresses: list[str]) -> None:
 
 @contextlib.contextmanager
 def backend(name: str) -> Iterator[Backend]:
-    """Start a store and stop it afterwards. Skips where it is not installed."""
+    """Run the named etcd backend for the duration of the block. Skip the test if it is not installed."""
     if name == "local":
         yield Backend(name, [])
         return

@@ -18,7 +18,7 @@ def precondition(message: str) -> tuple[str, str]:
 
 
 async def auth(api: Api, call: str, /, **fields: object) -> None:
-    """A call that answers with nothing but its header."""
+    """Call an Auth method whose response has only a header."""
     request = getattr(pb, f"Auth{call.removeprefix('Auth')}Request")(**fields)
     await api.call(f"Auth/{call}", request, pb.AuthUserAddResponse)
 
@@ -129,7 +129,7 @@ async def test_requests_require_an_authorized_user(api: Api, *, store: Backend) 
         assert (await api.txn(pb.TxnRequest(success=[put]))).succeeded
         assert await expect_rpc_error(api.txn(pb.TxnRequest(compare=[compare], success=[put]))) == DENIED
         nested = pb.RequestOp(request_txn=pb.TxnRequest(failure=[pb.RequestOp(request_put={"key": b"/else"})]))
-        if store.name != "etcd":  # Debian's does not look into nested transactions, newer ones do
+        if store.name != "etcd":  # Debian's etcd does not check nested transactions; newer versions do
             assert await expect_rpc_error(api.txn(pb.TxnRequest(success=[nested]))) == DENIED
         assert await expect_rpc_error(auth(api, "UserAdd", name="eve")) == DENIED
         assert (
@@ -137,7 +137,7 @@ async def test_requests_require_an_authorized_user(api: Api, *, store: Backend) 
             == DENIED
         )
         refusal = await expect_rpc_error(api.call("Maintenance/Hash", pb.HashRequest(), pb.HashResponse))
-        assert refusal[1].endswith("permission denied")  # Debian's puts it in other words
+        assert refusal[1].endswith("permission denied")  # Debian's etcd words it differently
         own = await api.call("Auth/UserGet", pb.AuthUserGetRequest(name="ann"), pb.AuthUserGetResponse)
         assert list(own.roles) == ["some"]
         api.token = root
@@ -273,7 +273,7 @@ async def test_txn_and_watch_cannot_bypass_permissions(api: Api, *, store: Backe
         async with api.watch() as stream:
             assert not (await stream.create(pb.WatchCreateRequest(key=api.prefix + b"one"))).canceled
             assert (await stream.create(pb.WatchCreateRequest(key=api.prefix + b"one", range_end=b"\0"))).canceled
-            # The refusal has not ended the watch with the id 0.
+            # The rejection must not have cancelled the watch with ID 0.
             api.token = root
             await api.put(b"one")
             assert len(await stream.events(1)) == 1

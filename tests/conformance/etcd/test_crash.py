@@ -24,7 +24,9 @@ runpy.run_module("etcd", run_name="__main__", alter_sys=True)
 
 
 class Members:
-    """Member processes over one folder; `shadow` is what survives a power cut."""
+    """etcd member processes under one directory. Each member's `.shadow` directory holds what survives a power
+    cut.
+    """
 
     def __init__(self, folder: Path, count: int, *flags: str) -> None:
         self.folder = folder
@@ -118,7 +120,9 @@ async def _write_until(
 
 
 async def _power_cycle(cluster: Members, rounds: int, lies: bool) -> tuple[dict[bytes, bytes], dict[bytes, bytes]]:
-    """Write, kill all members at once, cut their disks back, start again; what was acknowledged, what is there."""
+    """Repeatedly cut power to all members during writes. Return the acknowledged writes and the data that
+    survived.
+    """
     acknowledged: dict[bytes, bytes] = {}
     network = GrpcNetwork()
     for turn in range(rounds):
@@ -307,7 +311,7 @@ def test_two_processes_do_not_share_a_directory(members: Callable[..., Members])
 async def test_member_that_lost_its_data_directory_exits_with_an_explanation(
     *, members: Callable[..., Members]
 ) -> None:
-    """Only a member that missed the writes could tell it, and does."""
+    """The only other running member missed the writes, but must still detect the lost data directory."""
     cluster = members(3)
     keys = {b"k%d" % number: b"v" for number in range(5)}
     network = GrpcNetwork()
@@ -317,7 +321,7 @@ async def test_member_that_lost_its_data_directory_exits_with_an_explanation(
     for channel in channels:
         await read_all_keys(channel)
     cluster.kill("m2")
-    await read_all_keys(channels[0])  # m2 may have led
+    await read_all_keys(channels[0])  # m2 may have been the leader
     for key, value in keys.items():
         await put(channels[0], key, value, 30.0)
     cluster.kill("m0", "m1")

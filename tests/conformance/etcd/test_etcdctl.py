@@ -94,7 +94,7 @@ def test_locks_are_transactions_and_work(store: Backend) -> None:
 
 
 def test_users(store: Backend) -> None:
-    """`auth enable` makes the role root itself, once the user is there."""
+    """`auth enable` creates the root role itself, once the root user exists."""
     for arguments in (
         ("user", "add", "root:secret"),
         ("user", "add", "ann:pass"),

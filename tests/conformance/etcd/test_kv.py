@@ -257,7 +257,7 @@ async def test_txn_conflicts(api: Api) -> None:
         assert await expect_rpc_error(api.txn(pb.TxnRequest(failure=bad))) == duplicate
     for good in ([nested([put(k)], [put(k)])], [delete(api.prefix, e), delete(k)], [put(k), get(k)]):
         await api.txn(pb.TxnRequest(success=good))
-    # What is deleted up to the end of all keys may be put as well, as etcd counts.
+    # etcd does not count a put as overlapping a delete whose range has no upper bound.
     await api.txn(pb.TxnRequest(success=[put(k), delete(k, b"\0")]))
     assert await api.get(b"k") is None
     await api.txn(pb.TxnRequest(success=[delete(k, b"\0"), put(k)]))

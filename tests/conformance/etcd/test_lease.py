@@ -159,7 +159,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
             )
         reading = pb.TxnRequest(success=[pb.RequestOp(request_range={"key": api.prefix + b"k"})])
         assert (await api.txn(reading)).succeeded
-        if store.name != "etcd":  # Debian's does not look into nested transactions, newer ones do
+        if store.name != "etcd":  # Debian's etcd does not check nested transactions; newer versions do
             writing = pb.TxnRequest(success=[pb.RequestOp(request_put={"key": api.prefix + b"k"})])
             nested = pb.TxnRequest(success=[pb.RequestOp(request_txn=writing)])
             assert (await expect_rpc_error(api.txn(nested)))[0] == "RESOURCE_EXHAUSTED"
@@ -177,7 +177,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
     finally:
         await alarm("DEACTIVATE", "CORRUPT")
     await api.put(b"k", b"y")
-    if store.name != "etcd":  # Debian's raises it, newer ones do not
+    if store.name != "etcd":  # Debian's etcd raises this alarm; newer versions do not
         assert not (await alarm("ACTIVATE", "NONE")).alarms
     assert not (await api.call("Maintenance/Alarm", pb.AlarmRequest(), pb.AlarmResponse)).alarms
 
@@ -185,7 +185,7 @@ async def test_alarms(api: Api, *, store: Backend) -> None:
 @scene("store.run")
 async def test_unknown_alarm_is_rejected(api: Api, *, store: Backend) -> None:
     if store.name == "etcd":
-        return  # it panics
+        return  # Debian's etcd panics on these requests
     for asked in ({"action": 1, "alarm": 9}, {"action": 9, "alarm": 1}):
         call = api.call("Maintenance/Alarm", pb.AlarmRequest(**asked), pb.AlarmResponse)
         assert (await expect_rpc_error(call))[0] == "INVALID_ARGUMENT"

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.skipif(shutil.which("etcdctl") is None, reason="Debian'
 
 
 class Members:
-    """Processes by name, each with a certificate, and the last one's client port."""
+    """etcd member processes and their client addresses by name. Each member has its own certificate."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder

@@ -55,7 +55,7 @@ def running(start: Start, folder: Path) -> Iterator[Backend]:
 
 
 async def fill(api: Api) -> None:
-    """Values that take several pages, deletions, a transaction, a lease, a compaction in the midst."""
+    """Write test data with multi-page values, deletions, a transaction, a lease and a compaction partway through."""
     await api.call("Lease/LeaseGrant", pb.LeaseGrantRequest(ID=LEASE, TTL=900), pb.LeaseGrantResponse)
     for number in range(300):
         await api.put(b"k%d" % (number % 70), os.urandom(40 * (number % 7)), LEASE if number % 10 == 0 else 0)

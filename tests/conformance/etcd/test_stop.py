@@ -28,7 +28,7 @@ def test_a_watch_outlives_its_member(tmp_path: Path) -> None:
         for name in (first, second):
             members.start(name)
         put(members, first, "1")
-        # Only one of its endpoints is there yet, so it is known where the watch begins.
+        # Only one of the endpoints is running yet, so the watch must start on that member.
         endpoints = ",".join(f"127.0.0.1:{members.clients[name]}" for name in (first, third))
         command = ["etcdctl", f"--endpoints={endpoints}", "watch", "/k", "--rev=1"]
         watch = subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=ENVIRONMENT)

@@ -175,7 +175,7 @@ async def test_long_history_comes_complete(api: Api) -> None:
 
 @scene("store.run")
 async def test_lagging_readers_lose_nothing(api: Api) -> None:
-    """The stream's queue fills up while nobody reads; afterwards everything comes, in order."""
+    """The stream's queue fills up while the client does not read. All events must still arrive in order."""
     async with api.watch() as stream:
         created = await stream.create(Create(key=api.prefix, range_end=api.end()))
         assert created.created

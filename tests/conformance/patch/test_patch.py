@@ -1,4 +1,4 @@
-"""One set of patch cases for two backends: Argosy's patches, and upstream's code inside an installed kubectl."""
+"""Runs the same patch cases against Argosy's implementation and upstream's, inside an installed kubectl."""
 
 import glob
 import shutil
@@ -18,7 +18,7 @@ from argosy.objects.meta import copy
 
 Obj = dict[str, Any]
 Backend = Callable[[Obj, Path], Obj | None]
-"""Gives the patched object, or None when the patch is refused."""
+"""A function that returns the patched object, or None if the patch is rejected."""
 
 CASES: list[Obj] = yaml.safe_load(Path(__file__).with_name("cases.yaml").read_text(encoding="utf-8"))
 SCHEMAS = SchemaRegistry(DefinitionCatalog.load())
@@ -38,7 +38,7 @@ def argosy(case: Obj, _folder: Path) -> Obj | None:
     try:
         result = parse_patch(MEDIA[case["type"]], orjson.dumps(case["patch"]), compiled).apply(live)
     except ApiError as error:
-        assert error.code in (400, 422, 500)  # the last where a strategic patch does not fit, as upstream
+        assert error.code in (400, 422, 500)  # 500 for a strategic patch that does not apply, as upstream
         return None
     assert live == before
     assert compiled.check(result).errors == []
@@ -86,7 +86,7 @@ def test_patch_case_gives_the_expected_result(case: Obj, backend: Backend, tmp_p
 
 
 def _without_zeros(value: Any) -> Any:
-    """kubectl prints what Go always writes (`resources: {}`)."""
+    """Remove the zero values that Go always serializes and kubectl prints, such as `resources: {}`."""
     if isinstance(value, dict):
         return {key: _without_zeros(item) for key, item in value.items() if item not in ({}, None, 0)}
     if isinstance(value, list):

@@ -22,7 +22,7 @@ ACCOUNT = "website-operator"
 
 @pytest.fixture
 def namespace(cluster: Cluster, request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[str]:
-    """A namespace in which the operator is at work."""
+    """Run the test module's operator, and yield the namespace in which it works."""
     name = request.module.NAMESPACE
     kubeconfig = tmp_path / "kubeconfig"
     kubeconfig.write_text(_install(cluster, name, request.module.RULES))
@@ -47,7 +47,7 @@ def namespace(cluster: Cluster, request: pytest.FixtureRequest, tmp_path: Path) 
 
 
 def _install(cluster: Cluster, namespace: str, rules: list[dict]) -> str:
-    """The operator's kubeconfig."""
+    """Install the CRD, the namespace and the operator's service account and RBAC, and return its kubeconfig."""
     rbac, named = "rbac.authorization.k8s.io", {"metadata": {"name": f"{ACCOUNT}-{namespace}"}}
     account = {"name": ACCOUNT, "namespace": namespace}
     binding = {

@@ -1,4 +1,4 @@
-"""An operator whose role lacks its resource's status."""
+"""An operator whose role does not allow writing its resource's status."""
 
 from tests.page.operators.websites import Websites, website
 

@@ -1,4 +1,4 @@
-"""What the faulty operators share: one without a fault. A Website has a ConfigMap, a Deployment and a Service."""
+"""The correct operator on which the faulty ones are based. A Website owns a ConfigMap, a Deployment and a Service."""
 
 from __future__ import annotations
 

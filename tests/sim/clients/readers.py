@@ -20,7 +20,7 @@ KEYS = 4
 PAUSE_S = 0.8
 WRITE_S = 1.0
 READ_S = 6.0
-"""A client that waits longer gives up."""
+"""The client's timeout for a read."""
 
 
 @dataclass
@@ -31,10 +31,12 @@ class ReadHistory:
     """The newest revision that any reader has seen. No later read may return an older one."""
     reads: int = 0
     seen: list[tuple[str, bytes, int, bytes, int]] = field(default_factory=list)
-    """Member, key, revision of the answer; value and its revision, nothing and 0 when there is no such key."""
+    """Each read's member, key, header revision, value and mod revision. The last two are b"" and 0 for a missing
+    key.
+    """
 
     def check(self, world: World) -> None:
-        """Every answer was the key's state at the revision that it named."""
+        """Check that every read returned the key's state at the revision in its header."""
         changes: dict[bytes, list[KeyVersion]] = {}
         for item in world.ledger.items(PREFIX):
             changes.setdefault(item.key, []).append(item)
@@ -46,7 +48,7 @@ class ReadHistory:
 
 
 class MemberClient:
-    """Reads at one member, and now and then writes there."""
+    """A client that reads from and writes to one etcd member while members are partitioned."""
 
     def __init__(self, world: World, member: str, floor: ReadHistory) -> None:
         self._world = world

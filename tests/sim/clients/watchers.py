@@ -69,7 +69,7 @@ class EtcdWatcher:
         await asyncio.get_running_loop().create_future()
 
     def _take(self, response: pb.WatchResponse) -> bool:
-        """False when the watch is over."""
+        """Record a watch response, and return False if it ends the watch."""
         if response.canceled:
             if response.compact_revision <= self.next_revision:
                 self._world.violation(f"{self.name}: {response} at {self.next_revision}")
@@ -97,7 +97,7 @@ class EtcdWatcher:
 
 
 class ApiWatcher:
-    """One resource in one namespace from some API servers, as an informer watches it."""
+    """Lists and watches one resource in the default namespace through the given API servers, like an informer."""
 
     def __init__(
         self, world: World, name: str, apis: tuple[str, ...], group: str, plural: str, *, fields: str = ""
@@ -156,7 +156,7 @@ class ApiWatcher:
         return newest > self.revision
 
     def check(self, ledger: Ledger) -> None:
-        """Every change of the store was told once, in order, with its type and its object."""
+        """Check that every change in etcd was delivered once and in order, with the right event type and object."""
         if self._fields:
             return
         expected: list[tuple[int, str, JsonObject]] = []
@@ -177,7 +177,7 @@ class ApiWatcher:
 
 
 def _compare(world: World, name: str, expected: Sequence[object], seen: Sequence[object]) -> None:
-    """The first difference is reported."""
+    """Report the first difference between the expected and the received events as a violation."""
     for want, got in zip(expected, seen, strict=False):
         if want != got:
             world.violation(f"{name} was told {got} where the store has {want}")

@@ -19,7 +19,7 @@ PREFIX = b"/registry/configmaps/default/"
 KEYS = 12
 COUNTERS = 3
 REQUEST_TIMEOUT_S = 8.0
-"""A client that waits longer gives up; its request may still be done."""
+"""The client's timeout. A request that times out may still take effect."""
 BURST_INTERVAL_S = 10.0
 BURST_PROBABILITY = 0.7
 """The share of writes sent in bursts, by all writers at once. Such writes share log entries, messages and watch
@@ -45,7 +45,7 @@ def value_of(obj: JsonObject) -> str:
 
 @dataclass
 class WriteAttempt:
-    """One write. `revision` is what the answer said, 0 without an answer."""
+    """One attempted write. `revision` comes from the response, and is 0 if there was none."""
 
     name: str
     value: str
@@ -53,7 +53,7 @@ class WriteAttempt:
     ended_s: float = 0.0
     revision: int = 0
     version: str = ""
-    """The resourceVersion that it was conditional on."""
+    """The resourceVersion that the write was conditional on, if any."""
 
 
 @dataclass
@@ -61,12 +61,12 @@ class WriteHistory:
     """The writes and acknowledgements shared by all writers of one run."""
 
     attempts: dict[str, WriteAttempt] = field(default_factory=dict)
-    """By value: every value is written once."""
+    """The attempts by value, which is unique to each attempt."""
     floor: int = 0
-    """The highest revision acknowledged so far: no later answer of the store may be older."""
+    """The highest revision acknowledged so far. Any write that starts later must get a higher one."""
     floors: dict[str, int] = field(default_factory=dict)
     deleted: dict[str, float] = field(default_factory=dict)
-    """Names whose deletion was acknowledged, and when."""
+    """The time at which each deletion was acknowledged, by name."""
     reads: int = 0
 
 
@@ -80,7 +80,7 @@ class Writer:
         self._count = 0
 
     async def run(self, pause_s: float) -> None:
-        """Write for ever, about every `pause_s`."""
+        """Send requests until cancelled, waiting for the next burst or about `pause_s` between them."""
         while True:
             kind = self._rng.random()
             try:
@@ -162,7 +162,7 @@ class Writer:
             await self._get(self._rng.choice(names))
 
     async def _get(self, name: str) -> JsonObject:
-        """Must show every write of that name that was acknowledged before."""
+        """Read a ConfigMap, and check that it reflects every write to it that was already acknowledged."""
         floor = self._book.floors.get(name, 0)
         gone = name in self._book.deleted
         found = await self._maps.get(name, namespace="default")

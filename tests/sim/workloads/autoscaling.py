@@ -1,7 +1,7 @@
-"""A Deployment that grows with its load, and the nodes it makes come and go: HPA, node autoscaler and a hollow cloud.
+"""A workload in which an HPA scales a Deployment, and the node autoscaler adds and removes hollow cloud nodes.
 
-The load is a number that the autoscaler is told through the metrics' seam, now and then none at all. Machines of the
-cloud are hollow nodes beside the three that are always there; at rest none of them is left.
+The load is a fake external metric, which is sometimes unavailable. The cloud's nodes are in addition to the three
+permanent ones, and none may remain once the cluster has converged.
 """
 
 from __future__ import annotations
@@ -46,10 +46,10 @@ VERSIONS = {"horizontalpodautoscalers": "v2"}
 
 
 class FakeExternalMetrics(ApiMetricsClient):
-    """What an adapter of external metrics would say."""
+    """A stand-in for an external metrics adapter."""
 
     level: ClassVar[int | None] = LOW
-    """None: nobody answers."""
+    """The metric's value, or None if the adapter is unavailable."""
 
     async def get_external_metric(self, namespace: str, metric: str, labels: str) -> int:
         if FakeExternalMetrics.level is None:
@@ -106,7 +106,7 @@ class AutoscalingWorkload:
         await retry_until_done(self._world, f"create {plural}", lambda: self._of[plural].create(body))
 
     async def run(self) -> None:
-        """Load comes and goes, and once in a while nobody can say how much there is."""
+        """Alternate between high and low load, and occasionally make the metric unavailable."""
         rng = self._world.rng
         while True:
             for level in (HIGH, None if rng.random() < 0.3 else LOW, LOW):
@@ -119,7 +119,10 @@ class AutoscalingWorkload:
         self._world.trace.line("load", level=LOW)
 
     async def at_rest(self) -> str:
-        """One pod, which is ready; checks.at_rest sees to it that no node of the cloud is left."""
+        """Return "" if exactly one pod remains and is ready, or else describe the difference.
+
+        `checks.describe_unconverged` checks that no cloud node remains.
+        """
         if FakeExternalMetrics.level != LOW:
             return "there is load"
         found = await self._of["deployments"].get(NAME, namespace=NAMESPACE)
@@ -133,7 +136,9 @@ class AutoscalingWorkload:
         return "" if len(pods) == 1 else f"pods {[meta.name(pod) for pod in pods]}"
 
     def check(self) -> None:
-        """Nodes came and went, and none went while a pod was on it that could have been moved."""
+        """Check that nodes were added and removed, and that none was removed with a pod that could have been
+        evicted.
+        """
         world = self._world
         for word in ("increase", "delete"):
             if not any(call.startswith(word) for call in self._cloud.calls):
@@ -141,7 +146,7 @@ class AutoscalingWorkload:
         nodes: dict[str, JsonObject] = {}
         tainted: dict[str, int] = {}
         pods: dict[bytes, tuple[JsonObject, int]] = {}
-        """With the revision at which it was bound."""
+        """The bound pods, each with the revision at which it was bound."""
         for item in world.ledger.items():
             if item.key.startswith(PODS):
                 pod: JsonObject = orjson.loads(item.value) if item.version else {}
@@ -171,7 +176,7 @@ class AutoscalingWorkload:
                 self._world.violation(f"{node} went at {revision} with {key.decode()}, which was there before")
 
 
-# What is asked for.
+# Manifests.
 
 
 def template() -> JsonObject:

@@ -17,7 +17,7 @@ NAMESPACE = "cron"
 NAME = "tick"
 JOB_DURATION_S = 75
 JOB_HISTORY_LIMIT = 2
-"""Finished Jobs that stay."""
+"""The number of finished Jobs to keep."""
 JOBS = f"/registry/batch/jobs/{NAMESPACE}/".encode()
 RESOURCES = {"namespaces": "", "pods": "", "services": "", "jobs": "batch", "cronjobs": "batch"}
 
@@ -36,7 +36,7 @@ class CronJobWorkload:
         await self._create("cronjobs", cron_job())
 
     async def run(self) -> None:
-        """A Service with an address and a port of its own, for a while."""
+        """Repeatedly create a Service with a cluster IP and a node port, and delete it a little later."""
         rng = self._world.rng
         while True:
             await asyncio.sleep(20 + 40 * rng.random())
@@ -62,7 +62,7 @@ class CronJobWorkload:
         await retry_until_done(self._world, f"delete {name}", lambda: of.delete(name, namespace=NAMESPACE))
 
     async def at_rest(self) -> str:
-        """All that ran is done, and only so much of it is kept. Runs go on until `settle`."""
+        """Describe any unfinished Job or excess history once `settle` has suspended the CronJob, or return ""."""
         cron = await self._of["cronjobs"].get(NAME, namespace=NAMESPACE)
         if not meta.spec(cron).get("suspend"):
             return ""

@@ -1,8 +1,8 @@
-"""StatefulSets, DaemonSets and Jobs beside the scenario's Deployment: somebody who changes them, and what must hold.
+"""A workload of StatefulSets, a DaemonSet and Jobs that runs alongside the scenario's Deployment, and its invariants.
 
-`Workloads.run` scales, rolls out, deletes and resizes pods and makes Jobs while faults happen; `at_rest` says what is
-missing for everything to be as asked; `watch` looks at the nodes all the while; `check` reads the ledger afterwards.
-They live in a namespace of their own, ask for no processor and take their volumes from a few made beforehand.
+`Workloads.run` scales, rolls out, deletes and resizes pods and creates Jobs during the faults. `at_rest` reports what
+has not converged, `DuplicatePodChecker` polls the nodes throughout, and `check` reads the ledger afterwards. The
+objects have their own namespace, request no CPU and bind to a few pre-created PVs.
 """
 
 from __future__ import annotations
@@ -23,9 +23,9 @@ from tests.sim.world import IMAGE, NODES, World
 
 NAMESPACE = "work"
 SETS = ("db", "cache")
-"""The first ordered and with claims, the second parallel and without."""
+"""The StatefulSets. The first is OrderedReady with PVCs, and the second is Parallel without."""
 DELETED_SET = "temp"
-"""A StatefulSet with claims that is deleted again."""
+"""A StatefulSet with PVCs that is deleted during the run."""
 DAEMON = "agent"
 MAX_REPLICAS = 3
 SIZES = ("24Mi", "48Mi", "96Mi")
@@ -145,7 +145,7 @@ class Workloads:
         await self._patch("daemonsets", DAEMON, _version(self._versions[DAEMON]))
 
     async def _resize(self, name: str, memory: str) -> None:
-        """What of it comes to the pod, its node carries out."""
+        """Resize a pod's memory limit in place, if the pod exists."""
         self._world.trace.line("resize", pod=name, memory=memory)
         container = {"name": "c", "resources": {"limits": {"memory": memory}}}
         change = {"spec": {"containers": [container]}}
@@ -172,7 +172,7 @@ class Workloads:
             self._world, f"patch {name}", lambda: of.patch(name, {"spec": spec}, namespace=NAMESPACE)
         )
 
-    # What must hold.
+    # Invariants.
 
     async def at_rest(self) -> str:
         """Describe how the workloads differ from their desired state, or return "" if they have converged."""
@@ -251,7 +251,7 @@ class Workloads:
         return f"{ran} run on their nodes, without a pod" if ran else ""
 
     def _sizes_at_rest(self, pods: Sequence[JsonObject]) -> str:
-        """Every container has what its pod asks for: by its status, and on its node."""
+        """Describe the first container whose resources, in its status or on its node, differ from its spec."""
         for pod in pods:
             (container,), (status,) = meta.spec(pod)["containers"], meta.status(pod)["containerStatuses"]
             asked = container["resources"]
@@ -267,7 +267,7 @@ class Workloads:
         return ""
 
     def check(self) -> None:
-        """No Job was ever done more often than asked: by its status, and by its pods."""
+        """Check that no Job succeeded more often than its completions, according to both its status and its pods."""
         world = self._world
         done: dict[str, dict[str, str]] = {}
         for item in world.ledger.items(JOBS):
@@ -315,7 +315,7 @@ class DuplicatePodChecker:
 
 
 def leftovers(found: Mapping[str, Sequence[JsonObject]]) -> str:
-    """Objects of an owner that there is no more."""
+    """Describe the first object whose owner is gone, or pod without a controller. Return "" if there is none."""
     owners = {meta.uid(each): None for plural in OWNERS for each in found[plural]}
     for plural in OWNED:
         for each in found[plural]:
@@ -340,7 +340,7 @@ def _fit(pod: JsonObject, version: str) -> bool:
     return ready and meta.labels(pod).get("version") == version
 
 
-# What is asked for.
+# Manifests.
 
 
 def _version(version: int) -> JsonObject:
@@ -403,7 +403,7 @@ def daemon_set(version: int) -> JsonObject:
 
 
 def job(name: str, *, indexed: bool, for_s: int) -> JsonObject:
-    """A pod is replaced only when it has failed: else one that is on its way out could still succeed."""
+    """Build a Job that replaces a pod only once it has failed, because a terminating pod could still succeed."""
     template = _template(name, 1, restartPolicy="Never")
     template["metadata"]["annotations"][f"{FAKE_ANNOTATION_PREFIX}exit-after-s"] = str(for_s)
     spec = {
