@@ -53,7 +53,7 @@ COMMANDS: Final = {
     "kind-shim": "machines",
     "chaos": "faults",
     "explore": "faults",
-    "simulate": "faults",
+    "simulate": "simulation",
     "operator": "operators",
     "version": "about",
     "help": "about",
