@@ -1,32 +1,33 @@
-"""The runner: `python -m tests.bench [NAME…] [--json FILE]` measures and prints; `make bench` runs all of it.
+"""Runs the benchmarks and prints their results: `python -m tests.bench [NAME…] [--json FILE]`, or `make bench`.
 
-    up         argosy up to all nodes Ready, also with 500 hollow ones
-    idle       memory and processor time of a cluster at rest
-    demo       the demo's pods, Ready and answering
-    pods       pod start beside the bare CRI calls
+    up         time from `argosy up` until all nodes are Ready, also with 500 hollow nodes
+    idle       memory and CPU time of an idle cluster
+    demo       time until the demo's pods are Ready and responding
+    pods       pod startup, compared with the bare CRI calls
     jobs       100 Jobs of one short pod each
-    sets       a StatefulSet with volumes, a DaemonSet's pod on a new node
-    hpa        the horizontal autoscaler's reaction, with default periods
-    rpc        rates of the API server over gRPC
+    sets       a StatefulSet with volumes, and a DaemonSet's pod on a new node
+    hpa        the HPA's reaction time, with the default periods
+    rpc        request rates of the API server over gRPC
     watch      events per second to 1 and to 100 watchers
-    store      the store beside etcd: PEERS' one, or Debian's etcd-server
-    api        reads, writes and memory of the API server over REST, beside kube-apiserver where PEERS names it
-    api_costs  creates and long lists beside it; processor time of these and of a pod's writes
-    api_only   `argosy up --api-only` beside kube-apiserver and etcd, where PEERS names them
-    recording  what a recording adds to a cluster's processor time
-    scheduler  pods created and bound per second, beside kube-scheduler where PEERS names it
-    crowd      2,000 pods on 500 hollow nodes, until all are ready
+    store      Argosy's etcd, compared with upstream's from PEERS or Debian's etcd-server
+    api        reads, writes and memory of the API server over REST, compared with kube-apiserver from PEERS
+    api_costs  creates and long lists in the same comparison, and the CPU time of these and of a pod's writes
+    api_only   `argosy up --api-only`, compared with kube-apiserver and etcd from PEERS
+    recording  the CPU time that recording adds to a cluster
+    scheduler  pods created and bound per second, compared with kube-scheduler from PEERS
+    crowd      time until 2,000 pods on 500 hollow nodes are ready
     churn      the API server's memory over 15 minutes of steady churn; CHURN_MINUTES changes the length
-    ingress    requests/s through the ingress beside a plain nginx before the same pods
-    proxy      the service rules of 1,000 services
-    chain      load, more pods, a further node, and back: the steps of `tests.spike --hpa`
-    page       opening and dragging the page of 1,000 nodes and 10,000 pods
-    client     the SDK beside kr8s, lightkube and the official client, where CLIENT_PEERS has them
-    explore    runs a minute of `argosy explore`, and the time for 200 fault points
-    reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, beside kopf
+    ingress    requests per second through the ingress, compared with a plain nginx in front of the same pods
+    proxy      syncing the rules of 1,000 Services
+    chain      scaling pods and a node up and down under load: the steps of `tests.spike --hpa`
+    page       opening the web UI with 1,000 nodes and 10,000 pods, and dragging its slider
+    client     the SDK, compared with kr8s, lightkube and the official client from CLIENT_PEERS
+    explore    runs per minute of `argosy explore`, and the time for 200 fault points
+    reconcile  time, CPU time and memory of an operator for 5,000 objects over gRPC and REST, compared with kopf
     simulate   time and memory of `argosy simulate` for a day of 200 pods, and a day of 2,000
 
-One that cannot run here says why, and the others go on. Everything it started is gone at the end.
+PEERS and CLIENT_PEERS are optional environment variables that name directories. A benchmark that cannot run on this
+machine prints why, and the others continue. Everything that was started is removed at the end.
 """
 
 from __future__ import annotations

@@ -44,7 +44,9 @@ def _download(binary: Path) -> None:
 
 @functools.cache
 def installed_kubectls() -> tuple[str, ...]:
-    """Every kubectl of this machine, oldest first: beside the one on PATH, and `kubectl.1.NN` in its folder."""
+    """Return the installed kubectls, oldest first: the `kubectl.1.NN` files next to the one on PATH, or else that
+    one.
+    """
     found: dict[str, Path] = {}
     on_path = shutil.which("kubectl")
     if on_path:

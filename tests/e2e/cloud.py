@@ -21,7 +21,7 @@ from tests.e2e.machines import ARGOSY, Machine, create_machines
 
 GROUP = "burst"
 METADATA_PORT = 8169
-"""On each machine's own loopback."""
+"""The metadata service's port on each machine's own loopback."""
 TAGS = {
     **aws.DISCOVERY_TAGS,
     f"{aws.TEMPLATE_TAG_PREFIX}label/pool": GROUP,

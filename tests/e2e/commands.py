@@ -41,7 +41,7 @@ class CommandResult(NamedTuple):
     stdout: str
     stderr: str
     cluster_exists: bool
-    """Whether the machine has anything of the cluster after it."""
+    """Whether any part of the cluster exists on the machine after the command."""
 
 
 def build_batch_command(name: str, *commands: Sequence[str]) -> list[str]:

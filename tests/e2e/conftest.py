@@ -33,7 +33,7 @@ FIRST_SESSION_FILES = (
 
 
 def uses_shared_cluster(item: pytest.Item) -> bool:
-    """Whether a test runs on the shared cluster."""
+    """Return whether a test runs on the shared cluster."""
     return "cluster" in getattr(item, "fixturenames", ())
 
 
@@ -127,7 +127,7 @@ def unrecorded(cluster: Cluster) -> Iterator[None]:
 
 @dataclass
 class DemoApp:
-    """The Deployment `api-server`, its pods Ready, with its Services."""
+    """The demo's Deployment `api-server` and its Services, with all pods Ready."""
 
     cluster: Cluster
     namespace: str = "production"
@@ -156,7 +156,7 @@ class DemoApp:
 
 
 def command_in_node(cluster: Cluster, node: str, *command: str) -> list[str]:
-    """The command line that runs `command` in a node's network namespace."""
+    """Return the command line that runs `command` in a node's network namespace."""
     pid = cluster.processes()[node].pid
     return ["nsenter", f"--net=/proc/{pid}/ns/net", *command]
 
@@ -174,7 +174,9 @@ def demo(cluster: Cluster) -> DemoApp:
 
 @pytest.fixture(scope="session")
 def redis_image(cluster: Cluster) -> str:
-    """Debian's Redis on every node: it serves other pods, and keeps what it is told in /data."""
+    """Load an image of Debian's Redis on every node and return its name. It serves other pods and persists to
+    /data.
+    """
     cluster.argosy(
         "image from-packages", "redis:7", "redis-server", "--command",
         "redis-server --appendonly yes --dir /data --bind 0.0.0.0 --protected-mode no", "--expose", "6379", "--load",
@@ -184,7 +186,7 @@ def redis_image(cluster: Cluster) -> str:
 
 
 class LoadGenerator:
-    """Requests at a steady rate, each on a new connection, from inside a node, until `finish`."""
+    """Sends requests from inside a node at a steady rate, each on a new connection, until `finish` is called."""
 
     def __init__(self, command: list[str]) -> None:
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)

@@ -14,7 +14,7 @@ FOLDERS = ("/var/lib/argosy", "/run/argosy")
 
 
 def find_cluster_pids(name: str) -> list[int]:
-    """Processes that are in the cluster's control groups or name its folders on their command line."""
+    """Return the processes that are in the cluster's cgroups or name its directories on their command line."""
     found = []
     for entry in Path("/proc").iterdir():
         if not entry.name.isdigit() or int(entry.name) == os.getpid():
@@ -54,9 +54,9 @@ def simulate_reboot(name: str) -> None:
 
 
 def snapshot_network() -> str:
-    """The host's own links, addresses, routes and rules: no cluster may change them.
+    """Return the host's own links, addresses, routes and firewall rules, which no cluster may change.
 
-    Each cluster's own link is among its traces.
+    A cluster's own link is covered by `find_leftovers` instead.
     """
     commands = (
         ("ip", "-o", "addr"),

@@ -52,7 +52,7 @@ def start_web(plane: Machine) -> str:
 
 
 def control_plane_endpoints(plane: Machine) -> dict[str, list[str]]:
-    """The endpoints of the Services that control planes serve."""
+    """Return the endpoint addresses of the Services that the control planes serve, by Service name."""
     slices = cluster_of(plane).get("endpointslices", "-A")["items"]
     found = {item["metadata"]["labels"].get("kubernetes.io/service-name"): item["endpoints"] for item in slices}
     names = ("kubernetes", "kube-dns", "argosy-metrics")
@@ -87,7 +87,7 @@ class RequestStats:
 
     @property
     def longest_gap_s(self) -> float:
-        """The longest time without an answer."""
+        """The longest time between two responses."""
         return max(after - before for before, after in itertools.pairwise(self.answered_s))
 
     def __str__(self) -> str:
@@ -95,7 +95,7 @@ class RequestStats:
 
 
 class FailoverLoad:
-    """Writes at the cluster's one address, and requests through a Service: from a node, and by name from a pod."""
+    """Writes through the cluster's virtual IP, and requests a Service by IP from a node and by name from a pod."""
 
     def __init__(self, node: Machine, plane: Machine, service_ip: str, host: str = VIRTUAL_IP) -> None:
         """Prepare the load. `plane` must be a control plane that stays up."""

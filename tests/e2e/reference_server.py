@@ -1,8 +1,8 @@
-"""A webhook server and an aggregated API server, small, for tests: run as a script, in the LAN's namespace.
+"""A small webhook server and aggregated API server for tests. Run it as a script in the LAN's network namespace.
 
-    reference_server.py FOLDER API_ADDRESS WEBHOOK_ADDRESS AGGREGATED_ADDRESS
+    reference_server.py DIRECTORY API_ADDRESS WEBHOOK_ADDRESS AGGREGATED_ADDRESS
 
-FOLDER holds server.crt, server.key, ca.crt, client.crt and client.key.
+DIRECTORY holds server.crt, server.key, ca.crt, client.crt and client.key.
 """
 
 from __future__ import annotations

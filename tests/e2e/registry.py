@@ -1,4 +1,4 @@
-"""Debian's docker-registry in a cluster's LAN or on a loopback, and images that are pushed to it or archived."""
+"""Run Debian's docker-registry on a cluster's LAN or on loopback, and build images to push or archive."""
 
 from __future__ import annotations
 
@@ -27,7 +27,7 @@ PASSWORD_BCRYPT = "$2a$05$abcdefghijklmnopqrstuuKcS.CYWVYVaLiiCKrrc0A5s3mGesJ9O"
 
 
 class RegistryClient:
-    """A client of the registry on a port of loopback."""
+    """A client for a registry on a loopback port."""
 
     def __init__(self, port: int, namespace: str = HOST_NETNS, *, private: bool = False) -> None:
         self._namespace, self._host, self._port = namespace, "127.0.0.1", port
@@ -35,7 +35,7 @@ class RegistryClient:
         self._headers = {"Authorization": f"Basic {token}"} if private else {}
 
     def push(self, repository: str, tag: str, image: oci.Image) -> str:
-        """Store an image; gives its manifest's digest."""
+        """Push an image and return its manifest's digest."""
         blobs = read_tar_files(oci.build_archive([image]))
         (entry,) = json.loads(blobs["index.json"])["manifests"]
         manifest = blobs[f"blobs/sha256/{entry['digest'].partition(':')[2]}"]

@@ -19,19 +19,19 @@ WRITE_INTERVAL_S = 0.1
 
 @dataclass(frozen=True)
 class AcknowledgedWrite:
-    """One write that the API server answered with success."""
+    """One write that the API server acknowledged."""
 
     name: str
     value: str
     begun_s: float
     done_s: float
-    """On `time.monotonic`."""
+    """The time of the acknowledgement, from `time.monotonic`."""
 
 
 class WriteStream:
-    """ConfigMaps created one after the other by several writers, each of a name of its own, from a thread.
+    """Creates uniquely named ConfigMaps continuously, with several writers in a background thread.
 
-    with Stream(cluster, "label") as stream: …; afterwards `stream.lost()` is what was acknowledged and is not there.
+    Use it as a context manager. Afterwards, `find_lost_writes` returns the acknowledged writes that are missing.
     """
 
     def __init__(self, cluster: Cluster, label: str, writers: int = 4, pause_s: float = WRITE_INTERVAL_S) -> None:
@@ -68,7 +68,7 @@ class WriteStream:
         self._cluster.eventually(enough, timeout_s=60, what="writes go on")
 
     def longest_gap_s(self, since_s: float) -> float:
-        """The longest time without an acknowledgement from `since_s` (on `time.monotonic`) on."""
+        """Return the longest time without an acknowledgement since `since_s`, a `time.monotonic` value."""
         times = [since_s, *(write.done_s for write in self.acknowledged if write.done_s > since_s)]
         return max(after - before for before, after in itertools.pairwise(times))
 

@@ -1,4 +1,4 @@
-"""Pods of a small web server for tests of the network, and a namespace that holds them."""
+"""Small web server pods for network tests, and a namespace that holds them."""
 
 from __future__ import annotations
 

@@ -1,11 +1,11 @@
-"""`make spike`: load comes, pods become more, a node is started for them, traffic spreads; then all of it goes back.
+"""Demonstrates autoscaling (`make spike`): a load spike adds pods and a node, which are removed again afterwards.
 
     python -m tests.spike [--hpa] [--ahead] [--queue] [--load-s 60] [--rate 40] [--svg spike.svg] [--name NAME]
     python -m tests.spike --replay spike.json
 
-Three ways, all of them unless some are named: `--hpa`, pods follow the CPU; `--ahead`, a schedule has the pods there
-before the load; `--queue`, workers follow the length of a queue in Redis, from none and to none. Each has a cluster
-of its own with shortened times, which is removed at its end. At last the lag of all is printed side by side.
+There are three strategies, and all run unless some are named. `--hpa` scales on CPU, `--ahead` adds pods on a
+schedule before the load, and `--queue` scales workers from and to zero on the length of a Redis queue. Each runs on
+its own temporary cluster with shortened periods. Their scaling delays are then printed side by side.
 
 The same scenarios then run in the simulator, with inputs that were measured on one more cluster, and the two are
 compared. The real measurements are saved beside the charts, and `--replay` repeats the comparison from that file.

@@ -21,7 +21,7 @@ settings.load_profile("soak" if SOAKING else "few")
 
 @pytest.fixture(autouse=True)
 def mutation_detector(monkeypatch: pytest.MonkeyPatch) -> Iterator[MutationDetector]:
-    """Fails the test that changed an object of an informer's cache."""
+    """Fail the test if it mutates an object in an informer's cache."""
     detector, put = MutationDetector(), Cache.put
 
     def held(cache: Cache, key: str, obj: JsonObject) -> JsonObject | None:

@@ -60,7 +60,7 @@ class FakeSource:
 
 
 class FakeApi(BuiltinResources):
-    """Takes the place of argosy.client.Client."""
+    """A stand-in for argosy.client.Client."""
 
     pods = BuiltinResourceAttribute()
 

@@ -1,4 +1,4 @@
-"""Lines of containers' logs, as a runtime writes them."""
+"""Builds container log lines in the format that a runtime writes."""
 
 
 def cri_log_line(second: int, text: str, stream: str = "stdout", tag: str = "F") -> str:

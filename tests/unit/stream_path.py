@@ -1,7 +1,7 @@
-"""A whole path for streams on loopback: runtime, node's HTTPS API, API server, with real certificates.
+"""The whole streaming path on loopback: a runtime, the kubelet's HTTPS API and an API server, with real certificates.
 
-The runtime stands in for containerd's streaming server: SPDY/3.1 as it speaks it, but commands are plain processes of
-this machine and port-forwards lead to loopback.
+The runtime stands in for containerd's streaming server. It speaks the same SPDY/3.1, but runs commands as plain local
+processes and forwards ports to loopback.
 """
 
 from __future__ import annotations
@@ -40,7 +40,7 @@ from argosy.streaming.session import SpdySession, Stream, StreamClosed
 
 
 class Pki:
-    """PEM files of one authority."""
+    """A CA that issues certificates as PEM files."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -91,7 +91,7 @@ class Pki:
 
 
 class ProcessRuntime:
-    """Containers that are nothing but a name; commands run on this machine. Implements `Streams` too."""
+    """A fake runtime, and implementation of `Streams`, whose containers run commands directly on this machine."""
 
     def __init__(self) -> None:
         self.containers: list[Container] = []
@@ -178,7 +178,7 @@ class ProcessRuntime:
                     session, options, chosen
                 )
             except StreamClosed:
-                """The client went."""
+                """The client disconnected."""
             finally:
                 await session.close()
                 await asyncio.gather(running, return_exceptions=True)
@@ -256,7 +256,7 @@ class ProcessRuntime:
             await stream.close_write()
 
     async def _forward(self, session: SpdySession, options: ExecOptions, protocol: str) -> None:
-        """Each connection is an error stream and a data stream with the same requestid."""
+        """Serve a port-forward session. Each connection is an error stream and a data stream with one `requestid`."""
         while (stream := await session.accept()) is not None:
             if stream.headers["streamtype"] == "error":
                 await stream.close_write()
@@ -298,7 +298,7 @@ class SinglePodSource:
 
 @dataclass
 class StreamPath:
-    """Everything between a client and a container."""
+    """All components between a client and a container."""
 
     runtime: ProcessRuntime
     pod: dict[str, Any]
@@ -306,7 +306,7 @@ class StreamPath:
     dialer: KubeletDialer
     kubelet: KubeletServer
     known: asyncio.Event
-    """Whether the node knows its pods."""
+    """Set once the kubelet knows its pods."""
     pki: Pki
     url: str
     context: ssl.SSLContext
@@ -323,7 +323,7 @@ def build_pod() -> dict[str, Any]:
 
 
 def stream_path(test: Callable[[StreamPath], Awaitable[None]]) -> None:
-    """A stage for `scene`: runs a test against a path of its own."""
+    """Run a test against its own streaming path. This is a stage for `scene`."""
     with tempfile.TemporaryDirectory() as folder:
         asyncio.run(_within(Path(folder), test))
 
@@ -376,7 +376,7 @@ class ApiServerEndpoint:
 async def run_api_server_endpoint(
     pki: Pki, pod: dict[str, Any], node: dict[str, Any]
 ) -> AsyncIterator[ApiServerEndpoint]:
-    """An HTTPS server with the streaming routes, and just enough of the rest for kubectl."""
+    """Run an HTTPS server with the streaming routes, and just enough of the rest of the API for kubectl."""
     client = pki.issue("kube-apiserver-kubelet-client")
     serving = pki.issue("kube-apiserver", ip="127.0.0.1")
     dialer = KubeletDialer(pki.ca, *client)
@@ -442,7 +442,7 @@ class Kubectl:
 
 
 def kubectl_binaries() -> list[str]:
-    """kubectl itself, and the versions that lie beside it."""
+    """Return the `kubectl.1.NN` files next to the kubectl on PATH, or else that kubectl itself."""
     found = shutil.which("kubectl")
     if not found:
         return []

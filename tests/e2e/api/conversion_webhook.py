@@ -1,8 +1,8 @@
 """A conversion webhook for tests, to run in a pod: v1 has `hostPort: HOST:PORT`, v2 has `host` and `port`.
 
-    conversion_webhook.py FOLDER PORT
+    conversion_webhook.py DIRECTORY PORT
 
-FOLDER holds tls.crt and tls.key. The standard library alone, as the pod has nothing else.
+DIRECTORY holds tls.crt and tls.key. It uses only the standard library, because the pod has nothing else.
 """
 
 import http.server

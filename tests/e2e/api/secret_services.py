@@ -1,12 +1,12 @@
-"""Stand-ins, to run in a pod, for what brings secrets to pods. They ask of a cluster what the real ones ask.
+"""Stand-ins for services that deliver secrets to pods. They run in a pod and use the API as the real ones do.
 
-    secret_services.py FOLDER WEBHOOK_PORT SECRETS_PORT
+    secret_services.py DIRECTORY WEBHOOK_PORT SECRETS_PORT
 
-- A secrets server. It is not Vault: it speaks the two calls of Vault's HTTP API that an agent needs, login with a
-  pod's token, which a TokenReview judges, and reading a secret.
-- An injector: a webhook that gives annotated pods an init container that makes these two calls. Its second hook gives
-  load balancers a class, in the older version of reviews, as a cloud's controller does.
-- An unsealer: a controller that makes a Secret of each SealedSecret. Nothing is encrypted here; values are reversed.
+- A secrets server with the two calls of Vault's HTTP API that an agent needs: logging in with a pod's token, which it
+  validates with a TokenReview, and reading a secret.
+- An injector: a webhook that adds an init container, which makes these two calls, to annotated pods. Its second hook
+  sets the class of load balancers using the older AdmissionReview version, as a cloud's controller does.
+- An unsealer: a controller that creates a Secret from each SealedSecret. Values are only reversed, not encrypted.
 """
 
 import base64

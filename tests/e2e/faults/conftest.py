@@ -27,9 +27,9 @@ FLAGS = [
 
 @pytest.fixture(scope="session")
 def pair(cluster_kubectl: str) -> Iterator[Cluster]:
-    """Two control planes, one store member and one node, both with disks of their own.
+    """Yield a cluster with two control planes, and with one etcd member and one node that each have their own disk.
 
-    The tests of test_control_planes.py and then of test_processes.py share it; the last of these removes it.
+    test_control_planes.py and then test_processes.py share it. The last of their tests removes it.
     """
     running = Cluster.start(nodes=1, stores=1, flags=FLAGS, kubectl=cluster_kubectl)
     try:

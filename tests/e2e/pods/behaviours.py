@@ -21,7 +21,7 @@ class PodCase:
     container: Json = field(default_factory=dict)
     script: str = "sleep 1000"
     annotations: Json = field(default_factory=dict)
-    """Annotations."""
+    """The pod's annotations."""
     status: Json = field(default_factory=dict)
     """Fields that the pod's status must have. Strings match as substrings."""
     state: Json = field(default_factory=dict)
@@ -29,7 +29,7 @@ class PodCase:
     init: Json = field(default_factory=dict)
     """Fields that the first init container's status must have."""
     events: Sequence[tuple[str, str]] = ()
-    """(reason, part of the message) of events that there must be."""
+    """The Events that must exist, each as its reason and a part of its message."""
     log: Sequence[str] = ()
     """Lines that the container's log must have."""
 

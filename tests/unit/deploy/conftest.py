@@ -48,7 +48,7 @@ def config(layout: Layout) -> ClusterConfig:
 
 @pytest.fixture
 def process(layout: Layout, config: ClusterConfig) -> Iterator[subprocess.Popen[bytes]]:
-    """A shell with a child, known as etcd-1."""
+    """Run a shell with one child, and register it as the process etcd-1."""
     with subprocess.Popen(["sh", "-c", "sleep 1000 & wait"], start_new_session=True) as popen:
         with open(layout.children_file, "w", encoding="utf-8") as file:
             json.dump({"etcd-1": {"pid": popen.pid, "ticks": children.read_start_ticks(popen.pid)}}, file)

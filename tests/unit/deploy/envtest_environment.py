@@ -1,4 +1,4 @@
-"""What controller-runtime's envtest does to start and stop a control plane (`pkg/internal/testing`), in Python."""
+"""A Python port of how controller-runtime's envtest starts and stops a control plane (`pkg/internal/testing`)."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ from argosy.host import real_host
 from argosy.wire import pki
 
 START_TIMEOUT_S = 60.0
-"""envtest's own is 20; the machine of these tests may be busy."""
+"""Longer than envtest's own 20 s, because the machine may be busy."""
 
 
 def free_port() -> int:

@@ -1,7 +1,7 @@
-"""A store of three members in one process on virtual time, with clients that check what they are told.
+"""A three-member etcd cluster in one process on virtual time, with clients that check its responses.
 
-Clients raise counters by compare-and-swap, so that every acknowledged step is unique and a lost or doubled one
-shows; readers check that linearizable reads never go back in time.
+Clients increment counters by compare-and-swap, so every acknowledged step is unique and a lost or repeated one is
+detected. Readers check that linearizable reads never go back in time.
 """
 
 from __future__ import annotations
@@ -171,7 +171,7 @@ class Client:
 
 
 HIGHEST_ACKNOWLEDGED: dict[bytes, int] = {}
-"""The greatest acknowledged number of each key: no read that starts later may give less."""
+"""The highest acknowledged number for each key. No later read may return less."""
 
 
 async def watch_all(cluster: Cluster, member: str, events: list[tuple[int, bytes, bytes]]) -> None:

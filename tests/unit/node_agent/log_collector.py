@@ -1,6 +1,6 @@
-"""A log collector as a DaemonSet brings it, in small: it follows a link of /var/log/containers.
+"""A minimal log collector that follows a link in /var/log/containers, as those deployed by DaemonSets do.
 
-`python log_collector.py POD COUNT` reads a pod's numbered lines, and ends well when it saw each once and in order.
+`python log_collector.py POD COUNT` reads a pod's numbered lines, and succeeds if it sees each once and in order.
 """
 
 import glob
@@ -22,7 +22,7 @@ def follow(link: str) -> Iterator[str]:
                 yield line
                 line = ""
         if ended:
-            time.sleep(0.1)  # the runtime may write a last line still
+            time.sleep(0.1)  # the runtime may still write a last line
             yield from file
             file = open(link)  # noqa: SIM115
         time.sleep(0.01)

@@ -12,9 +12,11 @@ GIB = 1 << 30
 
 
 def machine(numa: int = 2, cores: int = 4, threads: int = 2, *, sockets: int = 0, caches: int = 0) -> MachineTopology:
-    """`cores` on each NUMA node, which has 10Gi and 1Gi of huge pages. As in Linux, all first threads come first.
+    """Build a topology whose NUMA nodes each have `cores` cores, 10Gi of memory and 1Gi of huge pages.
 
-    Unless said otherwise, each NUMA node is a socket with one cache."""
+    As in Linux, the first threads of all cores get the lowest CPU numbers. By default each NUMA node is a socket with
+    one cache.
+    """
     total = numa * cores
     cpus = {
         thread * total + core: Cpu(

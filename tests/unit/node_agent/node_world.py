@@ -143,7 +143,7 @@ class World:
         return [event["message"] for event in self.api.all("events") if event["reason"] == reason]
 
     async def wait_until(self, what: Callable[[], Any], limit_s: float = 60.0) -> None:
-        """Pass virtual time until `what` holds."""
+        """Advance virtual time until `what` returns true."""
         loop = asyncio.get_running_loop()
         deadline = loop.time() + limit_s
         while not what():

@@ -1,8 +1,8 @@
-"""One real node for one test: containerd and the node agent in namespaces of their own, the API in memory.
+"""Runs one real node for one test: containerd and the kubelet in their own namespaces, with an in-memory API.
 
-Run as `unshare --net --mount --pid --uts --fork --kill-child python -m tests.unit.node_agent.real_node SCENE FOLDER`:
-it is PID 1 of the node, so its end is the end of everything in it. `test_agent_containerd.py` starts it and removes
-the cgroups that it made.
+Run it as `unshare --net --mount --pid --uts --fork --kill-child python -m tests.unit.node_agent.real_node SCENE DIR`.
+It is the node's PID 1, so everything on the node ends when it exits. `test_agent_containerd.py` starts it and removes
+the cgroups that it created.
 """
 
 import asyncio

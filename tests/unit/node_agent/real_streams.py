@@ -1,7 +1,6 @@
-"""Streams to real containers: containerd, the node agent and its API, and kubectl, inside one node's namespaces.
+"""Tests streams to real containers, with containerd, the kubelet's API and kubectl inside one node's namespaces.
 
-Run as `… python -m tests.unit.node_agent.real_streams FOLDER CGROUP` under unshare; `kubelet_api/test_streams.py`
-starts it.
+`kubelet_api/test_streams.py` runs it under unshare as `python -m tests.unit.node_agent.real_streams DIR CGROUP`.
 """
 
 import asyncio

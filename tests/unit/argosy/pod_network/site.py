@@ -1,4 +1,4 @@
-"""Machines in two segments, as network namespaces, behind a router that knows only their own addresses."""
+"""Simulates machines in two subnets as network namespaces, with a router that has no routes to pods."""
 
 from __future__ import annotations
 
@@ -32,7 +32,7 @@ class NetworkNamespace:
 
     name: str
     ips: dict[int, str]
-    """By IP version."""
+    """The addresses, by IP version."""
 
     @property
     def path(self) -> str:

@@ -23,7 +23,7 @@ class Frame:
 
 
 class RawClient:
-    """Reads frames as they come; nothing is answered or checked for the test."""
+    """A client that reads raw frames, and neither responds to nor validates them automatically."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -42,7 +42,7 @@ class RawClient:
 
     @classmethod
     async def connect_without_preface(cls, address: str) -> RawClient:
-        """Connected, without a greeting."""
+        """Connect without sending the HTTP/2 connection preface."""
         host, _, port = address.rpartition(":")
         return cls(*await asyncio.open_connection(host, int(port)))
 
@@ -65,7 +65,7 @@ class RawClient:
         self.data(stream_id, add_grpc_prefix(message))
 
     async def next(self) -> Frame | None:
-        """The next frame; None at the end of the connection."""
+        """Return the next frame, or None if the connection has closed."""
         try:
             head = await asyncio.wait_for(self._reader.readexactly(frames.FRAME_HEADER_BYTES), TIMEOUT_S)
             payload = await asyncio.wait_for(self._reader.readexactly(int.from_bytes(head[:3], "big")), TIMEOUT_S)
@@ -74,16 +74,18 @@ class RawClient:
         return Frame(head[3], head[4], int.from_bytes(head[5:9], "big"), payload)
 
     async def read_until(self, kind: int, stream_id: int | None = None) -> Frame:
-        """The next frame of that kind (and stream); others are passed over."""
+        """Return the next frame of this kind, on `stream_id` if given, and skip all others."""
         while (frame := await self.next()) is not None:
             if frame.kind == frames.HEADERS and frame.kind != kind:
-                self.fields(frame)  # keeps HPACK's state
+                self.fields(frame)  # keeps the HPACK decoder in sync
             if frame.kind == kind and (stream_id is None or frame.stream_id == stream_id):
                 return frame
         raise AssertionError(f"the connection ended before a frame of kind {kind}")
 
     async def read_response(self, stream_id: int) -> tuple[bytes, dict[str, str]]:
-        """Everything of one call: its DATA without prefix handling, and all its header fields."""
+        """Read a whole response, and return its raw DATA (including gRPC prefixes) and all its headers and
+        trailers.
+        """
         content = bytearray()
         fields: dict[str, str] = {}
         while (frame := await self.next()) is not None:
@@ -103,7 +105,7 @@ class RawClient:
         return dict(self._decoder.decode(frame.payload))
 
     async def goaway(self) -> tuple[int, str]:
-        """Code and reason of a GOAWAY, after which the connection must end."""
+        """Read a GOAWAY, assert that the connection then closes, and return the error code and reason."""
         frame = await self.read_until(frames.GOAWAY)
         assert await self.wait_for_close()
         return int.from_bytes(frame.payload[4:8], "big"), frame.payload[8:].decode()

@@ -1,4 +1,6 @@
-"""A whole API server on a LocalStore over an in-memory network, for tests of its behaviour through the client."""
+"""Fixtures that run a whole API server on an in-process etcd and an in-memory network, to test it through a
+client.
+"""
 
 from __future__ import annotations
 

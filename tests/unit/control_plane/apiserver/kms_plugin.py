@@ -1,4 +1,4 @@
-"""A reference KMS v2 plug-in: the key that seals the API server's keys never leaves it.
+"""A reference KMS v2 plugin. The key that encrypts the API server's keys never leaves it.
 
 python -m tests.unit.control_plane.apiserver.kms_plugin unix:/run/kms.sock SECRET
 """

@@ -13,5 +13,5 @@ from tests.unit.control_plane.controllers import cluster
 
 @pytest.fixture
 def with_tokens(tmp_path: Path) -> Callable[..., None]:
-    """`cluster.run`, with an API server that has a key for service accounts' tokens."""
+    """Return a `cluster.run` whose API server has a key for signing service account tokens."""
     return functools.partial(cluster.run, directory=tmp_path)

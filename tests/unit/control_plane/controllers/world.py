@@ -1,4 +1,4 @@
-"""A control plane for controller tests: an API in memory, controllers on it, and a kubelet that makes pods ready."""
+"""A control plane for controller tests: an in-memory API, its controllers, and a fake kubelet that runs pods."""
 
 import asyncio
 import contextlib
@@ -77,7 +77,7 @@ class World:
         self.start(self._kubelet())
 
     async def _kubelet(self) -> None:
-        """Binds pods to nodes in turn, makes them ready after a while, and ends what is being deleted."""
+        """Bind pods to nodes round-robin, make them ready after a delay, and finish deleting terminating pods."""
         nodes = ["node-1", "node-2", "node-3"]
         count = 0
         async for event in self.client.resource("", "v1", "pods").watch(resource_version="1"):

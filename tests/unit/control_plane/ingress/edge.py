@@ -38,9 +38,9 @@ FALLBACK_CERTIFICATE = fake_certificate.generate_fake_certificate(real_host())
 
 
 class Backend(BaseHTTPRequestHandler):
-    """Answers with what it got, as `X-Answer` and `X-Answer-Headers` say.
+    """A backend that echoes the request, with the status and headers that `X-Answer` and `X-Answer-Headers` ask for.
 
-    `/stream` comes in two parts, the second when `more` is set; a WebSocket echoes lines.
+    `/stream` responds in two parts, the second once `more` is set. A WebSocket echoes lines.
     """
 
     protocol_version = "HTTP/1.1"
@@ -180,7 +180,8 @@ class IngressHarness:
         client: Path | None = None,
         **headers: str,
     ) -> HttpResponse:
-        """Raises ssl.SSLError when the server refuses, or shows another certificate than `authority`'s.
+        """Send an HTTPS request. Raise ssl.SSLError if the server rejects it or `authority` does not verify the
+        server.
 
         `client` is a PEM file with the client's certificate and key.
         """

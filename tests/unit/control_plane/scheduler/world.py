@@ -143,7 +143,7 @@ class FakeApi(BuiltinResources):
         self.bind_failures: list[errors.ApiError] = []
         self.deletions: list[str] = []
         self.graceful = False
-        """Deleted objects stay, marked, until a test removes them."""
+        """Whether deleted objects remain, marked as terminating, until the test removes them."""
         self.http = MemoryHttpClient()
         """The in-memory HTTP network on which extenders are served."""
         self.delete_takes_s = 0.0

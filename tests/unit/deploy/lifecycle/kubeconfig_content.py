@@ -1,10 +1,10 @@
-"""What tests put into kubeconfigs."""
+"""Builds kubeconfig content for tests."""
 
 from __future__ import annotations
 
 
 def build_kubeconfig(name: str) -> dict[str, object]:
-    """A context with its cluster and user, all of one name."""
+    """Build a kubeconfig with one context, cluster and user, all called `name`."""
     return {
         "clusters": [{"name": name, "cluster": {"server": f"https://{name}"}}],
         "users": [{"name": name, "user": {"token": name}}],

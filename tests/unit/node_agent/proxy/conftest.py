@@ -55,7 +55,7 @@ def run_in_namespace(namespace: str, function: Callable[[], T]) -> T:
 
 
 class Lan:
-    """Namespaces `node`, `client` and pods behind the node's bridge."""
+    """Network namespaces for a node, an external client, and pods behind the node's bridge."""
 
     def __init__(self, prefix: str) -> None:
         self._prefix = prefix

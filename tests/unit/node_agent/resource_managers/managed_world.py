@@ -28,7 +28,7 @@ STATIC_MEMORY = {"memory_manager_policy": "Static", "reserved_memory": "0:memory
 
 
 class ManagedNode(World):
-    """Two NUMA nodes: 0 has the CPUs 0-3 and 8-11."""
+    """A node with two NUMA nodes. NUMA node 0 has CPUs 0-3 and 8-11."""
 
     def __init__(self, world: World, folder: Path, settings: dict[str, Any]) -> None:
         super().__init__(world.host, world.api, world.client)
@@ -57,7 +57,7 @@ class ManagedNode(World):
         return DevicePlugin(self.network, f"{self.folder}/device-plugins", resource, devices)
 
     async def start_plugin(self, *nodes: Iterable[int], resource: str = GPU, **options: bool) -> DevicePlugin:
-        """Such a one, once the Node tells of it."""
+        """Start a plugin from `new_plugin`, and wait until the Node reports its devices."""
         plugin = self.new_plugin(*nodes, resource=resource)
         plugin.options = type(plugin.options)(**options)
         await plugin.start()
@@ -78,7 +78,7 @@ class ManagedNode(World):
         await self.wait_for_ready(meta.key(pod))
 
     async def rejection_message(self, pod: JsonObject) -> str:
-        """Reason and message."""
+        """Create a pod, wait until the kubelet rejects it, and return the reason and message."""
         await self.client.pods.create(pod)
         await self.wait_until(lambda: self.status(meta.key(pod)).get("phase") == "Failed")
         status = self.status(meta.key(pod))

@@ -5,5 +5,5 @@ from argosy.node_agent.volumes import bounded_io
 
 @pytest.fixture(autouse=True)
 def own_questions(monkeypatch: pytest.MonkeyPatch) -> None:
-    """What still hung when another test's loop ended would count against this one's."""
+    """Reset the pending I/O calls, so that those left hanging by another test do not count against this one."""
     monkeypatch.setattr(bounded_io, "_pending_calls", {})

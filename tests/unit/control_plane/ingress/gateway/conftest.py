@@ -25,7 +25,7 @@ def world() -> World:
 
 @pytest.fixture
 def front(servers: dict[str, str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[GatewayHarness]:
-    monkeypatch.setattr(nginx_process, "STOP_TIMEOUT_S", 0.2)  # nginx would wait for flows of UDP
+    monkeypatch.setattr(nginx_process, "STOP_TIMEOUT_S", 0.2)  # nginx would wait for UDP sessions
     made = GatewayHarness(tmp_path / "nginx", servers)
     try:
         yield made

@@ -44,7 +44,7 @@ def path(value: str, kind: str = "PathPrefix", **more: Any) -> JsonObject:
 
 
 def pairs(kind: str = "", /, **values: str) -> list[JsonObject]:
-    """Headers or query parameters; `x_a` is `x-a`."""
+    """Build a list of headers or query parameters. The keyword `x_a` becomes the name `x-a`."""
     typed = {"type": kind} if kind else {}
     return [{"name": name.replace("_", "-"), "value": value, **typed} for name, value in values.items()]
 
@@ -145,9 +145,10 @@ class World:
         )
 
     def failing_conditions(self, obj: JsonObject, entry: int | None = None) -> dict[str, str]:
-        """The reasons of the conditions that are not as when all is well.
+        """Return the status and reason of each unhealthy condition, by type.
 
-        Of a route or a policy those of its first entry; with `entry` of that entry, or that listener.
+        For a route or policy, this reads the first status entry. `entry` selects another entry, or a Gateway's
+        listener.
         """
         status = self.status(obj)
         if entry is not None or "conditions" not in status:

@@ -36,7 +36,7 @@ class CsiWorld(World):
     def start(self, **changes: Any) -> NodeAgent:
         root, config = str(self.root), build_hollow_config(NODE, "10.77.3.1", **changes)
         self.registry = PluginRegistry(root, self.network)
-        self.registry.run = asyncio.Event().wait  # no sockets are here: `register` stands for one
+        self.registry.run = asyncio.Event().wait  # there are no sockets here; `register` simulates one
         hollow = build_hollow_kubelet(NODE, "10.77.3.1", self.host, self.client, self.runtime, config=config).machine
 
         def volumes_of(objects, links):
@@ -116,7 +116,7 @@ async def _at_once(call: Callable[..., Any], *arguments: Any) -> Any:
 
 
 def run_with_driver(test: Callable[[CsiWorld], Awaitable[None]], *, registered: bool = True) -> None:
-    """A node that is Ready, and a driver whose volumes need no attachment."""
+    """Run `test` on a Ready node with a CSI driver whose volumes need no attachment."""
 
     async def main(root: str) -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), "node")

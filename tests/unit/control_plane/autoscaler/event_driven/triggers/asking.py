@@ -31,7 +31,7 @@ UNTRUSTED_CA = pki.CertificateAuthority.create("stranger", real_host()).certific
 _CLIENT = AUTHORITY.issue("keda")
 CLIENT = {"ca": CA, "cert": _CLIENT.certificate.decode(), "key": _CLIENT.key.decode()}
 USER = "nobody" if os.geteuid() == 0 else None
-"""Servers do not run as root."""
+"""The user that servers run as, so that they never run as root."""
 
 
 class LoopbackServices:
