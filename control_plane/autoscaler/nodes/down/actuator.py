@@ -9,6 +9,7 @@ from typing import Final
 
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
+from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import status
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
 from argosy.control_plane.autoscaler.nodes.down import scale_down
@@ -57,6 +58,8 @@ class ScaleDownActuator:
         """The task that drains and removes each node. Its result is true on success."""
         self._removed_s: dict[str, float] = {}
         """The nodes in `_removing` whose deletion the provider accepted, with the time when it did."""
+        self._utilizations: dict[str, tuple[object, float]] = {}
+        """Each node's utilization in the last scan, with the inputs that it was computed from."""
         self._pause_ends_s: dict[str, float] = {}
         """The time until which scale-down is paused, by group. The key "" pauses all groups."""
 
@@ -147,6 +150,16 @@ class ScaleDownActuator:
             find_unplaced_pods(cluster.pending_pods, get_simulation())
             for name, pods in pods_on.items():
                 pods += [info.pod for info in get_simulation().pods_on(name) if info.uid in waiting]
+        known, self._utilizations = self._utilizations, {}
+
+        def utilization_of(node: JsonObject, pods: Sequence[JsonObject], settings: NodeAutoscalerConfig) -> float:
+            inputs = (node, pods, settings.ignore_daemonsets_utilization, settings.ignore_mirror_pods_utilization)
+            before, used = known.get(meta.name(node), (None, 0.0))
+            if before != inputs:  # This is quick, because unchanged objects are identical.
+                used = scale_down.compute_utilization(node, pods, settings, cluster.parse_pod)
+            self._utilizations[meta.name(node)] = inputs, used
+            return used
+
         return scale_down.find_unneeded_nodes(
             cluster.group_states,
             pods_on,
@@ -154,7 +167,7 @@ class ScaleDownActuator:
             get_simulation,
             self._settings,
             cluster.now_s,
-            cluster.parse_pod,
+            utilization_of,
         )
 
     def _pods_on(self, node: str) -> Sequence[JsonObject]:

@@ -90,7 +90,7 @@ def find_unneeded_nodes(
     get_simulation: Callable[[], ClusterSimulation],
     settings: NodeAutoscalerConfig,
     now_s: float,
-    parse_pod: Callable[[JsonObject], PodInfo] = PodInfo.from_pod,
+    utilization_of: Callable[[JsonObject, Sequence[JsonObject], NodeAutoscalerConfig], float] = compute_utilization,
 ) -> ScaleDownPlan:
     """Sort the groups' nodes into unneeded and unremovable.
 
@@ -108,7 +108,7 @@ def find_unneeded_nodes(
             plan.unremovable.update(dict.fromkeys(map(meta.name, nodes), MIN_SIZE_REASON))
             continue
         for node in nodes:
-            used = compute_utilization(node, pods_on.get(meta.name(node), ()), state.settings, parse_pod)
+            used = utilization_of(node, pods_on.get(meta.name(node), ()), state.settings)
             reason = _unremovable_reason(node, used, state.settings)
             if reason:
                 plan.unremovable[meta.name(node)] = reason
