@@ -36,7 +36,7 @@ EXEMPT_FILES = {
 
 
 def iter_strings(node: ast.AST) -> Iterator[str]:
-    """Strings with their `{expressions}`, but for docstrings and the help of flags."""
+    """Yield all strings with their `{expressions}`, except docstrings and flag help texts."""
     if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
         return
     if isinstance(node, ast.keyword) and node.arg == "help":
@@ -72,7 +72,7 @@ def test_scanner_finds_hints_without_a_cluster_name() -> None:
 
 
 def test_every_command_hint_names_its_cluster() -> None:
-    """`argosy.base.well_known.cluster_name_flag` gives what is to be added."""
+    """`argosy.base.well_known.cluster_name_flag` returns the flag to add."""
     files = [file for folder in ("argosy", "deploy", "etcd") for file in (ROOT / folder).rglob("*.py")]
     found = {str(file.relative_to(ROOT)): hints_without_cluster(file.read_text(encoding="utf-8")) for file in files}
     assert not {file: advice for file, advice in found.items() if advice and file not in EXEMPT_FILES}

@@ -17,7 +17,7 @@ HEAVY = (
     "yaml",
 )
 LOADS = {
-    "argosy.etcd": ("cryptography", "google", "hpack"),  # the first by pysyncobj
+    "argosy.etcd": ("cryptography", "google", "hpack"),  # pysyncobj imports cryptography
     "argosy.control_plane.apiserver": ("aiohttp", "cryptography", "google", "hpack", "jsonpatch"),
     "argosy.control_plane.controllers": ("google", "hpack"),
     "argosy.control_plane.scheduler": ("google", "hpack", "numpy"),

@@ -122,7 +122,7 @@ def test_documented_name_is_still_importable_with_its_parameters(module: str) ->
 
 
 def test_former_status_module_exports_the_same_errors() -> None:
-    """An `except` of one catches what is raised as the other."""
+    """An `except` clause with one module's class must catch errors raised with the other's."""
     from argosy.objects import errors, status
 
     assert status.ApiError is errors.ApiError

@@ -1,4 +1,4 @@
-"""Pages show what a reader sees and has: real outputs, and the files that `argosy examples` copies."""
+"""Test that documentation pages show real outputs, and use the files that `argosy examples` copies."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ LINK = re.compile(r"\]\((?!https?:)([^)#]+)")
 
 
 def texts(*patterns: str) -> list[tuple[Path, str]]:
-    """Files of the repository, but for this one."""
+    """Return the path and text of each tracked file that matches the patterns, except this file."""
     line = ["git", "ls-files", *patterns]
     listed = subprocess.run(line, cwd=ROOT, capture_output=True, text=True, check=True).stdout.splitlines()
     files = [ROOT / name for name in listed if (ROOT / name).is_file() and ROOT / name != Path(__file__)]

@@ -1,5 +1,8 @@
-"""Every control period's default is upstream's (flags of kube-controller-manager, kube-scheduler, kubelet and
-kube-apiserver): tests shorten them by flags, never here."""
+"""Test that every control period defaults to upstream's value.
+
+The values are those of kube-controller-manager, kube-scheduler, the kubelet and kube-apiserver. Tests shorten them
+with flags, never by changing the defaults.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The SDK's guides show the examples to the letter, and the examples stay short."""
+"""Test that the SDK's guides quote the examples exactly, and that the examples stay short."""
 
 import pytest
 

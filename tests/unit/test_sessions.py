@@ -12,7 +12,7 @@ from tests.root import ROOT
 
 
 def is_in_session(path: Path, arguments: Sequence[str]) -> bool:
-    """Whether a session has the tests of a file, or those with its marker."""
+    """Return whether a session runs a file's tests, or at least those with the session's marker."""
     folders = [item for item in arguments if item.startswith("tests/")]
     left_out = [item.removeprefix("--ignore=") for item in arguments if item.startswith("--ignore=")]
     return any(map(path.is_relative_to, folders)) and not any(map(path.is_relative_to, left_out))
@@ -77,7 +77,7 @@ def test_failing_check_fails_the_run(tmp_path: Path) -> None:
 
 
 def test_runner_can_be_stopped_when_started_in_the_background(tmp_path: Path) -> None:
-    """Such a process ignores the signal by which sessions are stopped, and so do those that it starts."""
+    """A background process ignores SIGINT, which is used to stop sessions, and its children inherit that."""
     command = build_runner_command(tmp_path, long=["tried.touch(); __import__('threading').Event().wait()"])
     ignoring = ("sh", "-c", 'trap "" INT; exec "$@"', "sh")
     running = subprocess.Popen([*ignoring, *command], cwd=ROOT, env=ENVIRONMENT, stdout=subprocess.PIPE, text=True)

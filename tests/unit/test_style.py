@@ -21,7 +21,7 @@ SOURCES = sorted(
 
 
 def _is_table(path: Path) -> bool:
-    """A module that is only data (a wire table) may be long."""
+    """Return whether a module is only data, such as a wire table, which may be long."""
     tree = ast.parse(path.read_text(encoding="utf-8"))
     return not any(isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) for node in tree.body)
 

@@ -104,7 +104,7 @@ def test_conversion_webhook_converts_served_and_stored_versions(cluster: Cluster
         cluster.kubectl("patch", *target, "--type=merge", "-p", json.dumps(change))
 
     def rewritten() -> bool:
-        """Objects keep the form that they were stored in until they are written again."""
+        """Rewrite the object, because it keeps its stored version until it is written again."""
         write("v1")
         assert in_store(f'"host":"{MARKER_HOST}"')
         return True

@@ -99,7 +99,7 @@ def test_custom_resource_is_defaulted_validated_and_printed(defined: Cluster) ->
     shown = defined.kubectl("get", "e2ecustom", "-n", NAMESPACE)
     assert [line.split()[:1] for line in shown.splitlines()] == [["NAME"], ["tab"]]
     assert shown.splitlines()[0].split() == ["NAME", "SPEC", "REPLICAS"]
-    # Old kubectls check it themselves by the OpenAPI document, new ones let the server do it.
+    # Old kubectls validate against the OpenAPI document themselves. New ones leave it to the server.
     said = apply_expecting_error(defined, build_crontab_json(extra=1))
     assert 'unknown field "spec.extra"' in said or 'unknown field "extra" in com.example.e2e.v1.CronTab.spec' in said
     assert "spec.replicas in body should be less than or equal to 10" in apply_expecting_error(

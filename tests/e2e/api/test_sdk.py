@@ -92,7 +92,7 @@ def test_the_watch_survives_the_api_server(cluster: Cluster, tmp_path: Path) -> 
         sees("ADDED kube-root-ca.crt", "ADDED one", "ADDED two", "DELETED one")
 
 
-@pytest.mark.apart  # kills a store member
+@pytest.mark.apart  # kills an etcd member
 def test_the_chaos_example(cluster: Cluster) -> None:
     found = importlib.util.spec_from_file_location("chaos_example", EXAMPLES / "test_chaos.py")
     assert found is not None and found.loader is not None
@@ -145,7 +145,7 @@ async def test_logs_and_commands(client: Client) -> None:
     await pods.apply(POD)
     await pods.wait("talker", namespace=NAMESPACE, condition="Ready")
     lines = pods.logs("talker", namespace=NAMESPACE, follow=True)
-    # One is of stdout, the other of stderr: two pipes, which nobody reads in one order.
+    # One line is from stdout and the other from stderr. They are separate pipes, so their order is undefined.
     assert sorted([await anext(lines) for _ in range(2)]) == ["one", "two"]
 
     done = await pods.exec("talker", ["sh", "-c", "cat; echo why >&2; exit 7"], namespace=NAMESPACE, stdin=b"in")
@@ -218,14 +218,14 @@ def test_cluster_get_returns_the_same_as_kubectl_get(cluster: Cluster) -> None:
 
     def by_version(listed: dict) -> dict[tuple[str, str, str], dict]:
         found = ((item["kind"], item["metadata"], item) for item in listed["items"])
-        keys = "uid", "resourceVersion"  # of what is stored; a ComponentStatus has its name only
+        keys = "uid", "resourceVersion"  # a ComponentStatus is not stored and has only a name
         return {(kind, *(about.get(key, about["name"]) for key in keys)): item for kind, about, item in found}
 
     def alike() -> bool:
         shown = by_version(json.loads(cluster.kubectl("get", types, "-A", "-o", "json")))
         read = by_version(cluster.get(types, "-A"))
         same = shown.keys() & read.keys()
-        # Some have changed between the two.
+        # Some objects may have changed between the two reads, so compare only the unchanged ones.
         assert {kind for kind, _, _ in same} == {kind for kind, _, _ in shown} >= {"HorizontalPodAutoscaler", "Event"}
         assert {key: read[key] for key in same} == {key: shown[key] for key in same}
         return True

@@ -132,14 +132,14 @@ def list_event_messages(cluster: Cluster, reason: str) -> list[str]:
 
 
 def nodes_reported_removed(cluster: Cluster) -> set[str]:
-    """Nodes whose own events say that the autoscaler removed them."""
+    """Return the nodes whose Events say that the autoscaler removed them."""
     found = cluster.get("events", "-A", "--field-selector=reason=ScaleDown")["items"]
     said = "node removed by cluster autoscaler"
     return {item["involvedObject"]["name"] for item in found if item["message"] == said}
 
 
 def nodes_with_ready_pods(cluster: Cluster) -> list[str]:
-    """Nodes on which ready pods of the deployment run."""
+    """Return the nodes that run Ready pods of the Deployment."""
     found = cluster.get("pods", "-n", NAMESPACE, "-l", "app=web")["items"]
     return sorted(
         pod["spec"]["nodeName"]
@@ -246,7 +246,7 @@ def test_scale_down_waits_for_volumes_and_pdbs_then_drains_nodes(small: Cluster)
 
 @pytest.mark.soak
 def test_scale_up_picks_the_node_group_with_least_waste(small: Cluster) -> None:
-    """Either pod fits a node of either group: much CPU and little memory, then the other way round."""
+    """Both pods fit either group. The first needs much CPU and little memory, and the second the opposite."""
     pools = ("small", "wide")
     small.apply(deployment(1, "counts", pools, cpu="900m", memory="100Mi"))
     small.eventually(lambda: len(list_group_nodes(small)), equals=1, what="a node with one CPU and much memory")

@@ -1,4 +1,4 @@
-"""Metrics and the horizontal autoscaler on a real cluster: kubectl top, CPU, and numbers out of a real Prometheus."""
+"""Test metrics and pod autoscaling on a real cluster: kubectl top, CPU usage, and metrics from a real Prometheus."""
 
 from __future__ import annotations
 
@@ -117,7 +117,7 @@ def test_top_reports_usage_and_hpa_scales_on_cpu(space: Cluster) -> None:
 
     def all_measured() -> bool:
         lines = space.kubectl("top", "pods", "-n", NAMESPACE, "-l", "app=busy", "--no-headers").splitlines()
-        # Each takes what its limit lets it, a tenth of a core.
+        # Each pod uses its whole limit, a tenth of a core.
         return len(lines) == 3 and all(40 <= int(line.split()[1].removesuffix("m")) <= 130 for line in lines)
 
     space.eventually(all_measured, what="kubectl top shows the limit in force")
@@ -143,7 +143,7 @@ def build_adapter_config() -> dict:
 
 @pytest.fixture(scope="module")
 def prometheus(space: Cluster, tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
-    """Debian's Prometheus in a pod on node-1, and the adapter's rules for it."""
+    """Run Debian's Prometheus in a pod on node-1, and configure the adapter's rules for it."""
     archive = tmp_path_factory.mktemp("prometheus") / "image.tar"
     left_out = [part for path in ("/usr/bin/promtool", "/usr/share/*") for part in ("--without", path)]
     subprocess.run(
@@ -293,7 +293,7 @@ def build_undersized_workload(name: str, mode: str, *command: str, replicas: int
 
 
 def requests_by_pod_uid(cluster: Cluster, name: str) -> dict[str, dict]:
-    """The requests of a Deployment's pods, by uid."""
+    """Return the resource requests of a Deployment's non-terminating pods, by UID."""
     return {
         pod["metadata"]["uid"]: pod["spec"]["containers"][0]["resources"]["requests"]
         for pod in cluster.get("pods", "-n", NAMESPACE, "-l", f"app={name}")["items"]
@@ -303,7 +303,7 @@ def requests_by_pod_uid(cluster: Cluster, name: str) -> dict[str, dict]:
 
 def test_vpa_recreates_pods_according_to_update_mode(space: Cluster) -> None:
     """Mode Recreate evicts pods, Initial updates them only when they are recreated, and Off never does."""
-    # These have their recommendation before the others can be evicted.
+    # Create these first, so that they have a recommendation before the others can be evicted.
     space.apply(
         *build_undersized_workload("off", "Off", *SLEEP), *build_undersized_workload("initial", "Initial", *SLEEP)
     )
@@ -387,7 +387,7 @@ def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster
 
     with space.unsupervised():
         space.kill("metrics-1")
-        # Until the API is found to be away, it may be that it had nothing of the pod yet.
+        # Until the metrics API is detected as down, the condition may only say that the pod has no metrics yet.
         space.eventually(lambda: re.search("unable to fetch metrics.*metrics API", pods()))
         space.eventually(lambda: re.search("^cannot fetch pod metrics: ", requests()))
         assert replicas(space, "off") == 1
@@ -396,7 +396,7 @@ def test_autoscalers_hold_and_report_while_metrics_server_is_down(space: Cluster
 
 
 def test_redis_queue_scales_workers_from_and_to_zero(space: Cluster, redis_image: str) -> None:
-    """From zero with the first items, up with the queue, and back to zero when it is empty."""
+    """Workers scale from zero on the first items, grow with the queue, and return to zero when it is empty."""
     listens = {"tcpSocket": {"port": 6379}, "periodSeconds": 1}
     mounts = [{"name": "data", "mountPath": "/data"}]
     main = {"name": "redis", "image": redis_image, "readinessProbe": listens, "volumeMounts": mounts}

@@ -156,7 +156,7 @@ def test_killed_restore_of_a_stored_backup_can_be_resumed(stored: Path, tmp_path
 
 
 def test_api_only_cluster_is_backed_up_and_restored(tmp_path: Path, cluster_kubectl: str) -> None:
-    """Its store was in memory; the restored one is on disk."""
+    """The original cluster's etcd is in memory. The restored cluster's is on disk."""
     cluster = Cluster.start(nodes=1, api_only=True, kubectl=cluster_kubectl)
     restored = make_restore_target(cluster)
     try:

@@ -82,7 +82,7 @@ def test_a_command_runs_in_the_node(job: Job) -> None:
 
 
 def test_files_are_copied_in_and_out(job: Job) -> None:
-    """A link in the node leads to the node's files, though this machine has the same path."""
+    """A symlink inside the node resolves to the node's files, even if the same path exists on the host."""
     here = job.workspace
     (here / "a b").mkdir()
     (here / "a b" / "-note").write_text("mine\n")

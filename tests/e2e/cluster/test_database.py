@@ -1,6 +1,7 @@
-"""A PostgreSQL StatefulSet on local-path survives its node's crash, grows, is snapshotted and cloned, by kubectl.
+"""Test that a PostgreSQL StatefulSet on local-path survives a node crash, and can be expanded, snapshotted and
+cloned.
 
-`run_database_scenario` takes any cluster that has the add-on `snapshots`, and the image on its nodes.
+`run_database_scenario` works on any cluster that has the `snapshots` add-on and the image on its nodes.
 """
 
 from __future__ import annotations
@@ -26,7 +27,7 @@ CONSISTENCY_QUERY = (
     "select (select sum(abalance) from pgbench_accounts) = (select sum(delta) from pgbench_history), "
     "(select count(*) from pgbench_history)"
 )
-"""Each of pgbench's transactions changes both tables: whether they agree, and how many there were."""
+"""A query for whether the two tables that each pgbench transaction changes agree, and for the transaction count."""
 
 
 @pytest.fixture(params=FLAGS)

@@ -1,23 +1,25 @@
-"""What docs/ tells to type works as written: the console blocks of each page are typed, in order, on a cluster.
+"""Test that the commands in docs/ work as written, by running each page's console blocks in order on a cluster.
 
 How to write a block:
 
-- Lines that begin with `$ ` are commands, each for a shell of its own. The lines after one are what it prints, pasted
-  from a run on a cluster named `argosy`. A line of just `…` stands where a long output is cut.
-- A command is repeated until it prints that, because a cluster takes its time. One that shows nothing must succeed.
-  Lines are compared whole and in order, the rows of a table in any; other lines may come between.
-- Ages, times, durations, sizes, generated names, hashes, uids, addresses, high ports, pids, revisions, the widths of
-  columns, and which node or store member it is may differ (tests/pages/outputs.py), unless the command names them.
-  All else is held: `2/2`, `Running`, `64Mi`, a count, a message. What more may differ goes to tests/pages/leeway.py.
-- Example files are `examples/web.yaml`: a page begins with "`argosy examples examples` copies the files that are used
-  here", and the test types in a folder where that was done.
-- A block that begins with ```console kubectl 1.NN is typed where there is such a kubectl, or a newer one.
+- Lines that begin with `$ ` are commands, and each runs in its own shell. The lines after a command are its output,
+  pasted from a run on a cluster named `argosy`. A line of just `…` marks where a long output is cut.
+- A command is retried until it prints that output, because a cluster takes time to converge. A command with no output
+  shown must succeed. Whole lines are compared in order, except that table rows may be in any order. Extra lines are
+  allowed.
+- Ages, times, durations, sizes, generated names, hashes, UIDs, addresses, high ports, PIDs, revisions, column widths,
+  and the choice of node or etcd member may vary (tests/pages/outputs.py), unless the command names them. Everything
+  else must match: `2/2`, `Running`, `64Mi`, counts and messages. Add further exceptions to tests/pages/leeway.py.
+- Refer to example files as `examples/web.yaml`. The page begins with "`argosy examples examples` copies the files
+  that are used here", and the test runs in a directory where that has been done.
+- A block that begins with ```console kubectl 1.NN runs only if that kubectl or a newer one is installed.
 
-To get outputs, write a draft: nothing after a command, or what to wait for with `…` for any text (`web…2/2…`). Then
+To get outputs, write a draft: either nothing after a command, or the text to wait for with `…` as a wildcard
+(`web…2/2…`). Then
 
     PASTE=1 .venv/bin/pytest tests/e2e/cluster/test_docs.py -k PAGE
 
-puts what was printed in the place of each draft. Read it, and cut what other tests have caused or no reader needs.
+replaces each draft with the real output. Review it, and cut whatever other tests caused or readers do not need.
 """
 
 from __future__ import annotations

@@ -23,7 +23,7 @@ pytestmark = [
 
 
 class Etcd:
-    """Debian's etcd: members on loopback ports; with `tls`, clients must show a certificate."""
+    """Debian's etcd, with its members on loopback ports. With `tls`, it requires client certificates."""
 
     def __init__(self, folder: Path, members: int, *, tls: bool) -> None:
         self._folder = folder
@@ -81,7 +81,7 @@ class Etcd:
 
 @pytest.fixture(params=[pytest.param(False, marks=pytest.mark.soak), True], ids=["http", "https"])
 def etcd(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Etcd]:
-    """One plain member, or three with client certificates."""
+    """Run etcd with one plaintext member, or with three members that require client certificates."""
     running = Etcd(tmp_path, 3 if request.param else 1, tls=request.param)
     try:
         assert running.keys("/") == []

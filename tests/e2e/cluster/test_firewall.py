@@ -1,4 +1,6 @@
-"""A control plane and a node beside Docker's and ufw's rules, and what happens when their own rules are flushed."""
+"""Test a control plane and a node alongside Docker's and ufw's rules, and recovery when Argosy's rules are
+flushed.
+"""
 
 from __future__ import annotations
 

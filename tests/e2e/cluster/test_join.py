@@ -35,7 +35,7 @@ class JoinSite:
     machines: dict[int, Machine]
     token: str = ""
     untouched: dict[int, tuple[dict[str, str], list[str]]] = field(default_factory=dict)
-    """Network and settings of each machine before it had anything to do with a cluster."""
+    """Each machine's network state and settings before it joined any cluster."""
 
     @property
     def server(self) -> Machine:
@@ -65,7 +65,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[JoinSite]:
 
 @pytest.fixture(scope="module")
 def joined(site: JoinSite) -> JoinSite:
-    """The control plane runs and two machines have joined."""
+    """Start the control plane and join two machines to it."""
     flags = ("controllers:--node-monitor-grace-period=12", "controllers:--cluster-signing-duration=300")
     printed = site.server.argosy("server", *(part for flag in flags for part in ("--flag", flag)))
     command = re.search(rf"argosy join {re.escape(site.address)} --token (\S+)", printed)
@@ -79,7 +79,7 @@ def joined(site: JoinSite) -> JoinSite:
 
 @pytest.fixture(scope="module")
 def web(joined: JoinSite, tmp_path_factory: pytest.TempPathFactory) -> list[dict]:
-    """The pods of a Deployment, one on each machine."""
+    """Deploy `web` and return its pods, one on each joined machine."""
     file = tmp_path_factory.mktemp("web") / "web.json"
     file.write_text(json.dumps({"apiVersion": "v1", "kind": "List", "items": deployment("web")}))
     joined.kubectl("apply", "-f", str(file))
@@ -196,7 +196,7 @@ def test_pods_have_outbound_access(joined: JoinSite, web: list[dict]) -> None:
 
 
 def test_host_port_is_mapped(joined: JoinSite, web: list[dict]) -> None:
-    """Only the portmap plugin writes these rules; they must go with the node, too."""
+    """Only the portmap plugin writes these rules. They must also be removed when the node leaves."""
     container = {
         "name": "c",
         "image": "busybox:1.35",
@@ -324,7 +324,7 @@ def test_tokens_are_listed_without_their_secrets_and_deleted(joined: JoinSite) -
 
 @pytest.mark.soak
 def test_node_certificates_are_rotated_without_restarts(joined: JoinSite, web: list[dict]) -> None:
-    """They are renewed by the cluster, and nothing is started again for them."""
+    """The cluster renews the certificates, and no process is restarted to load them."""
     machine = joined.machines[FIRST]
     files = [Path(machine.layout.node_pki_dir("first"), f"{name}.crt") for name in ("agent", "server")]
     first_s = max(pki.expires(file.read_bytes()) for file in files)

@@ -243,8 +243,8 @@ def test_unrecorded_leftovers_are_tolerated_and_removed(kept: Cluster) -> None:
     (kept.state / "cluster.json").unlink()
     start_and_write_marker(kept)
     assert_cluster_works(kept)
-    # Its processes run, but nothing says so any more.
-    shutil.rmtree(kept.state, ignore_errors=True)  # a store that is started again meanwhile makes its folder anew
+    # Remove the cluster's state while its processes are still running.
+    shutil.rmtree(kept.state, ignore_errors=True)  # a restarting etcd may recreate its directory
     assert not (kept.state / "cluster.json").exists()
     shutil.rmtree(f"/run/argosy/{kept.name}")
     kept.argosy("down")

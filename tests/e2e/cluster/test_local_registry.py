@@ -49,7 +49,7 @@ def ports() -> Ports:
 
 @pytest.fixture(scope="module")
 def small(cluster_kubectl: str, ports: Ports, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Its registry has the image `app:1`."""
+    """Yield a one-node cluster whose registry has the image `app:1`."""
     if os.geteuid() != 0:
         pytest.skip("a real cluster needs root")
     hosts, file = tmp_path_factory.mktemp("hosts"), tmp_path_factory.mktemp("kind") / "kind.yaml"

@@ -1,7 +1,7 @@
-"""Prometheus as kube-prometheus-stack sets it up: every target answers its service account, with the names that the
-rules and dashboards of kubernetes-mixin ask for.
+"""Test that every target accepts a scrape as kube-prometheus-stack makes it, and exports the metrics that the rules
+and dashboards of kubernetes-mixin use.
 
-What they also ask for, and docs/guides/operating/monitoring.md leaves out, is not in the lists here.
+Metrics that they use but that docs/guides/operating/monitoring.md leaves out are not listed here.
 """
 
 from __future__ import annotations
@@ -85,7 +85,7 @@ etcd_network_peer_round_trip_time_seconds_bucket {USAGE}
 
 @dataclass(frozen=True)
 class Scraper:
-    """A service account that may read metrics, as the chart's has."""
+    """A scraper with a service account that may read metrics, like the one that the chart creates."""
 
     token: str
     tls: ssl.SSLContext
@@ -189,7 +189,7 @@ def test_kube_proxy_metrics_listen_on_loopback_only(cluster: Cluster, scraper: S
         return subprocess.run(line, check=True, capture_output=True, text=True, timeout=20).stdout
 
     cluster.eventually(lambda: not set(PROXY_METRICS.split()) - parse_metric_names(ask("10249/metrics")))
-    cluster.eventually(lambda: 'method="POST"' in ask("10249/metrics"))  # the event that it starts
+    cluster.eventually(lambda: 'method="POST"' in ask("10249/metrics"))  # its startup Event
     assert ask("10249/proxyMode") == "iptables"
     assert ask("10248/healthz") == "ok"
     assert scraper.get(f"http://{scraper.node}:10256/healthz", "")[0] == 200
@@ -198,7 +198,7 @@ def test_kube_proxy_metrics_listen_on_loopback_only(cluster: Cluster, scraper: S
 
 
 def test_dns_is_found_by_the_port_of_its_service(cluster: Cluster, scraper: Scraper) -> None:
-    """As a ServiceMonitor finds it: by the Service's label and the name of its endpoints' port."""
+    """The test discovers the target as a ServiceMonitor does: by the Service's label and the endpoint port's name."""
     (service,) = cluster.get("services", "-n", "kube-system", "-l", "k8s-app=kube-dns")["items"]
     assert [item["port"] for item in service["spec"]["ports"] if item["name"] == "metrics"] == [9153]
     (subset,) = cluster.get("endpoints", "kube-dns", "-n", "kube-system")["subsets"]
@@ -236,7 +236,7 @@ def test_etcd_metrics_require_a_client_certificate(cluster: Cluster) -> None:
         assert not missing, f"the store lacks {sorted(missing)}"
         return True
 
-    cluster.eventually(complete, timeout_s=30)  # the others are asked for an answer every five seconds
+    cluster.eventually(complete, timeout_s=30)  # peers are pinged every five seconds
 
 
 def test_containers_carry_the_labels_that_rules_join_on(scraper: Scraper) -> None:

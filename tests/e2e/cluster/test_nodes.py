@@ -14,7 +14,7 @@ def test_a_node_is_added_and_removed_and_no_request_is_lost(cluster: Cluster, lo
     try:
         cluster.wait(f"node/{NODE}", "condition=Ready")
         with web.namespace(cluster, "leaving") as space:
-            # They prefer the node that leaves, so their budget makes them go one after the other.
+            # The pods prefer the node that is removed, so their PDB forces them to move one at a time.
             term = {"matchExpressions": [{"key": HOSTNAME, "operator": "In", "values": [NODE]}]}
             affinity = {"preferredDuringSchedulingIgnoredDuringExecution": [{"weight": 100, "preference": term}]}
             pods = web.deployment(space)

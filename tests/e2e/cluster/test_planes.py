@@ -61,7 +61,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[HighAvailabilityS
         for_servers = create_join_arguments(first, "--server")
         cluster_of(first).apply({"apiVersion": "v1", "kind": "Secret", "metadata": {"name": "sealed"}})
         second.argosy(*for_servers)
-        node.argosy(*for_nodes, "--node-name", "node")  # meanwhile the two members' link gets old enough for a third
+        node.argosy(*for_nodes, "--node-name", "node")  # meanwhile etcd becomes ready for a third member
         assert "etcd now has 3 members, of which 1 may fail." in third.argosy(*for_servers)
         yield HighAvailabilitySite([first, second, third], node, planes.start_web(first), for_servers, for_nodes)
 

@@ -104,7 +104,7 @@ def test_single_server_is_scaled_out_and_restored_after_total_loss(machines: lis
 
 
 def test_external_load_balancer_is_the_control_plane_endpoint(machines: list[Machine]) -> None:
-    """The second control plane is a node, too. It goes on when the first has left."""
+    """The second control plane is also a node, and keeps working after the first has left."""
     first, second, balancer = machines
     sockets = [netns.open_listener(balancer.path, balancer.ip, port) for port in (8443, 8444)]
     targets = ",".join(f"{first.ip}|{second.ip}:{port}" for port in (6443, 6444))

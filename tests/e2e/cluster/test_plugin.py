@@ -71,7 +71,7 @@ def result_directories(project: Path) -> dict[str, Path]:
 
 
 def assert_recorded(folders: dict[str, Path]) -> None:
-    """Each test has its own part of the cluster's recording, with its steps."""
+    """Assert that each test has its own part of the cluster's recording, including its steps."""
     waits, asserts = (
         list(file.read_recording(folders[test] / "recording.jsonl.gz")) for test in ("test_waits", "test_asserts")
     )

@@ -53,7 +53,7 @@ def plugin_pod() -> dict:
 
 @pytest.fixture(scope="module")
 def node(cluster_kubectl: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
-    """Its pod `pinned` has a CPU and a device."""
+    """Yield a one-node cluster whose pod `pinned` has an exclusive CPU and a device."""
     if os.geteuid() != 0 or len(CPUS) < 2:
         pytest.skip("exclusive CPUs need root, and two CPUs")
     file = tmp_path_factory.mktemp("kubelet") / "kubelet.yaml"

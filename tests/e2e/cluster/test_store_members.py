@@ -26,7 +26,7 @@ def members(cluster: Cluster) -> list[str]:
 
 
 def has_apiserver_restarted(cluster: Cluster, former_pid: int) -> bool:
-    """Whether the API server was started again, and serves."""
+    """Return whether the API server has restarted and is healthy."""
     found = cluster.processes()["apiserver-1"]
     return found.healthy and found.pid != former_pid
 

@@ -26,7 +26,7 @@ OLDEST, *LATER = FORMATS
     params=[OLDEST, *(pytest.param(path, marks=pytest.mark.soak) for path in LATER)], ids=lambda path: path.name
 )
 def opened(request: pytest.FixtureRequest, tmp_path: Path, cluster_kubectl: str) -> Iterator[tuple[Cluster, dict]]:
-    """The cluster, and what it held when it stopped: objects by the path of their list."""
+    """Start a cluster from archived state. Yield it with the objects that it held when it stopped, by list path."""
     if os.geteuid() != 0:
         pytest.skip("a real cluster needs root")
     shutil.unpack_archive(request.param, tmp_path)
@@ -53,7 +53,7 @@ def is_obsolete(path: str, obj: dict) -> bool:
 
 
 def is_written_by_kubectl(obj: dict) -> bool:
-    """Whether a user wrote it: what the cluster makes for itself may be better in a later release."""
+    """Return whether a user wrote the object. Objects that the cluster creates may change in a later release."""
     return any(item["manager"].startswith("kubectl") for item in obj["metadata"].get("managedFields", ()))
 
 
@@ -70,7 +70,7 @@ def test_state_from_an_earlier_release_keeps_every_object(opened: tuple[Cluster,
         for obj in objects:
             if obj.get("kind") == "Event" or path.endswith("/events"):
                 continue
-            if is_obsolete(path, obj) or meta.is_mirror(obj):  # a node makes its mirrors anew
+            if is_obsolete(path, obj) or meta.is_mirror(obj):  # the kubelet recreates mirror pods
                 continue
             name = f"{path} {obj['metadata']['name']}"
             assert obj["metadata"]["uid"] in there, name

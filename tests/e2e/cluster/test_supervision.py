@@ -1,4 +1,4 @@
-"""The supervisor seen from outside: status, logs, restarts with back-off, a stop in order and a start after it."""
+"""Test the supervisor from outside: status, logs, restarts with backoff, and an orderly stop and start."""
 
 from __future__ import annotations
 
@@ -119,7 +119,7 @@ def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> Non
     small.kubectl("create", "configmap", "kept", "--from-literal=a=b")
     save = "trap 'sleep 1; echo saved >>/data/log; exit' TERM; echo begun >>/data/log; while :; do sleep 0.1; done"
     folder = {"name": "data", "hostPath": {"path": "/var/lib/saver", "type": "DirectoryOrCreate"}}
-    # A node that stops is not ready: by the time that it is again, nobody may have evicted its pods for that.
+    # A stopped node is not ready, but its pods must not be evicted for that once it is back.
     brief = [{"key": "node.kubernetes.io/not-ready", "effect": "NoExecute", "tolerationSeconds": 3}]
     pod = build_sleeping_pod(
         "saver", "busybox:1.35", volumes=[folder], terminationGracePeriodSeconds=10, tolerations=brief
@@ -134,7 +134,7 @@ def test_stop_and_start_preserve_objects_and_restart_pods(small: Cluster) -> Non
     assert "is not running" in small.argosy("stop")
     small.argosy("start")
     assert small.get("pod", "saver")["status"]["containerStatuses"][0]["restartCount"] == 1
-    small.exec("saver", "true")  # `start` has not returned on the status from before the stop.
+    small.exec("saver", "true")  # `start` must not return on the stale status from before the stop
     assert small.kubectl("get", "configmap", "kept", "-o", "jsonpath={.data.a}") == "b"
     small.wait("pod/saver", "condition=Ready")
     assert small.exec("saver", "cat", "/data/log").split() == ["begun", "saved", "begun"]

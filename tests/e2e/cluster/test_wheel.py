@@ -63,7 +63,7 @@ def cluster_flags():
 
 @pytest.fixture(scope="module")
 def checkout(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A repository with the files of this one as they are now, links as links."""
+    """Copy the working tree, without tests and docs, into a new Git repository. Symlinks are preserved."""
     folder = tmp_path_factory.mktemp("checkout")
     listed = run(["git", "-C", str(ROOT), "ls-files", "-z", "--cached", "--others", "--exclude-standard"]).stdout
     for name in filter(None, listed.split("\0")):
@@ -87,7 +87,7 @@ def build(source: Path, target: Path, *kinds: str) -> None:
 
 @pytest.fixture(scope="module")
 def built(checkout: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with the wheel and the sdist of the checkout."""
+    """Build the checkout's wheel and sdist, and return their directory."""
     folder = tmp_path_factory.mktemp("built")
     build(checkout, folder, "wheel", "sdist")
     return folder
@@ -145,13 +145,13 @@ def link_dependencies(environment: Path, extras: Sequence[str]) -> None:
 def run_outside_checkout(
     arguments: Sequence[str], folder: Path, check: bool = True
 ) -> subprocess.CompletedProcess[str]:
-    """Run a command from outside the checkout, with nothing of it in sight."""
+    """Run a command from outside the checkout and without PYTHONPATH, so that it cannot import from there."""
     return run(["env", "-u", "PYTHONPATH", "-C", str(folder), *arguments], check=check)
 
 
 @pytest.fixture(scope="module")
 def sdk(wheel: Path, tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The bin of an empty environment with the wheel and the SDK's dependencies."""
+    """Create an environment with only the wheel and the SDK's dependencies, and return its `bin` directory."""
     folder = tmp_path_factory.mktemp("environment")
     venv.create(folder, symlinks=True, with_pip=False)
     python = str(folder / "bin" / "python")
@@ -222,9 +222,9 @@ assert not there, there
 
 
 def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -> None:
-    """README's example, and the SDK from an environment that has no server.
+    """Run README's example, and use the SDK from an environment without the server dependencies.
 
-    The last test: the other environment has the servers' dependencies from here on.
+    This test must run last, because it adds the server dependencies to the shared environment.
     """
     alone = sdk.parent.with_name("alone")
     shutil.copytree(sdk.parent, alone, symlinks=True)

@@ -95,7 +95,8 @@ def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster)
             pair.kubectl("set", "env", "deployment/web", f"ROUND={number}")
             with pair.unsupervised():
                 pair.kill(*(f"{kind}-{number}" for kind in CONTROL_PLANE_PROCESSES))
-                # The host's kubectl: the listening socket is shared, so that the other one accepts.
+                # The API servers share the host's listening socket, so the surviving one accepts kubectl's
+                # connection.
                 pair.kubectl("get", "nodes")
                 stream.wait_for_writes()
                 pair.kubectl("rollout", "status", "deployment/web", "--timeout=90s")
@@ -111,7 +112,7 @@ def test_either_control_plane_can_die_during_writes_and_a_rollout(pair: Cluster)
     rounds = [pod["spec"]["containers"][0]["env"][0]["value"] for pod in living]
     assert rounds == ["2", "2"]
     assert pair.get("node", "node-1")["status"]["conditions"][-1]["status"] == "True"
-    # With its pods, so that whoever counts such pods next finds none.
+    # Wait for the pods to be deleted too, so that later tests do not count them.
     pair.delete("deployment", "web", "--cascade=foreground")
 
 

@@ -15,7 +15,7 @@ ACK_BEFORE_FSYNC_PATCH = """
 from argosy.etcd.storage.wal import Wal
 Wal.durable_index = property(lambda self: self.last_index, lambda self, value: None)
 """
-"""Members that acknowledge what is not on their disks yet."""
+"""A planted bug that makes members acknowledge entries before they are on disk."""
 
 
 @pytest.mark.parametrize("seed", [1, *SOAK_SEEDS])

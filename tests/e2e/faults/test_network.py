@@ -1,5 +1,7 @@
-"""Members cut off from each other: the store's leader, nodes, the API server. Nothing acknowledged is lost, nothing
-that runs is disturbed, and nothing runs twice."""
+"""Test partitions of the etcd leader, nodes and the API server.
+
+No acknowledged write may be lost, running pods must not be disturbed, and no pod may run twice.
+"""
 
 from __future__ import annotations
 
@@ -81,7 +83,7 @@ def find_leader_among(cluster: Cluster, members: list[str]) -> str:
 
 
 def assert_same_history(cluster: Cluster) -> bool:
-    """Every member has the same versions of everything at the same revision."""
+    """Assert that all members have the same revision and data hash, and return True."""
     hashes = json.loads(etcdctl(cluster, "endpoint", "hashkv", "-w", "json"))
     found = {(item["HashKV"]["hash"], item["HashKV"]["header"]["revision"]) for item in hashes}
     assert len(hashes) == 3 and len(found) == 1, f"{found}"
@@ -143,7 +145,7 @@ def is_ready(pod: dict[str, Any]) -> bool:
 
 
 def running_container_ids(cluster: Cluster, node: str) -> set[str]:
-    """Ids of the containers that run on a node, whatever the API believes."""
+    """Return the IDs of the containers running on a node, according to its runtime rather than the API."""
     sock = cluster_nodes.runtime_sockets(Layout(cluster.name), [node])[node]
     return set(run(["ctr", "--address", sock, "-n", "k8s.io", "tasks", "ls", "-q"]).stdout.split())
 
@@ -158,9 +160,11 @@ def has_ready_status(cluster: Cluster, node: str, status: str) -> bool:
 
 
 def test_pods_on_partitioned_nodes_are_replaced_safely(space: Cluster) -> None:
-    """A Deployment's pods are replaced elsewhere; a StatefulSet's only once nothing of the old ones can run."""
+    """A Deployment's pods are replaced elsewhere. A StatefulSet's are replaced only once the old ones cannot be
+    running.
+    """
     cluster = space
-    # A lease that met a store without a leader came late: its node may be held for lost a moment longer.
+    # If an earlier etcd election delayed a Lease renewal, its node may still be tainted for a moment.
     cluster.eventually(lambda: not any(item["spec"].get("taints") for item in cluster.get("nodes")["items"]))
     cluster.apply(*workloads())
     cluster.eventually(
@@ -192,7 +196,7 @@ def test_pods_on_partitioned_nodes_are_replaced_safely(space: Cluster) -> None:
         )
         assert container_id(kept) in running_container_ids(cluster, "node-3"), "it runs on: the node does not know"
         assert (uid(kept), uid(given_up)) == (kept["metadata"]["uid"], given_up["metadata"]["uid"])
-        # An administrator who knows that a node is off says so.
+        # An administrator confirms that the node is powered off.
         cluster.kubectl("taint", "node", "node-2", "node.kubernetes.io/out-of-service=nodeshutdown:NoExecute")
         try:
             cluster.eventually(lambda: uid(given_up) not in ("", given_up["metadata"]["uid"]), what="it is given up")
@@ -243,7 +247,7 @@ def test_traffic_goes_on_while_no_api_server_runs(demo: DemoApp, load: Any) -> N
 
 
 def test_examples_in_the_faults_guide_pass(space: Cluster, capsys: pytest.CaptureFixture[str]) -> None:
-    """The python block of docs/guides/testing/faults.md, test by test."""
+    """Run each test in the Python block of docs/guides/testing/faults.md."""
     cluster = space
     page = (ROOT / "docs/guides/testing/faults.md").read_text(encoding="utf-8")
     (block,) = re.findall(r"^```python\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)

@@ -48,7 +48,7 @@ def browser() -> Iterator[Browser]:
 
 @pytest.fixture
 def unrecorded(cluster: Cluster) -> Iterator[None]:
-    """So `argosy ui` starts a recording of its own, without all that earlier tests did."""
+    """Stop recording, so that `argosy ui` starts a new recording without the activity of earlier tests."""
     cluster.argosy("record stop")
     yield
     cluster.argosy("record start")

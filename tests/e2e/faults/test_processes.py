@@ -28,7 +28,7 @@ def lease(cluster: Cluster, name: str) -> dict[str, Any]:
 
 
 def pod_creation_messages(cluster: Cluster) -> set[str]:
-    """Every pod that was ever made for a ReplicaSet."""
+    """Return the messages of the SuccessfulCreate Events, one for each pod that a ReplicaSet has created."""
     events = cluster.get("events", "--field-selector", "reason=SuccessfulCreate")["items"]
     return {item["message"] for item in events}
 
@@ -60,7 +60,7 @@ def test_leaders_paused_past_their_lease_do_not_duplicate_work(pair: Cluster) ->
         pair.eventually(lambda: len(running_pod_names(pair)), equals=2)
         assert [state(pid) for pid in asleep] == ["T", "T"]
         assert [count_lost_leases(pair, name) for name in old] == lost, "they do not know yet"
-    # They wake up in the belief that they lead, and find out.
+    # The old leaders resume believing that they still lead, and must notice that they do not.
     pair.eventually(lambda: "T" not in [state(pid) for pid in asleep])
     for name, before in zip(old, lost, strict=True):
         pair.eventually(
@@ -82,13 +82,13 @@ def test_clock_skew_affects_timestamps_and_tokens(pair: Cluster) -> None:
 
     with pair.chaos.skew_clock(holder, skew_s=-86400):
         pair.eventually(lambda: off_s() < -80000, what="its lease is stamped by its clock")
-        # Whoever waits for the lease goes by when it changes, not by what it says.
+        # Candidates measure expiry from when they saw the Lease change, not from its timestamps.
         assert lease(pair, "kube-scheduler")["holderIdentity"] == holder
     pair.eventually(lambda: off_s() > 0)
     with pair.chaos.skew_clock("apiserver-1", "apiserver-2", skew_s=3600):
         token = request_token(pair)
         assert is_token_accepted(pair, token)
-    # Issued in what is the future for a clock that is right.
+    # By the corrected clock, the token was issued in the future.
     pair.eventually(lambda: not is_token_accepted(pair, token))
 
 
@@ -139,7 +139,7 @@ def sleeper(name: str, **spec: Any) -> dict[str, Any]:
 
 
 def test_full_node_disk_causes_disk_pressure_and_eviction(pair: Cluster) -> None:
-    greedy = "dd if=/dev/zero of=/large bs=1M count=16; sleep 3600"  # too little to end the shortage
+    greedy = "dd if=/dev/zero of=/large bs=1M count=16; sleep 3600"  # evicting it cannot end the pressure
     pair.apply(sleeper("greedy", script=greedy), sleeper("modest"))
     pair.wait("pod/modest", "condition=Ready")
     pair.wait("pod/greedy", "condition=Ready")
@@ -230,7 +230,7 @@ def test_faults_outlive_the_supervisor_and_heal_without_it(pair: Cluster) -> Non
 
 
 def test_cluster_with_active_faults_is_removed_completely(pair: Cluster) -> None:
-    """The last test: nothing of faults keeps a cluster from being removed."""
+    """Active faults must not block removal. This test must run last, because it removes the shared cluster."""
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
     there, layout = pids(pair), Layout(pair.name)
     *made, status = run_in_sequence(

@@ -1,6 +1,6 @@
-"""The store under a whole cluster: leaders killed, power cuts, damaged disks, wrong certificates.
+"""Test etcd in a whole cluster with killed leaders, power cuts, corrupt disks and wrong certificates.
 
-Nothing that the API server acknowledged may be lost, and what cannot be trusted must not be served.
+No write that the API server acknowledged may be lost, and corrupt data must not be served.
 """
 
 from __future__ import annotations
@@ -33,7 +33,7 @@ if sys.orig_argv[1:3] in (["-m", "argosy.etcd"], ["-m", "argosy.deploy.superviso
 
 
 def etcdctl(cluster: Cluster, *arguments: str, check: bool = True) -> str:
-    """Debian's etcdctl against every member, with the API server's certificate."""
+    """Run Debian's etcdctl against all members, with the API server's client certificate."""
     keys = cluster.state / "pki"
     endpoints = ",".join(f"https://{lan.address(cluster, f'10.77.1.{number}')}:2379" for number in (1, 2, 3))
     return run(
@@ -48,7 +48,7 @@ def etcdctl(cluster: Cluster, *arguments: str, check: bool = True) -> str:
 
 
 def leader(cluster: Cluster) -> str:
-    """The name of the member that leads."""
+    """Return the name of the etcd leader."""
     for item in json.loads(etcdctl(cluster, "endpoint", "status", "-w", "json", check=False)):
         status = item["Status"]
         if status["header"]["member_id"] == status["leader"]:
@@ -67,7 +67,7 @@ def are_healthy(cluster: Cluster, *names: str) -> bool:
 
 
 def cut_power(cluster: Cluster, shadows: Path, members: tuple[str, ...]) -> None:
-    """kill -9 members at once and cut their disks back to what was synced; the supervisor starts them again."""
+    """Kill the members at once and discard their unsynced data. The supervisor then restarts them."""
     with cluster.unsupervised() as before:
         cluster.kill(*members)
         cluster.eventually(
@@ -124,7 +124,7 @@ def test_power_loss_harness_detects_a_missing_fsync(
         with WriteStream(cluster, "cut", writers=8, pause_s=0.0) as stream:
             stream.wait_for_writes(200)
         cut_power(cluster, shadows, MEMBERS[:1])
-        # Names were synced, contents were not: what is left is no log, and the member will not pretend it is.
+        # File names were synced but their contents were not. The member must detect the corrupt log and not start.
         cluster.eventually(lambda: "on disk is corrupt" in read_log(cluster, "etcd-1"))
         assert not are_healthy(cluster, "etcd-1")
     finally:
@@ -152,7 +152,7 @@ def test_a_corrupted_record_keeps_one_member_away_and_the_others_serve(three: Cl
         three.eventually(lambda: not read_start_ticks(before["etcd-2"].pid), what="it ended by itself")
         corrupt_wal_record(
             three.state / "stores" / "etcd-2" / "wal", b"tncorrupted-word"
-        )  # the same bit again: whole
+        )  # flipping the same bit again repairs the record
     three.eventually(lambda: are_healthy(three, "etcd-2"))
 
 

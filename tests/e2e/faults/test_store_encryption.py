@@ -24,7 +24,7 @@ def build_kms_provider(socket: Path, timeout: str = "3s") -> dict:
 
 
 def etcd_files_contain(cluster: Cluster, text: bytes) -> bool:
-    """Whether any file of any store member has these bytes."""
+    """Return whether any file of any etcd member contains these bytes."""
     return any(text in path.read_bytes() for path in (cluster.state / "stores").rglob("*") if path.is_file())
 
 
@@ -48,7 +48,7 @@ def rewrite_secrets(cluster: Cluster, kind: str = "aesgcm:v1") -> set[str]:
 
 
 def secrets(cluster: Cluster) -> dict[str, dict]:
-    """What every Secret holds, by `NAMESPACE/NAME`."""
+    """Return the data of every Secret, by `NAMESPACE/NAME`."""
     items = cluster.get("secrets", "-A")["items"]
     return {f"{each['metadata']['namespace']}/{each['metadata']['name']}": each["data"] for each in items}
 
@@ -85,7 +85,7 @@ def test_secrets_are_encrypted_at_rest_across_key_rotation(three: Cluster, encry
     assert secrets(three) == before
 
     encryption_file.write_text(build_encryption_config(build_aesgcm_provider("two")))
-    restart(three, "apiserver-1")  # so that it has neither the old key nor anything that it read with it
+    restart(three, "apiserver-1")  # drops the old key and everything decrypted with it
     assert secrets(three) == before
     assert base64.b64decode(before["default/s"]["password"]).decode() == secret
     assert set(encryption_key_by_secret(three).values()) == {"two"}
@@ -120,7 +120,7 @@ def is_kms_unhealthy(cluster: Cluster) -> bool:
 def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
     three: Cluster, encryption_file: Path, tmp_path: Path
 ) -> None:
-    """The plug-in alone holds the key; without it nothing new is sealed, and all else goes on."""
+    """Only the plugin holds the key. While it is down, no new Secret can be encrypted, but everything else works."""
     socket, secret = tmp_path / "kms.sock", MARK + "vault"
     create = ("create", "secret", "generic")
     with run_kms_plugin(socket):
@@ -136,7 +136,7 @@ def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
         for text in (secret.encode(), base64.b64encode(secret.encode())):
             assert not etcd_files_contain(three, text)
 
-    # A provider that is not quite the same begins without a key, as a server does that starts now.
+    # A changed provider starts without a cached key, like that of a newly started API server.
     encryption_file.write_text(
         build_encryption_config(build_kms_provider(socket, timeout="2s"), build_aesgcm_provider("two"))
     )
@@ -148,7 +148,7 @@ def test_kms_plugin_outage_rejects_new_secrets_until_it_returns(
     with run_kms_plugin(socket):
         three.eventually(lambda: not is_kms_unhealthy(three))
         three.kubectl(*create, "late", f"--from-literal=password={secret}")
-        restart(three, "apiserver-1")  # so that it knows no more than the store and the plug-in tell it
+        restart(three, "apiserver-1")  # so that it relies only on etcd and the plugin
         after = secrets(three)
         assert after == {**before, "default/late": before["default/vaulted"]}
         assert set(encryption_key_by_secret(three, "kms:v2").values()) == {"vault"}

@@ -1,4 +1,4 @@
-"""Services and Ingresses from the machine's own shell: by their addresses, by published ports, by names."""
+"""Test reaching Services and Ingresses from the host by IP, by published port and by name."""
 
 from __future__ import annotations
 

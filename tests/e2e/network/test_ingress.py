@@ -22,11 +22,11 @@ chmod +x /echo
 nc -ll -p 8082 -e /echo &
 httpd -p 8081 -h /other && exec httpd -f -p 8080 -h /web
 """
-"""Port 8080 answers with the pod's name, 8081 with `other`; 8082 speaks WebSocket as far as nginx is concerned."""
+"""A server that returns the pod's name on port 8080 and `other` on 8081, and fakes a WebSocket upgrade on 8082."""
 
 
 class IngressSite:
-    """Two pods with three Services in a namespace, and requests from outside of the cluster."""
+    """A namespace with two pods and three Services, and helpers that send requests from outside the cluster."""
 
     def __init__(self, cluster: Cluster, space: str) -> None:
         self.cluster = cluster
@@ -145,7 +145,7 @@ def test_tls_with_a_certificate_that_is_renewed(site: IngressSite, tmp_path: Pat
 
 
 def test_network_policy_admits_the_ingress_by_label_not_by_address(site: IngressSite) -> None:
-    """The API server is in the same namespace of the LAN."""
+    """The API server shares the ingress's network namespace, and so its address."""
     address = site.cluster.get("pods", "-n", site.space)["items"][0]["status"]["podIP"]
 
     def from_control_plane() -> str:
@@ -172,7 +172,7 @@ def test_network_policy_admits_the_ingress_by_label_not_by_address(site: Ingress
 
 
 def test_rewrite_and_basic_auth_annotations(site: IngressSite) -> None:
-    """Paths of Grafana's documentation and KubeRay's chart, and a Secret that comes later than its Ingress."""
+    """The paths come from Grafana's documentation and KubeRay's chart. The Secret is created after its Ingress."""
     asks = {"rewrite-target": "/$1", "auth-type": "basic", "auth-secret": "staff"}
     paths = [path("/grafana/?(.*)"), path("/raycluster/(.*)", "other", "Exact")]
     site.apply_ingress("charts", ("charts.test", paths), asks=asks)

@@ -35,7 +35,7 @@ FAMILIES = {"ipv6-first": ["IPv6", "IPv4"], "dual": ["IPv4", "IPv6"], "ipv6": ["
 
 @dataclass
 class Ipv6Site:
-    """A cluster with the pods `a` on node-1 and `b` and `c` on node-2; the Service `web` leads to `b`."""
+    """A cluster with pod `a` on node-1, and pods `b` and `c` on node-2. The Service `web` selects `b`."""
 
     cluster: Cluster
     families: list[str]
@@ -222,7 +222,7 @@ def test_a_policy_holds_in_every_family_and_lets_the_ingress_in(site: Ipv6Site) 
     ingress = {"apiVersion": "networking.k8s.io/v1", "kind": "Ingress", "metadata": {"name": "web"}, "spec": rules}
     with site.temporary_objects(policy, ingress, *services):
         site.wait_for_pod_responses("c", with_port(8080, site.ips("b")), "-")
-        for node in ("node-1", "node-2"):  # neighbours are found anew, through the policy
+        for node in ("node-1", "node-2"):  # neighbour discovery must pass the policy
             netns.run_ip_batch(["neigh flush all"], f"argosy-{site.cluster.name}-{node}")
         site.wait_for_pod_responses("a", with_port(8080, site.ips("b")), "b")
         found = site.cluster.eventually(

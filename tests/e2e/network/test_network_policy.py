@@ -1,4 +1,6 @@
-"""NetworkPolicies with real traffic: pods of one node and of two, in both directions, until the policies are gone."""
+"""Test NetworkPolicies with real traffic: on one node and across two, in both directions, and after their
+deletion.
+"""
 
 from __future__ import annotations
 

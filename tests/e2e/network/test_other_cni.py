@@ -1,4 +1,4 @@
-"""`argosy up --cni none`: nodes wait for a network plug-in, and a DaemonSet brings one, as flannel's does."""
+"""Test `argosy up --cni none`: nodes wait for a CNI plugin, which a DaemonSet installs as flannel's does."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ CONFIGURATION = {
         {
             "type": "stand-in",
             "ipMasq": False,
-            # Not of the nodes' ranges, as with Calico and Cilium.
+            # The subnet is outside the nodes' pod CIDRs, as with Calico and Cilium.
             "ipam": {"type": "host-local", "subnet": "172.30.NUMBER.0/24", "routes": [{"dst": "0.0.0.0/0"}]},
         },
         {"type": "portmap", "capabilities": {"portMappings": True}},

@@ -31,7 +31,7 @@ def pod(name: str, node: str) -> dict:
 
 @pytest.fixture(scope="module", params=["ipv4", pytest.param("ipv6", marks=pytest.mark.soak)])
 def parted(request: pytest.FixtureRequest) -> Iterator[Cluster]:
-    """The pod `near` in the control plane's segment, and `web`, with its Service, in the other."""
+    """Yield a cluster with pod `near` in the control plane's subnet, and pod `web` and its Service in the other."""
     started = Cluster.start(
         nodes=2, stores=1, segments=2, ip_family=request.param, flags=["--ingress"], kubectl=clients.newest_kubectl()
     )

@@ -79,7 +79,7 @@ ROUTED_EXTERNAL_IP = "198.51.100.7"
 
 
 def test_an_external_ip_that_is_routed_to_a_node(cluster: Cluster) -> None:
-    """The LAN's router sends it to node-1, which has no such address and would send it back."""
+    """The LAN's router sends the IP to node-1, which does not own it and would otherwise route it back."""
     with web.namespace(cluster, "external-ips") as space:
         cluster.apply(
             web.deployment(space), web.service(space, externalIPs=[ROUTED_EXTERNAL_IP], selector={"app": "nobody"})
@@ -167,7 +167,7 @@ REQUESTS = 20
 
 @dataclass
 class Traffic:
-    """Servers on two of three nodes, `NODE_BY_SERVER_POD`, and a client pod on each: `client-1` is on node-1."""
+    """Server pods on two of three nodes (`NODE_BY_SERVER_POD`), and a pod `client-N` on each `node-N`."""
 
     cluster: Cluster
     space: str
@@ -182,11 +182,11 @@ class Traffic:
         self.cluster.kubectl("patch", "service", name, "-n", self.space, "-p", json.dumps({"spec": spec}))
 
     def run_in_client(self, client: str, script: str) -> str:
-        """What a command prints in a client's pod. Raises CommandFailed."""
+        """Run a script in a client pod and return its output. Raise CommandFailed if it fails."""
         return self.cluster.exec(client, "sh", "-ec", script, namespace=self.space)
 
     def responding_pods(self, client: str, address: str) -> list[str]:
-        """The names of the pods that answer, each time by a connection of its own."""
+        """Send requests, each on a new connection, and return the names of the pods that responded."""
         wget = f"wget -T 5 -qO- http://{address}{PATH}"
         lines = self.run_in_client(client, f"for i in $(seq {REQUESTS}); do {wget}; done").splitlines()
         assert len(lines) == REQUESTS
@@ -255,7 +255,7 @@ def test_udp_service_reaches_every_pod_and_drops_a_removed_one(traffic: Traffic)
         return traffic.run_in_client("client-3", f'"$PYTHON" -c "$ASK_UDP" {address} {numbers}').splitlines()
 
     traffic.cluster.eventually(lambda: set(ask(*[0] * REQUESTS)), equals=set(NODE_BY_SERVER_POD))
-    # To the kernel, all datagrams of one port are one connection; whoever asks on keeps it from ever ending.
+    # conntrack treats all datagrams from one port as one flow, which never expires while the client keeps sending.
     (first,) = ask(9999)
     traffic.cluster.kubectl("label", "pod", first, "-n", traffic.space, "app-")
     try:
@@ -275,7 +275,7 @@ def test_local_internal_traffic_stays_on_its_node(traffic: Traffic) -> None:
     traffic.wait_for_responders("client-2", address, "web-c")
 
     def answered() -> bool:
-        # Its own time-out begins only when it is connected: what is sent there is dropped.
+        # wget's own timeout starts only once it is connected, and packets to this address are dropped.
         command = ("timeout", "2", "wget", "-qO-", f"http://{address}{PATH}")
         asked = traffic.cluster.ask(lambda api: api.pods.exec("client-3", command, namespace=traffic.space))
         return asked.exit_code == 0
@@ -328,7 +328,7 @@ def test_api_server_proxies_to_pods_services_and_nodes(cluster: Cluster) -> None
 
 @contextlib.contextmanager
 def _kubectl_proxy(cluster: Cluster) -> Iterator[str]:
-    """The address of a `kubectl proxy`."""
+    """Run `kubectl proxy` and yield its URL."""
     command = [cluster.kubectl_binary, "--kubeconfig", str(cluster.kubeconfig), "proxy", "--port=0"]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         try:

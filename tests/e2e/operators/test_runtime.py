@@ -1,4 +1,4 @@
-"""The process around the controllers: leader election, signals, endpoints, and warnings about access."""
+"""Test the operator process: leader election, signals, HTTP endpoints, and warnings about missing permissions."""
 
 import json
 import signal

@@ -1,4 +1,4 @@
-"""ConfigMaps and Secrets in containers: as environment, as files that follow changes, and immutable ones."""
+"""Test ConfigMaps and Secrets in containers: as environment variables, as updating files, and when immutable."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""The pod as the unit: containers that share localhost and volumes; init containers and sidecars around them."""
+"""Test multi-container pods: shared localhost and volumes, init containers and sidecars."""
 
 from __future__ import annotations
 
@@ -19,7 +19,7 @@ IMAGE = "busybox:1.35"
 Json = dict[str, Any]
 SHARED: Json = {"name": "shared", "emptyDir": {}}
 
-# Appends a line to the shared diary, and says when it is told to end.
+# Defines the shell function `note`, which appends a line to a shared log file.
 DIARY = 'note() { echo "$1" >>/shared/diary; }; '
 UNTIL_TERM = "while :; do sleep 0.1; done"
 
@@ -56,7 +56,7 @@ def read_shared_log(cluster: Cluster, name: str, of: str) -> list[str]:
 
 
 def test_two_containers_share_localhost_and_a_volume(space: Cluster) -> None:
-    """One serves, on loopback only, what the other writes; each has its own files beside that."""
+    """One container serves on loopback what the other writes. Their other files are private."""
     web = container("web", "httpd -f -p 127.0.0.1:8080 -h /shared; exit 1")
     writer = container("writer", "echo from the writer >/shared/index.html; echo mine >/own; exec sleep 1000")
     space.apply(pod("pair", web, writer, terminationGracePeriodSeconds=0))
@@ -70,7 +70,7 @@ def test_two_containers_share_localhost_and_a_volume(space: Cluster) -> None:
     assert inside("web", "hostname", "-i") == inside("writer", "hostname", "-i")
     with pytest.raises(CommandFailed, match="No such file"):
         inside("web", "cat", "/own")
-    # One of them ends and starts again: the other, the address and the shared files stay.
+    # Restarting one container keeps the other container, the pod IP and the shared files.
     address = space.get("pod", "pair", *NAMESPACE_FLAGS)["status"]["podIP"]
     inside("writer", "sh", "-c", "echo kept >/shared/kept")
     space.kubectl_result("exec", "pair", "-c", "web", *NAMESPACE_FLAGS, "--", "killall", "httpd")
@@ -119,7 +119,7 @@ def test_init_containers_and_sidecars_start_in_order_and_end_in_reverse(space: C
     space.wait("pod/mesh", "condition=Ready=false", *NAMESPACE_FLAGS)
     assert space.kubectl("get", "pod", "mesh", *NAMESPACE_FLAGS, "--no-headers").split()[1] == "1/2"
     space.exec("mesh", "rm", "/shared/unready", namespace=NAMESPACE, container="main")
-    # … and is started again on its own.
+    # … and is restarted independently.
     space.kubectl("exec", "mesh", "-c", "proxy", *NAMESPACE_FLAGS, "--", "sh", "-c", "kill -TERM 1")
     space.eventually(
         lambda: container_statuses(space, "mesh", "initContainerStatuses")["proxy"]["restartCount"], equals=1
@@ -138,7 +138,7 @@ def test_init_containers_and_sidecars_start_in_order_and_end_in_reverse(space: C
     finally:
         follower.kill()
         follower.wait()
-    # The sidecar outlives the main container, whatever that takes to end.
+    # The sidecar outlives the main container, however long that takes to stop.
     assert told.split()[-2:] == ["main-ends", "proxy-ends"]
 
 
@@ -160,7 +160,7 @@ def test_a_failing_init_container_holds_the_pod_back(space: Cluster) -> None:
 
 
 def has_pod_process(uid: str) -> bool:
-    """Whether the machine has a process of that pod."""
+    """Return whether any process of the pod is running on this machine."""
     for group in Path("/proc").glob("[0-9]*/cgroup"):
         with contextlib.suppress(OSError):
             if uid in group.read_text():

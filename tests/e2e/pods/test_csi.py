@@ -22,7 +22,7 @@ Json = dict
 def pod(name: str, container: Json, volumes: list[Json]) -> Json:
     whole = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"], **container}
     spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 1, "containers": [whole], "volumes": volumes}
-    spec["tolerations"] = [{"operator": "Exists"}]  # they are to wait for their node
+    spec["tolerations"] = [{"operator": "Exists"}]  # stay bound while the node is down
     return {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": name, "namespace": SPACE}, "spec": spec}
 
 

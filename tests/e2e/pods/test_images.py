@@ -1,4 +1,4 @@
-"""Where images come from: loaded archives, registries inside the LAN, and the failure of one that is nowhere."""
+"""Test image sources: loaded archives, registries on the LAN, and the failure to pull a missing image."""
 
 from __future__ import annotations
 
@@ -38,7 +38,7 @@ def build_sleeping_pod(name: str, image: str, **spec: object) -> dict:
 
 @pytest.fixture
 def pod(cluster: Cluster) -> Iterator[Callable[..., str]]:
-    """Makes pods on one node; all go at the end."""
+    """Yield a function that creates pods on one node, and delete them after the test."""
     made: list[str] = []
 
     def make(name: str, image: str, policy: str = "", **spec: object) -> str:
@@ -74,7 +74,7 @@ def status(cluster: Cluster, name: str) -> dict:
 
 
 def wait_for_waiting_reason(cluster: Cluster, name: str, reason: str) -> str:
-    """Wait until the pod's container waits for `reason`; gives the message."""
+    """Wait until the pod's container is waiting with `reason`, and return the message."""
     return cluster.eventually(
         lambda: (
             status(cluster, name)["state"]["waiting"]["reason"] == reason
@@ -171,7 +171,7 @@ def test_a_private_registry_needs_a_pull_secret(cluster: Cluster, tmp_path: Path
             pod("friend", "private.test/secret:v1", "Always", imagePullSecrets=[{"name": "login"}])
             assert read_image_marker(cluster, "friend") == "sesame"
             pod("guest", "private.test/secret:v1", "IfNotPresent")
-            wait_for_waiting_reason(cluster, "guest", "ImagePullBackOff")  # it is on the node, but not for all
+            wait_for_waiting_reason(cluster, "guest", "ImagePullBackOff")  # the cached image still needs credentials
             pod("second", "private.test/secret:v1", "IfNotPresent", imagePullSecrets=[{"name": "login"}])
             assert read_image_marker(cluster, "second") == "sesame"
             wait_for_description(cluster, "second", "already present on machine and can be accessed by the pod")

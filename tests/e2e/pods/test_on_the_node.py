@@ -1,4 +1,4 @@
-"""What has to do with the node itself: static pods, `kubectl debug node`, user namespaces."""
+"""Test node-level features: static pods, `kubectl debug node` and user namespaces."""
 
 from __future__ import annotations
 

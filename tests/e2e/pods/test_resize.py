@@ -1,4 +1,4 @@
-"""Pods resized in place on real nodes: cgroups follow, policies restart, what does not fit says so; VPA does it."""
+"""Test in-place pod resize on real nodes: cgroup updates, resize policies, oversized requests and the VPA."""
 
 from __future__ import annotations
 
@@ -58,7 +58,7 @@ def resize_by_put(cluster: Cluster, name: str, resources: dict, *, index: int = 
     """Resize a pod with a raw PUT, which works with any kubectl, and return kubectl's stderr."""
     found = cluster.get("pod", name, "-n", NAMESPACE)
     found["spec"]["containers"][index]["resources"] = resources
-    del found["metadata"]["resourceVersion"]  # its node writes status beside
+    del found["metadata"]["resourceVersion"]  # avoids conflicts with the kubelet's status writes
     path = f"/api/v1/namespaces/{NAMESPACE}/pods/{name}/resize"
     done = cluster.kubectl_result("replace", "--raw", path, "-f", "-", stdin=json.dumps(found))
     assert (done.returncode != 0) == refused, done.stderr
@@ -122,7 +122,7 @@ def test_pods_are_resized_in_place(space: Cluster) -> None:
     space.wait("pod/web", "condition=Ready", "-n", NAMESPACE)
     assert cgroup_limits_reader(space, "web")() == CGROUP_LIMITS["small"]
 
-    # Larger, by whatever client, and smaller again, without a restart.
+    # Grow the pod with each client and shrink it again, without a restart.
     resize_by_put(space, "web", LARGE)
     space.eventually(lambda: cgroup_limits_reader(space, "web")() == CGROUP_LIMITS["large"], what="the cgroup grew")
     space.eventually(lambda: status(space, "web")["resources"] == LARGE)
@@ -136,7 +136,7 @@ def test_pods_are_resized_in_place(space: Cluster) -> None:
     told = space.eventually(lambda: (found := status(space, "web"))["resources"] == SMALL and found)
     assert (told["allocatedResources"], told["restartCount"]) == (SMALL["requests"], 0)
 
-    # A container whose policy says so starts anew, for the resource that it says.
+    # A container restarts if its resize policy requires that for the changed resource.
     resize_by_put(space, "web", LARGE, index=1)
     space.eventually(lambda: status(space, "web", "again")["restartCount"] == 1)
     space.eventually(lambda: status(space, "web", "again")["resources"] == LARGE)

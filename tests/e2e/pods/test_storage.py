@@ -95,7 +95,7 @@ def test_data_survives_the_pod_and_is_deleted_with_the_pvc(cluster: Cluster, spa
     first_node = folder.parts[folder.parts.index("nodes") + 1]
     assert cluster.get("pod", "second", "-n", space)["spec"]["nodeName"] == first_node
 
-    # In use, the claim stays until its pod is gone; then volume and folder follow.
+    # A PVC in use remains until its pod is gone. Then the PV and its directory are deleted too.
     cluster.delete("pvc", "data", "-n", space, "--wait=false")
     assert "Terminating" in cluster.kubectl("get", "pvc", "data", "-n", space)
     assert (folder / "file").exists()
@@ -124,7 +124,7 @@ def test_a_retained_volume_keeps_its_data(cluster: Cluster, space: str) -> None:
         cluster.delete("pod/keeper", "pvc/kept", "-n", space)
         cluster.wait(f"pv/{name}", "jsonpath={.status.phase}=Released")
         cluster.delete("pv", name)
-        # What the node was told of later it has removed: by then it would have removed the other, too.
+        # Once the node has processed this later deletion, it would also have removed the retained directory.
         cluster.delete("pvc", "passing", "-n", space)
         cluster.eventually(lambda: not passing.exists(), what="the folder of a volume with the policy Delete goes")
         assert (folder / "file").read_text() == "kept\n"
@@ -177,7 +177,7 @@ def test_bound_pv_is_protected_until_its_pvc_is_deleted(cluster: Cluster, space:
     cluster.wait("pvc/bound", "jsonpath={.status.phase}=Bound", "-n", space)
     cluster.wait("pv/e2e-bound", "jsonpath={.status.phase}=Bound")
     cluster.delete("pv", "e2e-bound", "--wait=false")
-    # The same controller lets a volume go that was deleted later: it has looked at the first, and kept it.
+    # Once the controller has released a PV that was deleted later, it must have seen the first and kept it.
     cluster.kubectl("delete", "pv", "e2e-free", "--timeout=60s")
     volume = cluster.get("pv", "e2e-bound")
     assert "kubernetes.io/pv-protection" in volume["metadata"]["finalizers"]

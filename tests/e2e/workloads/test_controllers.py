@@ -1,4 +1,4 @@
-"""What controllers and scheduler do, as kubectl shows it: rollouts, custom Endpoints, placement and deletion."""
+"""Test the controllers and scheduler through kubectl: rollouts, custom Endpoints, placement and deletion."""
 
 from __future__ import annotations
 
@@ -17,7 +17,7 @@ NAMESPACE_FLAGS = ("-n", "workloads")
 
 @pytest.fixture(scope="module")
 def space(cluster: Cluster) -> Iterator[Cluster]:
-    """A namespace of its own, gone afterwards with all that is in it."""
+    """Create a namespace for the test, and delete it afterwards."""
     namespaces.create(cluster, "workloads")
     yield cluster
     namespaces.delete(cluster, "workloads")

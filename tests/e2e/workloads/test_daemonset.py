@@ -1,4 +1,4 @@
-"""DaemonSet on real nodes: one pod on each, a node that joins gets one, nodes are updated one after the other."""
+"""Test DaemonSets on real nodes: one pod per node, including new nodes, and rolling updates."""
 
 from __future__ import annotations
 
@@ -101,7 +101,7 @@ def test_every_node_runs_one_daemon_pod(space: Cluster) -> None:
 
 @pytest.mark.soak
 def test_new_node_gets_a_daemon_pod(space: Cluster) -> None:
-    """As docs/kubernetes/workloads.md shows it, and what becomes of it when the node leaves."""
+    """This follows docs/kubernetes/workloads.md, and then removes the node again."""
     space.argosy("node add", EXTRA_NODE)
     try:
         space.wait(f"node/{EXTRA_NODE}", "condition=Ready")
@@ -109,7 +109,7 @@ def test_new_node_gets_a_daemon_pod(space: Cluster) -> None:
     finally:
         space.argosy("node remove", EXTRA_NODE)
     space.eventually(lambda: space.get("ds", "agent", *NAMESPACE_FLAGS)["status"]["desiredNumberScheduled"], equals=3)
-    # Pods of a node that is gone are collected after a quarantine of 40 s; that is another test's matter.
+    # Pods of a deleted node are garbage collected only after 40 s. Another test covers that, so do not wait.
     space.delete("pods", *NAMESPACE_FLAGS, "--field-selector", f"spec.nodeName={EXTRA_NODE}")
     space.eventually(lambda: set(ready_pods_by_node(space)), equals=NODES)
 
@@ -118,7 +118,7 @@ def test_a_pod_that_is_lost_comes_back_on_its_node(space: Cluster) -> None:
     _, name = space.eventually(lambda: ready_pods_by_node(space)["node-2"])
     space.delete("pod", name, *NAMESPACE_FLAGS, "--wait=false")
     space.eventually(lambda: ready_pods_by_node(space)["node-2"][1] != name)
-    # A cordon does not keep daemons away, nor does a drain take them.
+    # DaemonSet pods are neither blocked by a cordon nor evicted by a drain.
     try:
         space.kubectl("drain", "node-2", "--ignore-daemonsets", "--pod-selector", "app=agent", "--timeout=60s")
         _, name = ready_pods_by_node(space)["node-2"]
@@ -141,7 +141,7 @@ def test_rolling_update_goes_node_by_node_and_rolls_back(space: Cluster) -> None
     history = space.kubectl("rollout", "history", "ds/agent", *NAMESPACE_FLAGS).split("\n")
     assert [line.split()[0] for line in history[2:] if line] == ["1", "2"]
 
-    # Half-way through a bad update, going back restarts only what was updated.
+    # Rolling back in the middle of a bad update restarts only the pods that were updated.
     space.kubectl("set", "image", "ds/agent", "c=nowhere.test/none:1", *NAMESPACE_FLAGS)
     space.eventually(lambda: len(ready_pods_by_node(space)), equals=2)
     kept = {name for _, name in ready_pods_by_node(space).values()}

@@ -18,12 +18,12 @@ NODES = ("node-1", "node-2", "node-3")
 
 
 def nodes_of(demo: DemoApp) -> set[str]:
-    """Where the demo's ready pods are."""
+    """Return the nodes that run the demo's Ready pods."""
     return {pod["spec"]["nodeName"] for pod in demo.ready_pods()}
 
 
 def responding_pods(cluster: Cluster, node: str, url: str, times: int) -> set[str]:
-    """The names of the pods that answered `times` requests from inside a node."""
+    """Send `times` requests from inside a node, and return the names of the pods that responded."""
     script = str(Path(__file__).parents[1] / "ask.py")
     done = run(command_in_node(cluster, node, sys.executable, script, url, str(times)))
     return {line.split()[0] for line in done.stdout.splitlines()}
@@ -31,7 +31,7 @@ def responding_pods(cluster: Cluster, node: str, url: str, times: int) -> set[st
 
 def test_three_pods_are_ready_and_spread(demo: DemoApp) -> None:
     if len(nodes_of(demo)) != 3:
-        # Faults and taints of tests before this one may have moved pods: what counts is where new ones go.
+        # Faults and taints in earlier tests may have moved pods, so check where new ones are scheduled.
         demo.cluster.delete("pods", "-n", "production", "-l", "app=api-server")
     demo.cluster.eventually(lambda: len(demo.ready_pods()), equals=3)
     assert nodes_of(demo) == set(NODES)
@@ -129,7 +129,7 @@ def probed(cluster: Cluster) -> Iterator[DemoApp]:
     """Run two demo pods that are probed every second, because the demo's own probes take 30 s to act."""
     manifest = yaml.safe_load((EXAMPLES / "api-server.yaml").read_text(encoding="utf-8"))
     (container,) = manifest["spec"]["template"]["spec"]["containers"]
-    # A busy machine is not to be taken for a container that hangs.
+    # Use long timeouts, so that a busy machine does not look like a hung container.
     container["readinessProbe"].update(periodSeconds=1, timeoutSeconds=20)
     container["livenessProbe"].update(periodSeconds=1, timeoutSeconds=20, initialDelaySeconds=5)
     del container["resources"]
@@ -171,7 +171,7 @@ def test_unready_pod_gets_no_service_traffic(probed: DemoApp) -> None:
 
 def test_a_container_that_fails_its_liveness_probe_is_restarted(probed: DemoApp) -> None:
     cluster = probed.cluster
-    # A container that was started again already would have to wait for ten seconds.
+    # A container that has already restarted would have a backoff of ten seconds.
     fresh = min(probed.ready_pods(), key=lambda pod: pod["status"]["containerStatuses"][0]["restartCount"])
     name = fresh["metadata"]["name"]
 

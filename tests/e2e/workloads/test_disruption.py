@@ -50,7 +50,7 @@ def condition(pod: dict[str, Any], kind: str) -> dict[str, Any]:
 
 def test_pdb_blocks_a_drain_until_disruption_is_allowed(space: Cluster) -> None:
     labels = {"app": "web"}
-    # Both replicas on one node, which they prefer, so that draining it must move them one after the other.
+    # Both replicas prefer the same node, so draining it must move them one at a time.
     affinity = {
         "nodeAffinity": {
             "preferredDuringSchedulingIgnoredDuringExecution": [

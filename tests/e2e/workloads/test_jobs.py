@@ -65,7 +65,7 @@ def pods(cluster: Cluster, name: str) -> list[dict[str, Any]]:
 
 
 def max_concurrent_pods(found: list[dict[str, Any]]) -> int:
-    """How many finished pods of a Job were active at one time: from their creation until their containers ended."""
+    """Return the most pods that were active at once, each from its creation until its container exited."""
     spans = []
     for pod in found:
         (status,) = pod["status"]["containerStatuses"]
@@ -74,7 +74,7 @@ def max_concurrent_pods(found: list[dict[str, Any]]) -> int:
 
 
 def jobs_of_cron_job(cluster: Cluster, name: str) -> dict[str, dict[str, Any]]:
-    """By uid, the Jobs that belong to a CronJob."""
+    """Return the Jobs that a CronJob owns, by UID."""
     owner = cluster.get("cronjob", name, *NAMESPACE_FLAGS)
     reference = {"apiVersion": "batch/v1", "kind": "CronJob", "name": name, "uid": owner["metadata"]["uid"]}
     wanted = [{**reference, "controller": True, "blockOwnerDeletion": True}]
@@ -186,13 +186,13 @@ def test_cron_job_creates_jobs_that_complete(jobs: Cluster) -> None:
 
 @pytest.mark.soak
 def test_cron_job_forbid_policy_history_limit_and_suspend(jobs: Cluster) -> None:
-    """A Job is named after its minute, so the second one comes in the next, which takes three minutes in all."""
+    """A CronJob creates at most one Job per minute, so this test takes three minutes."""
     jobs.apply(cron_job("blocked", "sleep 600", concurrencyPolicy="Forbid"))
     first = set(jobs.eventually(lambda: jobs_of_cron_job(jobs, "ticking")))
     (running,) = jobs.eventually(lambda: jobs_of_cron_job(jobs, "blocked"))
     about = "involvedObject.name=blocked,reason=JobAlreadyActive"
     jobs.eventually(lambda: jobs.get("events", *NAMESPACE_FLAGS, "--field-selector", about)["items"], timeout_s=120)
-    # What does not end is never removed: were there ever two, there would be two now.
+    # Unfinished Jobs are never removed, so a second one would still exist now.
     assert list(jobs_of_cron_job(jobs, "blocked")) == [running]
     assert [item["uid"] for item in jobs.get("cronjob", "blocked", *NAMESPACE_FLAGS)["status"]["active"]] == [running]
 
@@ -209,7 +209,7 @@ def test_cron_job_forbid_policy_history_limit_and_suspend(jobs: Cluster) -> None
         delete_jobs_of(jobs, "ticking")
         return not jobs_of_cron_job(jobs, "ticking")
 
-    # What the controller began before it saw the patch may still come; a CronJob that goes on tells the time.
+    # The controller may still create a Job that it began before the patch. The unsuspended CronJob serves as a timer.
     jobs.eventually(stays_empty)
     before = delete_jobs_of(jobs, "blocked")
     jobs.eventually(

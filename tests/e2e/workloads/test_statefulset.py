@@ -1,6 +1,6 @@
-"""A real database as a StatefulSet: Redis from Debian, with a volume and a name for each pod.
+"""Test Debian's Redis as a StatefulSet, with a volume and a DNS name for each pod.
 
-What is written stays: when the pod is deleted, when its node loses its power, when the set shrinks and grows.
+The data must survive pod deletion, a node's power loss, and scaling down and up.
 """
 
 from __future__ import annotations
@@ -72,7 +72,7 @@ class Database:
         }
 
     def redis(self, pod: str, command: str) -> str:
-        """Ask the database of one pod from inside it."""
+        """Run a Redis command inside a pod and return its output."""
         return self.cluster.exec(pod, "redis-cli", *shlex.split(command), namespace=NAMESPACE).strip()
 
     def assert_ready(self, *names: str) -> bool:
@@ -87,13 +87,13 @@ class Database:
         return True
 
     def assert_reachable_by_name(self, *names: str) -> bool:
-        """Each pod's short name leads to its own data, once DNS knows of it."""
+        """Assert that each pod's short DNS name reaches that pod's own data, and return True."""
         for name in names:
             assert self.redis("db-0", f"-h {name}.db get owner") == name
         return True
 
     def volumes(self) -> dict[str, str]:
-        """Claim → volume."""
+        """Return the PV name of each PVC."""
         claims = self.cluster.get("pvc", *NAMESPACE_FLAGS)["items"]
         return {claim["metadata"]["name"]: claim["spec"]["volumeName"] for claim in claims}
 
@@ -111,7 +111,7 @@ def database(cluster: Cluster, redis_image: str) -> Iterator[Database]:
 
 
 def test_ordered_ready_pods_are_created_in_order(database: Database) -> None:
-    """OrderedReady: each was made when the one before it had been ready."""
+    """Each pod is created only after the previous one is Ready."""
     pods = database.pods()
 
     def ready_at(pod: Json) -> str:

@@ -18,7 +18,7 @@ Json = dict[str, Any]
 
 
 def stateful_set(name: str, container: Json | None = None, finalizers: list[str] | None = None, **spec: Any) -> Json:
-    """Three pods that sleep."""
+    """Build a StatefulSet of three sleeping pods."""
     labels = {"app": name}
     sleeping = {"name": "c", "image": "busybox:1.35", "command": ["sleep", "3600"], **(container or {})}
     return {
@@ -39,7 +39,7 @@ def stateful_set(name: str, container: Json | None = None, finalizers: list[str]
 
 @pytest.fixture(scope="module")
 def space(cluster: Cluster) -> Iterator[Cluster]:
-    """Both sets start at once."""
+    """Create both StatefulSets at once in a new namespace."""
     never = {"readinessProbe": {"tcpSocket": {"port": 1}, "periodSeconds": 1}}
     mount = {"volumeMounts": [{"name": "data", "mountPath": "/data"}]}
     claim = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": "8Mi"}}}
@@ -60,7 +60,7 @@ def space(cluster: Cluster) -> Iterator[Cluster]:
 
 
 def pods(cluster: Cluster, name: str) -> dict[str, str]:
-    """Pod → its phase, or "Terminating"."""
+    """Return each pod's phase, or "Terminating", by name."""
     return {
         pod["metadata"]["name"]: "Terminating" if "deletionTimestamp" in pod["metadata"] else pod["status"]["phase"]
         for pod in cluster.get("pods", *NAMESPACE_FLAGS, "-l", f"app={name}")["items"]
@@ -68,7 +68,7 @@ def pods(cluster: Cluster, name: str) -> dict[str, str]:
 
 
 def claims(cluster: Cluster, name: str) -> dict[str, str]:
-    """Claim → its volume."""
+    """Return the PV name of each PVC."""
     found = cluster.get("pvc", *NAMESPACE_FLAGS, "-l", f"app={name}")["items"]
     return {claim["metadata"]["name"]: claim["spec"].get("volumeName", "") for claim in found}
 

@@ -218,7 +218,7 @@ def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest
         done = run(["sh", "-c", command], environment=typed, check=False)
         return f"{command}: {done.stderr}" if done.returncode else ""
 
-    # Docker is not among what tests may need.
+    # The tests must not depend on Docker.
     typable = [each for each in commands if not each[1].startswith("docker ")]
     with ThreadPoolExecutor(4) as pool:
         assert not list(filter(None, pool.map(lambda each: type_(*each), typable)))

@@ -1,4 +1,4 @@
-"""The client: errors carry the server's Status, reads go to another server, writes are never sent twice."""
+"""Test that client errors carry the server's Status, that reads fail over, and that writes are never sent twice."""
 
 import asyncio
 import itertools
@@ -28,7 +28,7 @@ def config_map(name: str, **data: str) -> JsonObject:
 
 
 def run(body: Callable[[MemoryApi, MemoryNetwork, Client], Awaitable[None]]) -> None:
-    """Two servers, `a` and `b`, on one state; the client knows both."""
+    """Run `body` with a client of two API servers, `a` and `b`, that share their state."""
 
     async def main() -> None:
         api = MemoryApi(virtual.virtual_host(asyncio.get_running_loop(), 1))

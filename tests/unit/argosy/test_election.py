@@ -1,4 +1,4 @@
-"""Leader election: one leader at a time, also when it is cut off, and a quick hand-over when it ends."""
+"""Test that leader election has one leader at a time, even in a partition, and hands over quickly on exit."""
 
 import asyncio
 
@@ -139,7 +139,7 @@ async def test_leader_renews_without_a_get_unless_there_is_a_conflict() -> None:
     leases = Client(world.network.host("b"), ["api:6444"]).resource("coordination.k8s.io", "v1", "leases")
     await leases.patch("test", {"metadata": {"labels": {"by": "b"}}}, namespace="kube-system")
     await asyncio.sleep(30)
-    assert (world.leading, reads) == (["a"], 1)  # answered once
+    assert (world.leading, reads) == (["a"], 1)  # the conflict causes only one read
     lease = world.api.one("leases", "kube-system/test")
     assert lease is not None and lease["metadata"]["labels"] == {"by": "b"}
     await stop(first)

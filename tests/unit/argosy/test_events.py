@@ -1,4 +1,4 @@
-"""The event recorder: repeats count up, floods are combined and cut, failures never reach the caller."""
+"""Test that the event recorder counts repeats, aggregates and rate-limits floods, and never raises to its caller."""
 
 import asyncio
 import contextlib

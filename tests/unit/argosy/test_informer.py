@@ -1,4 +1,4 @@
-"""Informers: the cache follows the server through broken watches, lost history and re-created objects."""
+"""Test that an informer's cache stays in sync through broken watches, compacted history and recreated objects."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -24,7 +24,7 @@ def run(body: Callable[[MemoryApi, Client, InformerFactory], Awaitable[None]]) -
 
 
 def on_network(body: Callable[[MemoryNetwork, MemoryApi, Client, InformerFactory], Awaitable[None]]) -> None:
-    """The API is `api:6444` on the host `server`."""
+    """Run `body` with the API served at `api:6444` on the host `server`."""
 
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), 1)

@@ -1,4 +1,4 @@
-"""Log files: they rotate, outlast a full disk, and record what ends a thread or the process."""
+"""Test that log files rotate, survive a full disk, and record errors that end a thread or the process."""
 
 import subprocess
 import sys

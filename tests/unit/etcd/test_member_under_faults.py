@@ -172,7 +172,7 @@ def detects_bug(lies: bool = False, kinds: Sequence[int] = range(6)) -> bool:
         except (AssertionError, TimeoutError, WalCorrupt, WalFailed, SnapshotCorrupt):
             return True
         finally:
-            gc.collect()  # tasks that failed are told of now, not in the midst of another test
+            gc.collect()  # report failed tasks now, not during another test
     return False
 
 

@@ -36,7 +36,7 @@ def eventually(check: Callable[[], bool], timeout_s: float = 10.0) -> None:
 
 
 class InitProcess:
-    """A running `node_agent.init` with services of the test's."""
+    """A running `node_agent.init` with services that the test defines."""
 
     def __init__(self, folder: Path, services: list[dict]) -> None:
         self.folder = folder
@@ -104,7 +104,7 @@ def test_dead_service_is_restarted(start) -> None:
 
 
 class ManualClock(RealClock):
-    """A clock that stands where the test puts it."""
+    """A clock whose monotonic time the test sets."""
 
     now_s = 100.0
 
@@ -286,7 +286,7 @@ def test_a_python_service_is_forked_first_and_executed_later(tmp_path: Path) -> 
 
 
 def test_node_services_get_oom_score_minus_999(tmp_path: Path) -> None:
-    """-999, as upstream's kubelet and containerd have it, where the machine allows it (CAP_SYS_RESOURCE, bit 24)."""
+    """Upstream's kubelet and containerd also use -999. Setting it needs CAP_SYS_RESOURCE (bit 24)."""
     (tmp_path / "score").touch()
     init.lower_oom_score(str(tmp_path / "score"))
     assert (tmp_path / "score").read_text() == "-999"

@@ -22,7 +22,7 @@ class LaggingInformer:
 
 def test_stale_node_cache_does_not_revert_status_writes():
     async def scene(world):
-        world.api.pod_cidr = ""  # so that it is not ready, and looks at each change
+        world.api.pod_cidr = ""  # keeps the node not ready, so that it reacts to each change
         registration = world.start().registration
         registration._informer, register = LaggingInformer(registration._informer), registration._register
 

@@ -30,7 +30,7 @@ def test_mutated_cache_object_is_reported(mutation_detector: MutationDetector) -
 
 
 def test_mutation_of_a_replaced_object_is_reported(mutation_detector: MutationDetector) -> None:
-    """Whoever got it from the cache before may still read it."""
+    """A reader that got the old object from the cache may still be using it."""
     cache, obj = Cache(), pod()
     cache.put("default/web", obj)
     cache.put("default/web", pod())

@@ -55,7 +55,7 @@ def test_errors_for_users_are_one_line(
 
 def test_unexpected_exception_propagates_whatever_its_module(monkeypatch: pytest.MonkeyPatch) -> None:
     class Bug(Exception):
-        """Not meant for anybody."""
+        """An internal error, which is not meant for users."""
 
     Bug.__module__ = "argosy.deploy.lifecycle.launch"
     for error in (Bug("state is missing"), KeyError("name")):

@@ -1,4 +1,4 @@
-"""What Kubernetes adds to CEL."""
+"""Test the functions that Kubernetes adds to CEL."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Regular expressions as Go has them."""
+"""Test that CEL regular expressions behave as in Go."""
 
 from __future__ import annotations
 

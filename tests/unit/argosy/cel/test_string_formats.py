@@ -1,4 +1,4 @@
-"""String formats of schemas."""
+"""Test the string formats of OpenAPI schemas."""
 
 from __future__ import annotations
 

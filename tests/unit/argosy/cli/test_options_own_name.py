@@ -1,4 +1,4 @@
-"""What the command line tells people to type works as printed."""
+"""Test that the commands that the CLI suggests work as printed."""
 
 from __future__ import annotations
 

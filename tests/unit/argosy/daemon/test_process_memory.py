@@ -16,7 +16,7 @@ COUNT, SIZE = 100, 900_000
 
 def fragment_heap() -> list[bytes]:
     """Free large blocks and return the small ones that were allocated between them."""
-    bytes(16 << 20)  # once freed, smaller ones are no longer mapped one by one
+    bytes(16 << 20)  # freeing this raises malloc's mmap threshold
     blocks = [(b"x" * SIZE, b"y" * 50_000) for _ in range(COUNT)]
     return [small for _, small in blocks]
 

@@ -1,4 +1,4 @@
-"""Logs that grow too large, while somebody writes them."""
+"""Test rotating oversized logs while another writer is using them."""
 
 import shutil
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""Jobs and CronJobs: defaults, what is refused and in which words, what may change, and how they are printed."""
+"""Test Job and CronJob defaults, validation messages, allowed updates and table columns."""
 
 from typing import Any
 
@@ -302,7 +302,9 @@ def test_good_cron_jobs() -> None:
 
 @pytest.mark.parametrize("own", [{"app": "a"}, {"app": "b"}, {}])
 def test_generated_labels_go_on_the_template_and_default_the_jobs(own: dict[str, str]) -> None:
-    """A Job has them only when it has no labels of its own; charts give both the same."""
+    """The Job itself gets the generated labels only if it has none of its own. Charts give it the template's
+    labels.
+    """
     spec = {"restartPolicy": "Never", "containers": [{"name": "c", "image": "i"}]}
     metadata = {"name": "j", "uid": "u", **({"labels": own} if own else {})}
     obj = {"metadata": metadata, "spec": {"template": {"metadata": {"labels": {"app": "a"}}, "spec": spec}}}

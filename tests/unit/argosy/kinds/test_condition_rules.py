@@ -1,4 +1,4 @@
-"""Conditions of the common type, in every kind that has them."""
+"""Test validation of standard conditions in every kind that has them."""
 
 from __future__ import annotations
 

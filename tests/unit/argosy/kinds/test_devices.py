@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""Device classes, claims, templates and slices: what kube-apiserver 1.36 refuses, in its words, and what it drops."""
+"""Test that the DRA kinds have kube-apiserver 1.36's validation messages and dropped fields."""
 
 from __future__ import annotations
 

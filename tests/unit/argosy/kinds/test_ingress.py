@@ -1,4 +1,4 @@
-"""Ingresses and their classes: what is refused, and what is shown."""
+"""Test validation and table columns of Ingresses and IngressClasses."""
 
 from __future__ import annotations
 

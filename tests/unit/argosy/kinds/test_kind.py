@@ -1,4 +1,4 @@
-"""What holds for every kind."""
+"""Test the invariants that hold for every kind."""
 
 import pytest
 

@@ -25,7 +25,7 @@ def warnings_for(obj: JsonObject) -> list[str]:
 
 @pytest.mark.parametrize("case", CASES, ids=[f"{n}-{case['object']['kind']}" for n, case in enumerate(CASES)])
 def test_warnings_are_those_of_kubernetes(case: JsonObject) -> None:
-    """In any order: upstream's differs from time to time."""
+    """The order is ignored, because upstream's varies."""
     assert sorted(warnings_for(case["object"])) == sorted(case["warnings"])
 
 

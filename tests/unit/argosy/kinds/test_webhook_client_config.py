@@ -1,4 +1,4 @@
-"""Where a webhook may be: the rules of `clientConfig`."""
+"""Test validation of a webhook's `clientConfig`."""
 
 import base64
 
@@ -66,7 +66,7 @@ def test_invalid_client_configs_are_rejected(config, said):
 
 
 def test_api_service_accepts_a_placeholder_ca_bundle():
-    """As release manifests have it, until cert-manager puts the true one in its place."""
+    """Release manifests contain a placeholder until cert-manager injects the real bundle."""
     spec = {"group": "a.b", "version": "v1", "groupPriorityMinimum": 100, "versionPriority": 10, "caBundle": "Cg=="}
     made = {"metadata": {"name": "v1.a.b"}, "spec": {**spec, "service": {"namespace": "a", "name": "b", "port": 443}}}
     assert KINDS.get_by_resource("apiregistration.k8s.io", "apiservices").validate(made) == []

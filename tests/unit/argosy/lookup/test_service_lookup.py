@@ -1,4 +1,4 @@
-"""Which endpoints a host name leads to."""
+"""Test resolving a host name to a Service's endpoints."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Conditions and the time of their last transition."""
+"""Test setting conditions and their last transition times."""
 
 from argosy.objects import conditions
 

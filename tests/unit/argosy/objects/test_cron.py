@@ -1,4 +1,4 @@
-"""Cron schedules against cronsim where both mean the same, and against robfig/cron's own cases where they do not."""
+"""Test cron schedules against cronsim where the two agree, and against robfig/cron's own cases where they do not."""
 
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
@@ -86,7 +86,7 @@ def next_run_time(text: str, zone: str, start: str) -> str:
         # Half an hour of daylight saving.
         ("0 * * * *", "Australia/Lord_Howe", "2026-10-04T01:30", "2026-10-04T03:00:00+11:00"),
         ("0 0 29 2 *", "UTC", "2025-03-01T00:00", "2028-02-29T00:00:00+00:00"),
-        # Either day matches, unless one is a star; a star with a step is none.
+        # Either day field may match, unless one is `*`. A `*` with a step does not count as `*`.
         ("0 0 13 * fri", "UTC", "2026-11-01T00:00", "2026-11-06T00:00:00+00:00"),
         ("0 0 13 * *", "UTC", "2026-11-01T00:00", "2026-11-13T00:00:00+00:00"),
         ("0 0 */30 * Mon", "UTC", "2026-11-01T12:00", "2026-11-02T00:00:00+00:00"),

@@ -1,4 +1,4 @@
-"""Durations as Go reads them, and as kubectl shows them."""
+"""Test that durations are parsed as in Go and formatted as in kubectl."""
 
 import re
 

@@ -1,4 +1,4 @@
-"""Messages of errors, and finding repeated values."""
+"""Test API error messages and the detection of duplicate values."""
 
 from argosy.objects import errors
 

@@ -1,4 +1,4 @@
-"""Field selectors: texts, and those that are refused."""
+"""Test parsing valid and invalid field selectors."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Generated names and hashes of templates."""
+"""Test generated names and template hashes."""
 
 from argosy.host import SeededRng
 from argosy.objects import generate, names

@@ -1,4 +1,4 @@
-"""Sets of indexes against plain sets."""
+"""Test interval sets of indexes by comparing them with plain sets."""
 
 import pytest
 from hypothesis import given

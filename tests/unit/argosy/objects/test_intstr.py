@@ -1,4 +1,4 @@
-"""Numbers and percentages."""
+"""Test IntOrString values that are numbers or percentages."""
 
 import pytest
 

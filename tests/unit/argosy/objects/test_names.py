@@ -1,4 +1,4 @@
-"""Names of every form, and upstream's words for wrong ones."""
+"""Test validation of every name format, with upstream's error messages."""
 
 import itertools
 import re

@@ -1,4 +1,4 @@
-"""Quality of service classes, by requests and limits."""
+"""Test deriving a pod's QoS class from its requests and limits."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Quantities against exact fractions and upstream's own examples."""
+"""Test quantities against exact fractions and upstream's own examples."""
 
 from fractions import Fraction
 

@@ -1,4 +1,4 @@
-"""The API's time texts, which sort as the times do, and go through other processes unchanged."""
+"""Test that API timestamps sort chronologically as text and round-trip unchanged."""
 
 from datetime import UTC, datetime
 
@@ -35,6 +35,6 @@ def test_go_time_format() -> None:
     ],
 )  # fmt: skip
 def test_invalid_timestamp_is_rejected(text: str) -> None:
-    """Go refuses them too; without a zone it would be this machine's time."""
+    """Go rejects these too. A timestamp without a zone would be read as local time."""
     with pytest.raises(ValueError):
         times.parse_rfc3339(text)

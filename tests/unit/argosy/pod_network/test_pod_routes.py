@@ -1,4 +1,4 @@
-"""Routes and the tunnel in the kernel: machines in two segments, whose router forwards nothing of pods."""
+"""Test pod routes and the tunnel in a real kernel, across two subnets whose router does not forward pod traffic."""
 
 from __future__ import annotations
 
@@ -80,7 +80,7 @@ def test_large_packets_cross_a_link_with_a_small_mtu(
     if versions[0] == 6 and not is_own:
         for node, other in ((one, far), (far, one)):
             assert datagram_arrives(node.pod, other.pod, 4, 1)
-            datagram_arrives(node.pod, other.pod, 4, 1400, tries=1)  # the router tells the node
+            datagram_arrives(node.pod, other.pod, 4, 1400, tries=1)  # the router reports the path MTU to the node
         connect(one, far, versions=versions)
     for version in (4, 6):
         assert datagram_arrives(one.pod, far.pod, version, 9000)
@@ -183,7 +183,7 @@ def test_tunnel_accepts_packets_only_from_cluster_members(site: RoutedNetwork) -
 
 
 def build_vxlan_packet(node: Machine, source: str, data: bytes) -> bytes:
-    """A datagram to the node's pod, as the tunnel carries it."""
+    """Build a VXLAN packet that carries a datagram to the node's pod."""
     ends = socket.inet_aton(source) + socket.inet_aton(node.pod.ips[4])
     header = struct.pack("!BBHIBBH", 0x45, 0, 28 + len(data), 0, 64, socket.IPPROTO_UDP, 0) + ends
     checksum = -int.from_bytes(header) % 0xFFFF

@@ -22,7 +22,7 @@ from argosy.recording.part import PartWriter
 
 @dataclass
 class FakeCluster:
-    """ConfigMaps by name, a revision, and the time: a second for each write."""
+    """A fake cluster of ConfigMaps. Each write advances the revision, and the time by one second."""
 
     path: str
     limit_bytes: int = recording_dir.DEFAULT_LIMIT_BYTES

@@ -1,4 +1,4 @@
-"""A patch makes the new object of the old one, exactly."""
+"""Test that applying a computed patch to the old object gives exactly the new one."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Paths of printer columns and of the scale subresource."""
+"""Test the JSON paths of printer columns and of the scale subresource."""
 
 from __future__ import annotations
 

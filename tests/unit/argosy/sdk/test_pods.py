@@ -19,7 +19,7 @@ from tests.scene import scene
 
 
 class FakePodServer:
-    """Answers Log with `chunks`, and Exec by running a command of its own: cat, fail, deaf, lost, strange, loud."""
+    """A fake server that responds to Log with `chunks`, and to Exec for cat, fail, deaf, lost, strange and loud."""
 
     def __init__(self) -> None:
         self.chunks: list[bytes] = []

@@ -24,7 +24,7 @@ def config_map(name: str, **data: str) -> JsonObject:
 
 
 class WatchHarness:
-    """Two servers, `a` and `b`, on one state, and what was followed."""
+    """Two API servers, `a` and `b`, with shared state, and the events that the client has received."""
 
     def __init__(self) -> None:
         self.api = MemoryApi(virtual.virtual_host(asyncio.get_running_loop(), 1))

@@ -1,4 +1,4 @@
-"""SPDY sessions: back-pressure, resets, and how they end."""
+"""Test SPDY sessions: backpressure, resets and shutdown."""
 
 from __future__ import annotations
 
@@ -14,7 +14,7 @@ from tests.scene import real_time, scene
 
 
 def run_with_sessions(test: Callable[[SpdySession, SpdySession], Awaitable[None]]) -> None:
-    """A client's and a server's session over a loopback connection."""
+    """Run `test` with a client session and a server session on a loopback connection."""
 
     async def body() -> None:
         accepted: asyncio.Future[StreamPipe] = asyncio.get_running_loop().create_future()

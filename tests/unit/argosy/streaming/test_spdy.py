@@ -1,4 +1,4 @@
-"""SPDY/3.1 frames: the published dictionary, round trips, hostile bytes."""
+"""Test SPDY/3.1 frames: the published dictionary, round trips and malformed input."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy.testing`: reading and waiting without kubectl, and what waiting says when it fails."""
+"""Test how `argosy.testing` reads and waits without kubectl, and the messages of failed waits."""
 
 from __future__ import annotations
 

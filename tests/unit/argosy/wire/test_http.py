@@ -1,4 +1,4 @@
-"""The HTTP client on real connections: bodies in every framing, and servers that misbehave."""
+"""Test the HTTP client on real connections, with every body framing and with misbehaving servers."""
 
 import asyncio
 

@@ -23,7 +23,7 @@ def authority() -> pki.CertificateAuthority:
 def shake_hands(
     tmp_path: Path, authority: pki.CertificateAuthority, server: pki.KeyPair, client: pki.KeyPair, name: str
 ) -> str:
-    """A TLS handshake in memory with client certificates; gives the common name that the server saw."""
+    """Perform a mutual TLS handshake in memory, and return the client's common name as the server saw it."""
     (tmp_path / "ca.crt").write_bytes(authority.certificate)
     server.write(str(tmp_path / "server"))
     client.write(str(tmp_path / "client"))

@@ -36,7 +36,7 @@ def common_name(pem: bytes) -> str:
 @pytest.mark.parametrize("client", [Http2Network, GrpcNetwork])
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_a_renewed_certificate_is_shown_from_the_next_connection_on(tmp_path: Path, run, client) -> None:
-    """A call that runs meanwhile goes on."""
+    """A call that is in progress during the renewal continues."""
     (tmp_path / "ca.crt").write_bytes(AUTHORITY.certificate)
     key = renew(tmp_path / "client", "first")
     renew(tmp_path / "server", "server")

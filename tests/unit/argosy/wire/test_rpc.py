@@ -302,7 +302,7 @@ async def test_dialling_a_closed_port_and_serving_a_used_one_fail(
 async def test_a_stopped_server_is_unavailable_and_a_new_one_is_found(
     network: Network, probe: Probe, address: str
 ) -> None:
-    """Any other end of a stream, a clean one too, is final to clients such as etcd's."""
+    """Clients such as etcd's treat any other end of a stream, even a clean one, as final."""
 
     async def questions() -> AsyncIterator[bytes]:
         yield b"1"
@@ -335,7 +335,7 @@ async def test_a_server_that_is_slow_to_answer_is_waited_for(network: Network, p
         while data := await reader.read(65536):
             await asyncio.sleep(delay_s)
             writer.write(data)
-            delay_s = 0  # what is waited for is the first frame
+            delay_s = 0  # delay only the first frame
         writer.close()
 
     async def forward(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

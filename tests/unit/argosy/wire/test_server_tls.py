@@ -79,7 +79,7 @@ def test_the_log_says_why_a_client_is_refused(run, caplog: pytest.LogCaptureFixt
 
 @pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
 def test_a_connection_that_is_closing_can_be_broken_off(run) -> None:
-    """Its server may never answer: it is closed when it has no calls, again with its channel, and then given up."""
+    """The server may never respond. The connection is closed when idle, again with its channel, and then aborted."""
     authority = pki.CertificateAuthority.create("ca", real_host())
     own = authority.issue("a", hosts=["127.0.0.1"], server=True)
 

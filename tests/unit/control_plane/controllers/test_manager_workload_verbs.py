@@ -126,7 +126,7 @@ async def test_a_scale_is_read_replaced_and_patched(cluster: Cluster, *, resourc
     assert (await client.update(scale, subresource="scale"))["spec"]["replicas"] == 2
     await cluster.settle(5)
     assert await count_pods(cluster) == 2
-    # As Go writes an object of which only one field was set.
+    # This is how Go serializes an object with only one field set.
     patch = {"metadata": {"creationTimestamp": None}, "spec": {"replicas": 4}, "status": {"replicas": 0}}
     await client.patch("web", patch, namespace="default", type=PatchType.STRATEGIC, subresource="scale")
     await cluster.settle(10)

@@ -80,7 +80,7 @@ async def test_statefulset_is_created_updated_rolled_back_and_deleted(cluster: C
     await cluster.patch("statefulsets.apps", "default/db", {"spec": {"template": template("app:2")}})
     await cluster.settle(20)
     assert set((await images(cluster)).values()) == {"app:2"}
-    # Going back as `kubectl rollout undo` does: the revision's data is a strategic merge patch.
+    # Roll back as `kubectl rollout undo` does, by applying the revision's data as a strategic merge patch.
     revisions = sorted(await cluster.list("controllerrevisions.apps"), key=lambda each: each["revision"])
     await cluster.resource("statefulsets.apps").patch(
         "db", revisions[0]["data"], namespace="default", type=PatchType.STRATEGIC

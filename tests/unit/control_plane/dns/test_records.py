@@ -123,7 +123,7 @@ def test_external_name_is_an_alias_followed_within_the_zone() -> None:
 
 
 def test_cname_chain_length_is_limited_like_coredns() -> None:
-    """`len(previousRecords) > 7` ends CoreDNS's (plugin/backend_lookup.go)."""
+    """CoreDNS ends a chain at `len(previousRecords) > 7` (plugin/backend_lookup.go)."""
     known = zone(*service_records(CLUSTER_IP, [], DOMAIN))
     before = "web"
     for number in range(1, 10):

@@ -50,7 +50,7 @@ class FakeNginx(NginxProcess):
 
 
 class IngressReplicas:
-    """Two replicas of the controller, as beside two API servers."""
+    """Two replicas of the controller, as in a cluster with two control planes."""
 
     def __init__(self, cluster: Cluster) -> None:
         self.cluster = cluster
@@ -105,7 +105,7 @@ async def test_an_ingress_of_another_class_is_left_alone_until_it_is_ours(
 async def test_another_controllers_status_stays(cluster: Cluster, edge: IngressReplicas) -> None:
     await cluster.create(INGRESSES, ingress_with_class("nginx"))
     assert await edge.state() == (True, OUR_ADDRESSES)
-    # Both at once, so that nobody could tidy up between.
+    # Apply both patches without a pause, so that the controller cannot clear the status in between.
     await cluster.patch(INGRESSES, "default/web", {"spec": {"ingressClassName": "foreign"}})
     await cluster.patch(
         INGRESSES, "default/web", {"status": {"loadBalancer": {"ingress": OTHER_ADDRESSES}}}, "status"

@@ -38,7 +38,7 @@ def test_rewrite_target_capture_groups_work_as_in_common_charts(edge: IngressHar
 
 
 def test_use_regex_applies_to_all_paths_of_a_host(edge: IngressHarness) -> None:
-    """The examples of ingress-nginx's page on path matching, with its answers."""
+    """The cases and expected results come from ingress-nginx's page on path matching."""
     edge.serve(
         ingress("one", ("test.com", [path("/foo/bar"), path("/foo/bar/", "other")])),
         ingress("two", ("test.com", [path("/foo/bar/(.+)", "rest", ANY)]), annotations={REWRITE_ANNOTATION: "/$1"}),

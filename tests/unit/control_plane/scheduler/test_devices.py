@@ -163,7 +163,7 @@ async def test_device_search_is_repeated_only_for_changed_nodes(
     searches, search = [], allocator.allocate_devices
     monkeypatch.setattr(allocator, "allocate_devices", lambda *given: searches.append(1) or search(*given))
     await world.add(pod_with_claims("first", "t:one"))
-    assert len(searches) == 8 + 1 + 1  # those with devices, all others as one, and the chosen one for its devices
+    assert len(searches) == 8 + 1 + 1  # each node with devices, all others once, and the chosen node again
     await world.add(pod_with_claims("second", "t:one"))
     assert len(searches) == 10 + 2 and await world.node_of("second")
 

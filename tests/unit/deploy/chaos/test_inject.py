@@ -56,7 +56,7 @@ def test_kill_keeps_down_and_heals_by_itself(layout: Layout, process: subprocess
 def test_what_a_crash_left_half_done_is_healed(layout: Layout, process: subprocess.Popen[bytes]) -> None:
     cluster = inject.load_cluster(layout)
     with journal.lock(layout):
-        # As a command leaves it that dies between the writing and the deed, and one that dies while healing.
+        # Simulate one command that dies between journaling and injecting, and one that dies while healing.
         paused = journal.add_fault(layout, inject.validate_fault(cluster, Fault("pause", ("etcd-1",))))
         journal.add_fault(layout, inject.validate_fault(cluster, Fault("kill", ("etcd-1",), {"hold": True})))
         journal.save_fault(layout, Fault(paused.kind, paused.targets, paused.settings, paused.id, healing=True))

@@ -23,7 +23,7 @@ from tests.processes import state
 
 @pytest.fixture
 def lan(layout: Layout, config: ClusterConfig) -> Iterator[str]:
-    """The namespace of the LAN; whatever is in force is healed at the end."""
+    """Create the LAN and yield its namespace. Heal all active faults afterwards."""
     Lan(layout).ensure_members(build_topology(layout, config).network_members)
     yield layout.netns_name("lan")
     inject.heal_faults(inject.load_cluster(layout))
@@ -102,7 +102,7 @@ def test_bad_groups_are_refused_in_python_too(
 
 
 def snapshot_links(layout: Layout, lan: str) -> list[str]:
-    """Everything that a fault of a link would change."""
+    """Return all the network state that a link fault could change."""
     inside = ["nsenter", f"--net={layout.netns_path('lan')}", "--", "nft", "list", "ruleset"]
     own = [netns.run_command(["tc", "-n", layout.netns_name("etcd-1"), "qdisc", "show", "dev", "eth0"])]
     return [
@@ -114,7 +114,7 @@ def snapshot_links(layout: Layout, lan: str) -> list[str]:
 
 
 def files(layout: Layout) -> list[str]:
-    """What is in the cluster's folders; a dry run leaves not even a journal."""
+    """List the files in the cluster's directories. A dry run must not even create a journal."""
     return sorted(str(path) for root in (layout.run_dir, layout.state_dir) for path in Path(root).rglob("*"))
 
 

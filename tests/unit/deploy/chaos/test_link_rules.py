@@ -11,7 +11,7 @@ PORTS = {name: f"v-{name}" for name in NUMBERS}
 
 
 def chains(wires: LinkFaults, ports: dict[str, str] = PORTS) -> dict[str, list[str]]:
-    """The rules of a script by chain, the device first."""
+    """Return the rendered script's rules by chain, each list starting with the chain's device."""
     result: dict[str, list[str]] = {}
     for line in link_rules.render_nft_script(ports, NUMBERS, wires).splitlines():
         words = line.split()

@@ -1,4 +1,4 @@
-"""Faults of links on a real LAN of namespaces. Needs root."""
+"""Test link faults on a real LAN of network namespaces. Needs root."""
 
 from __future__ import annotations
 
@@ -28,7 +28,7 @@ ADDRESSES = {"etcd-1": "10.77.1.1", "etcd-2": "10.77.1.2", "cp-1": "10.77.2.1", 
 
 @pytest.fixture
 def chaos(layout: Layout, config: ClusterConfig) -> Iterator[Chaos]:
-    """Faults of that cluster, whose LAN is real and whose members listen."""
+    """Yield a Chaos for a cluster with a real LAN whose members each have a listener."""
     Lan(layout).ensure_members(build_topology(layout, config).network_members)
     listening = [netns.open_listener(layout.netns_path(name), ip, PORT) for name, ip in ADDRESSES.items()]
     yield Chaos(layout.name)
@@ -38,7 +38,7 @@ def chaos(layout: Layout, config: ClusterConfig) -> Iterator[Chaos]:
 
 
 def connect_time_s(layout: Layout, source: str, target: str, timeout_s: float) -> float | None:
-    """How long a connection takes; None when there is none by then."""
+    """Return how long connecting takes, or None if it fails or times out."""
 
     def connect() -> float:
         begun_s = time.monotonic()
@@ -125,7 +125,7 @@ def test_loss_and_delay(layout: Layout, chaos: Chaos) -> None:
 
 
 def test_bulk_data_crosses_a_delayed_link_intact(layout: Layout, chaos: Chaos) -> None:
-    """Large frames whose checksums nobody has filled in yet are among it."""
+    """The data includes large frames whose checksums have not been computed yet."""
     import hashlib
     import threading
 
@@ -171,6 +171,6 @@ def test_partition_is_reapplied_to_a_recreated_link(layout: Layout, config: Clus
     # From Linux 6.16 on, rules find a device of the same name again by themselves.
     links.reapply_link_faults(layout, config)
     assert is_cut_off(layout, "node-1", "etcd-1")
-    # Whoever comes later heals it, from what was written down.
+    # A later command can heal the fault from the journal.
     Chaos(layout.name).heal()
     assert can_connect(layout, "node-1", "etcd-1")

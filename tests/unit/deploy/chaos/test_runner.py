@@ -1,6 +1,4 @@
-"""Schedules from Python: `plan`, `random`, and `run_in_background`, whose faults end with the block however
-it ends.
-"""
+"""Test `plan`, `random` and `run_in_background`, whose faults are healed however the block exits."""
 
 from __future__ import annotations
 
@@ -54,7 +52,7 @@ def test_random_faults_are_in_force_in_the_block_and_healed_at_its_end(
 ) -> None:
     chaos = Chaos(layout.name)
     options = {"duration_s": 600.0, "faults": 1, "kinds": ("pause",), "exclude": OTHERS, "keep_quorum": False}
-    # One that begins at once.
+    # Find a seed whose fault begins at once.
     seed = next(seed for seed in range(2000) if (plan := chaos.plan(seed=seed, **options)) and plan[0].at_s < 1.0)
     try:
         with chaos.random(seed=seed, **options) as steps:

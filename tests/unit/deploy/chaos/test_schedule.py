@@ -1,4 +1,4 @@
-"""Random schedules: the same for the same seed, and never too much at once."""
+"""Test that random schedules are the same for the same seed, and limit how many faults overlap."""
 
 from __future__ import annotations
 

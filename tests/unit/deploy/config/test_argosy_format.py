@@ -52,7 +52,7 @@ def test_every_flag_has_its_field() -> None:
 
 
 def test_configuration_reference_is_up_to_date() -> None:
-    """`make docs` writes them."""
+    """`make docs` regenerates the tables."""
     page = PAGE.read_text()
     assert reference.render_field_table("argosy") in page and reference.render_field_table("kind") in page
     assert reference.regenerate_tables(page) == page

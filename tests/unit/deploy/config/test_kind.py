@@ -1,4 +1,4 @@
-"""kind's configuration files are taken as their users have them, or refused by file, line and field."""
+"""Test that real kind configuration files are accepted, or rejected with the file, line and field."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""A KubeletConfiguration becomes the agent's flags, wherever it is written."""
+"""Test that a KubeletConfiguration becomes the kubelet's flags, wherever it is written."""
 
 from __future__ import annotations
 

@@ -85,7 +85,7 @@ def test_mounted_hosts_toml_files_are_read(tmp_path: Path, below: str) -> None:
 
 
 def test_a_default_on_loopback_hides_no_other_registry() -> None:
-    """containerd takes the default of its first folder before it looks into the second."""
+    """containerd uses the `_default` of its first directory before it searches the second."""
     hosts = {"_default": '[host."http://localhost:5002"]', "a.example": '[host."https://b.example"]\nca = "own.pem"'}
     found = loopback_registries.build_hosts_files(hosts, {}, "sesame")
     assert GATEWAY in found[f"{LOOPBACK_HOSTS_DIR}/_default/hosts.toml"]

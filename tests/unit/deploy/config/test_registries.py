@@ -1,4 +1,4 @@
-"""k3s' registries.yaml becomes what containerd reads."""
+"""Test converting k3s' registries.yaml to containerd's configuration."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Passwords as headers: each goes to its own host, and to no other."""
+"""Test that each registry password is sent as a header only to its own host."""
 
 import tomllib
 

@@ -1,4 +1,4 @@
-"""Three control planes in virtual time: who has the address, and who is an endpoint, when one of them fails."""
+"""Test failover of the virtual IP and the endpoints among three control planes, in virtual time."""
 
 from __future__ import annotations
 

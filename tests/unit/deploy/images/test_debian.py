@@ -1,4 +1,4 @@
-"""Images of Debian packages: which packages, what is in the layer, and real apt on a repository of the test's own."""
+"""Test images built from Debian packages: package selection, layer contents, and real apt on a local repository."""
 
 from __future__ import annotations
 
@@ -203,7 +203,7 @@ needs_apt = pytest.mark.skipif(
 
 
 class Repository:
-    """A folder of packages with a package list, and apt's options that make it the only source."""
+    """A local apt repository, and the apt options that make it the only source."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
@@ -247,7 +247,7 @@ def repository(tmp_path: Path) -> Repository:
 
 @needs_apt
 def test_image_of_packages_from_apt(repository: Repository, tmp_path: Path) -> None:
-    """The package lists are not there at first: a private copy is made, and the host's stays as it was."""
+    """The package lists are missing at first. A private copy is downloaded, and the host's lists stay unchanged."""
     repository.add("argosy-lib", {"usr/lib/argosy.txt": "library"})
     repository.add("argosy-app", {"usr/bin/app": "program", "etc/app.conf": "setting"}, "argosy-lib, adduser")
     spec = PackageImageSpec("app:1", ["argosy-app"], ["app"])

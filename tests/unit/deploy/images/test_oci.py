@@ -1,4 +1,4 @@
-"""Image archives hold what the OCI image specification wants."""
+"""Test that image archives conform to the OCI image specification."""
 
 from __future__ import annotations
 

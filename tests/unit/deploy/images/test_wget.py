@@ -27,7 +27,7 @@ LIMITS = {
 
 @pytest.fixture
 def wget(tmp_path: Path) -> Callable[..., subprocess.CompletedProcess[str]]:
-    """The images' wget, run here."""
+    """Return a function that runs the images' wget script on this machine."""
     if not os.path.exists("/bin/busybox"):
         pytest.skip("no busybox here")
     script = tmp_path / "wget"

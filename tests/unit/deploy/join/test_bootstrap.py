@@ -38,7 +38,7 @@ TOKEN = tokens.JoinToken("abcdef", "0123456789abcdef", PIN)
 
 @pytest.fixture
 def tls_port(tmp_path: Path) -> Iterator[int]:
-    """A TLS server that shows its certificate and the authority's."""
+    """Run a TLS server that presents its own certificate and the CA's, and yield its port."""
     made = AUTHORITY.issue("server", hosts=["127.0.0.1"], server=True)
     pki.KeyPair(made.certificate + AUTHORITY.certificate, made.key).write(str(tmp_path / "server"))
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
@@ -48,7 +48,7 @@ def tls_port(tmp_path: Path) -> Iterator[int]:
 
 @pytest.fixture
 def plain_port() -> Iterator[int]:
-    """A server that speaks something else."""
+    """Run a server that does not speak TLS, and yield its port."""
     yield from serve_connections(lambda sock: (sock.sendall(b"220 mail.example ready\r\n"), sock.recv(1 << 16)))
 
 
@@ -151,7 +151,7 @@ def test_cluster_info_round_trips() -> None:
 
 
 class FakeApiServer:
-    """As much of an API server as a joining machine talks to."""
+    """A fake of the parts of the API server that a joining machine uses."""
 
     def __init__(self) -> None:
         self.info = INFO

@@ -1,4 +1,4 @@
-"""The start script, run by a shell on a machine whose programs only say that they were called."""
+"""Test the start script in a real shell, with fake programs that record their calls."""
 
 from __future__ import annotations
 

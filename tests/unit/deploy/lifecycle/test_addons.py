@@ -1,4 +1,4 @@
-"""Which clusters can have add-ons, and what stays when one goes."""
+"""Test which clusters can have add-ons, and what remains when one is removed."""
 
 from __future__ import annotations
 

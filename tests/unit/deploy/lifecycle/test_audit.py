@@ -1,4 +1,4 @@
-"""`argosy up --audit-policy`: what is made of the file, and what is refused."""
+"""Test how `argosy up --audit-policy` applies or rejects a policy file."""
 
 from __future__ import annotations
 
@@ -20,7 +20,7 @@ def test_each_api_server_gets_the_policy_and_a_log_of_its_own(layout, config, tm
     first, second = made.flags["apiserver-1"], made.flags["apiserver-2"]
     assert f"--audit-log-path={layout.log_dir}/apiserver-1-audit.log" in first
     assert f"--audit-log-path={layout.log_dir}/apiserver-2-audit.log" in second
-    # What somebody asked for comes last, so that it holds.
+    # The user's own flag comes last, so that it takes precedence.
     assert first[-1] == "--audit-log-maxsize=7"
     copy = f"{layout.state_dir}/audit-policy.yaml"
     assert f"--audit-policy-file={copy}" in first and os.stat(copy).st_mode & 0o777 == 0o600

@@ -1,4 +1,4 @@
-"""The objects by which a cluster finds its DNS server, also those that an earlier release made."""
+"""Test the objects through which a cluster finds its DNS server, including those from an earlier release."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Waiting for nodes: until each is Ready and open to pods, and no longer."""
+"""Test that startup waits until each node is Ready and schedulable, and no longer."""
 
 from __future__ import annotations
 

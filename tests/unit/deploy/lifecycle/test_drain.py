@@ -31,7 +31,7 @@ async def set_node_ready(cluster: Cluster, name: str, state: str = "True") -> No
 
 
 async def nodes_with_ready_pods(cluster: Cluster, app: str) -> list[str]:
-    """The nodes of its Ready pods that are not about to end."""
+    """Return the nodes of the app's Ready, non-terminating pods."""
     pods = [pod for pod in await cluster.list("pods") if meta.labels(pod)["app"] == app and not meta.is_deleting(pod)]
     return sorted(meta.spec(pod)["nodeName"] for pod in pods if conditions.is_true(pod, "Ready"))
 
@@ -48,7 +48,7 @@ def service(name: str) -> JsonObject:
 
 
 def run(body: Callable[[Cluster], Awaitable[None]]) -> None:
-    """Nodes a and b, three pods `web` on them and a pod `agent` on each, all behind Services."""
+    """Run `body` with nodes a and b, three `web` pods and an `agent` pod per node, all behind Services."""
 
     async def main(cluster: Cluster) -> None:
         for name in ("a", "b"):

@@ -1,4 +1,4 @@
-"""Nodes that come later have the images that were loaded before."""
+"""Test that nodes added later get the images that were loaded earlier."""
 
 from __future__ import annotations
 

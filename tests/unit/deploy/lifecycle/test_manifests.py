@@ -1,4 +1,4 @@
-"""Objects of a folder, in the order in which they can be applied."""
+"""Test that a directory's objects are ordered so that they can be applied."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Starting and saving where processes do not answer, and what the supervisor adds. Needs root."""
+"""Test starting and saving a recording with unresponsive processes, and the supervisor's own lines. Needs root."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`--scheduler-config`: what a cluster keeps of the file, and what is refused."""
+"""Test what a cluster keeps of a `--scheduler-config` file, and which files are rejected."""
 
 import os
 from dataclasses import replace

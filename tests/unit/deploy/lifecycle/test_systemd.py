@@ -1,4 +1,4 @@
-"""The systemd unit of a cluster: that systemd understands it, and what is done with it."""
+"""Test that systemd accepts a cluster's unit, and how the unit is managed."""
 
 from __future__ import annotations
 
@@ -34,7 +34,7 @@ def asked(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs Debian's package systemd")
 def test_systemd_understands_the_unit(tmp_path: Path) -> None:
-    """Also where paths have characters that mean something there."""
+    """The paths contain characters that are special in unit files."""
     python = tmp_path / "a b %n" / "python"
     python.parent.mkdir()
     python.symlink_to(sys.executable)

@@ -16,7 +16,7 @@ from argosy.deploy.nodes import boot
 
 @pytest.fixture
 def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """What stands for /sys/fs/cgroup."""
+    """Return the directory that stands in for /sys/fs/cgroup."""
     monkeypatch.setattr(cgroups, "CGROUP_ROOT", str(tmp_path))
     monkeypatch.setattr(cgroups, "list_hierarchies", lambda: [cgroups.Hierarchy(str(tmp_path), 2, "")])
     return tmp_path
@@ -25,7 +25,7 @@ def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
 def test_node_moves_to_an_init_cgroup_after_creating_its_namespace(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Its own group is the root of its namespace all the same."""
+    """The node's own cgroup must still be the root of its cgroup namespace."""
     group, namespaces = tmp_path / "node-1", []
 
     def unshare(_flags: int) -> int:
@@ -51,7 +51,7 @@ def test_cgroup_that_cannot_be_emptied_is_reported(root: Path, monkeypatch: pyte
     monkeypatch.setattr(cgroups, "EMPTY_TIMEOUT_S", 0.01)
     group = root / "argosy/mine/node-1"
     group.mkdir(parents=True)
-    (group / "cgroup.procs").write_text("")  # a group with processes refuses to go, as this folder does
+    (group / "cgroup.procs").write_text("")  # makes rmdir fail, as for a cgroup with processes
     with pytest.raises(TimeoutError, match="argosy/mine/node-1 are still running"):
         cgroups.kill_and_remove("argosy/mine/node-1")
 

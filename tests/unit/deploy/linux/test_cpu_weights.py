@@ -1,4 +1,4 @@
-"""The cgroups above nodes weigh as much as the nodes in them."""
+"""Test that the CPU weight of a cgroup above nodes equals that of the nodes in it."""
 
 from __future__ import annotations
 

@@ -23,7 +23,7 @@ PORT = 8099
 
 @pytest.mark.parametrize("theirs", ["10.95.200.1", "fd00:10:95::200:1"])
 def test_other_clusters_on_the_machine_are_not_reached_by_the_uplink(layout: Layout, theirs: str) -> None:
-    """A load balancer of theirs answers the machine, and so whoever comes by the uplink."""
+    """Another cluster's load balancer accepts traffic from the host, which would include traffic from the uplink."""
     ipv6 = ":" in theirs
     lan = Lan(layout, uplink=True, pods=["fd00:1::/56" if ipv6 else "10.244.0.0/16"])
     lan.ensure_members([NetworkMember("node-1", node_ip(1), is_node=True)])

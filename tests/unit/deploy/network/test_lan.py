@@ -1,4 +1,4 @@
-"""The LAN of namespaces: what its members reach, seen on real sockets."""
+"""Test what the members of the namespace LAN can reach, using real sockets."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ PORT = 8099
 
 
 def observed_source_ip(path: str, host: str) -> str:
-    """Connect inside a namespace; gives the address that the other side sees."""
+    """Connect from inside a namespace, and return the source address that the server sees."""
 
     def ask() -> str:
         with socket.create_connection((host, PORT), timeout=5) as sock:
@@ -25,7 +25,7 @@ def observed_source_ip(path: str, host: str) -> str:
 
 
 def reply_with_peer_ip(server: socket.socket) -> None:
-    """Tell one caller its own address."""
+    """Accept one connection and reply with the client's address."""
     sock, peer = server.accept()
     with sock:
         sock.sendall(peer[0].encode() + b"\n")
@@ -38,7 +38,7 @@ def test_members_reach_each_other_and_the_uplink_hides_them(layout: Layout) -> N
     lan.ensure_members(
         [NetworkMember("node-1", node_ip(1), is_node=True), NetworkMember("node-2", node_ip(2), is_node=True)]
     )
-    # In the uplink's place a cable to a namespace that, as slirp4netns, knows the uplink's address only.
+    # Replace the uplink with a veth to a namespace that, like slirp4netns, knows only the uplink's address.
     world = layout.netns_name("cp-9")
     netns.run_ip_batch([f"netns add {world}"])
     netns.run_ip_batch(

@@ -27,7 +27,9 @@ MASQUERADE = (
 
 @pytest.fixture
 def machine(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> Iterator[str]:
-    """The path of a namespace that is the machine: it has the way in, and a neighbour's packets pass through it."""
+    """Yield the path of a namespace that acts as the host. It has the link to the LAN and forwards for a
+    neighbour.
+    """
     monkeypatch.setattr(machine_link, "create_host_link", lambda *_, **__: None)
     Lan(layout).ensure_members([NetworkMember("node-1", node_ip(1), is_node=True)])
     monkeypatch.undo()
@@ -103,7 +105,7 @@ def test_cidr_already_routed_on_the_host_is_not_taken_over(layout: Layout, machi
 
 
 def test_ipv6_link_admits_only_the_host_and_only_inbound(layout: Layout, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Even where the machine forwards for a neighbour under the very address that it has on the cable."""
+    """This holds even if the host masquerades a neighbour's traffic with its own address on the link."""
     monkeypatch.setattr(machine_link, "create_host_link", lambda *_, **__: None)
     Lan(layout, pods=["fd00:1::/56"]).ensure_members([NetworkMember("node-1", node_ip(1), is_node=True)])
     monkeypatch.undo()

@@ -1,4 +1,4 @@
-"""What nodes take over of the machine's resolver configuration, and so what pods with dnsPolicy Default read."""
+"""Test what nodes, and so pods with dnsPolicy Default, inherit from the host's resolver configuration."""
 
 from __future__ import annotations
 

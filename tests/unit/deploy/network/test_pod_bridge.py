@@ -1,4 +1,4 @@
-"""Packets between pods of one node pass the node's rules, whatever the kernel has for that."""
+"""Test that packets between pods on one node pass through the node's rules, whichever mechanism the kernel offers."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""What the gateway passes on to a registry on loopback, and what it refuses."""
+"""Test which requests the gateway forwards to a loopback registry, and which it rejects."""
 
 from __future__ import annotations
 
@@ -44,7 +44,9 @@ class GatewayHarness:
 
 @asynccontextmanager
 async def running(answer: bytes = OK_RESPONSE, tls: ssl.SSLContext | None = None) -> AsyncIterator[GatewayHarness]:
-    """A gateway and a registry that gives this answer; without one it waits for the client to hang up."""
+    """Run a gateway and a registry that replies with `answer`. If that is empty, it waits for the client to
+    disconnect.
+    """
     setup = GatewayHarness(*free_ports(2))
 
     async def serve(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:

@@ -55,7 +55,7 @@ async def test_tcp_self_connection_is_detected() -> None:
 
 @scene(real_time, within_s=30)
 async def test_data_sent_before_the_target_connects_is_not_lost() -> None:
-    """Sent by a client at once, read by a transport that had been told to pause."""
+    """The client sends immediately, and the transport reads the data although it was asked to pause."""
 
     class Wire(asyncio.Transport):
         def __init__(self) -> None:
@@ -103,7 +103,7 @@ async def reply_in_uppercase(reader: asyncio.StreamReader, writer: asyncio.Strea
 
 @contextlib.asynccontextmanager
 async def run_relay(target: str, kind: socket.SocketKind = socket.SOCK_STREAM) -> AsyncIterator[tuple[str, int]]:
-    """The relay, with one target; gives its address."""
+    """Run the relay with one target, and yield its address."""
     sock = socket.socket(socket.AF_INET, kind)
     sock.bind(("127.0.0.1", 0))
     if kind is socket.SOCK_STREAM:
@@ -132,7 +132,7 @@ async def test_half_closed_client_still_gets_its_response() -> None:
 
 @scene(real_time, within_s=30)
 async def test_the_first_host_that_answers_is_taken() -> None:
-    """127.0.0.2 is this machine, too, but nobody listens there."""
+    """127.0.0.2 is also this machine, but nothing listens there."""
     async with await asyncio.start_server(reply_in_uppercase, "127.0.0.1", 0) as server:
         port = server.sockets[0].getsockname()[1]
         async with run_relay(f"127.0.0.2|127.0.0.1:{port}") as address:
@@ -196,7 +196,7 @@ async def test_udp_replies_return_to_the_right_client() -> None:
             )
             clients.append((name, transport, client))
         for name, transport, client in clients:
-            # The first may go where nobody listens, which the kernel tells: the next one goes elsewhere.
+            # The first datagram may go to a closed port. The kernel reports that, and the next goes to another host.
             while client.received.empty():
                 transport.sendto(name)
                 await asyncio.sleep(0.01)
@@ -220,7 +220,7 @@ def test_node_targets_resolve_to_running_nodes(layout: Layout) -> None:
 
 
 def test_a_node_comes_before_the_ingress_whoever_answered_last(layout: Layout) -> None:
-    """A pod that has the port as its `hostPort` may come at any time."""
+    """A pod with that `hostPort` may start at any time."""
     config = ClusterConfig(layout.name, nodes=(NodeConfig("node-1", 1, 1.0, 1 << 30),))
     cluster.save_config(config, layout)
     addresses, host = relay.TargetResolver(layout.name), "@node-1|10.77.2.1|10.77.2.2"

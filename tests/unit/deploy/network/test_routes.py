@@ -1,4 +1,4 @@
-"""The control plane's routes to pods follow the Node objects; a change costs what it changes."""
+"""Test that the control plane's pod routes follow the Node objects, and that updates are incremental."""
 
 import asyncio
 from collections.abc import Sequence
@@ -65,7 +65,7 @@ async def test_routes_follow_the_nodes() -> None:
     await becomes({"10.244.2.0/24": "10.77.3.2", "10.244.4.0/24": "10.77.3.4"})
     assert [asked for asked in table.asked[1:] if asked] == [{"10.244.4.0/24": "10.77.3.4"}]
     following.cancel()
-    # While nobody followed, one went and another got what it had.
+    # While the watch is stopped, one node is deleted and another gets its pod CIDR.
     api.remove("nodes", "node-2")
     api.put("nodes", node(5, "10.244.2.0/24"))
     following = asyncio.create_task(routes.watch_nodes(client))

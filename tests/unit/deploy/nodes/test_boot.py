@@ -39,7 +39,7 @@ def folder(tmp_path: Path) -> Path:
 
 
 def boot(folder: Path, then: str, **files: str) -> str:
-    """Lay out a node's root in a mount namespace of its own, and run a script that sees it as `root`."""
+    """Set up a node's root in a new mount namespace, and run a script that sees it as `root`."""
     spec = {"folder": str(folder / "node"), "disks": ["/srv", DISK], "binds": [], "files": files}
     line = ["unshare", "--mount", sys.executable, "-c", SCRIPT + then, node.BOOT_SCRIPT, json.dumps(spec)]
     done = subprocess.run(line, capture_output=True, text=True, timeout=30, check=False)
@@ -74,7 +74,7 @@ for path in (root + "/mnt/{name}/deep", root + disk):
 
 @pytest.mark.root
 def test_files_that_the_last_boot_wrote_do_not_stay(folder: Path) -> None:
-    """A registry that was taken out of the configuration, for one."""
+    """An example is the file of a registry that was removed from the configuration."""
     written = "os.makedirs(root + '/etc/argosy', exist_ok=True); open(root + '/etc/argosy/old', 'w').write('x')"
     boot(folder, written, **{"/etc/argosy/old": "x"})
     assert boot(folder, "print(os.path.exists(root + '/etc/argosy/old'))").strip() == "False"
@@ -101,7 +101,7 @@ def test_mount_points_created_on_the_host_are_removed_with_the_last_node(
 
 
 def test_pod_data_under_a_joined_nodes_old_var_stays_visible(tmp_path: Path) -> None:
-    """The first release kept all of it there; today only what is the node's alone."""
+    """The first release kept all of /var there. Later releases keep only the node's private directories."""
     for path in ("lib/kubelet", "lib/database", "log/pods", "data/deep", ".root/etc"):
         (tmp_path / path).mkdir(parents=True)
     (tmp_path / "run").symlink_to("/run")

@@ -1,4 +1,4 @@
-"""What a node's containerd is given: patches, passwords, registries and the machine's proxy."""
+"""Test a node's containerd configuration: patches, passwords, registries and the host's proxy."""
 
 from __future__ import annotations
 

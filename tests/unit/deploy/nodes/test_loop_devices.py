@@ -1,4 +1,4 @@
-"""Loop devices that were set up in a mount namespace which is gone."""
+"""Test cleanup of loop devices that were set up in a mount namespace that no longer exists."""
 
 import os
 import subprocess

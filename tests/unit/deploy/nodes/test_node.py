@@ -1,4 +1,6 @@
-"""A node is a machine: its own root, network, processes and limits; it crashes as a whole and leaves nothing."""
+"""Test that a node has its own root, network, processes and limits, and that it crashes as a whole without
+leftovers.
+"""
 
 from __future__ import annotations
 
@@ -44,7 +46,7 @@ def config(layout: Layout) -> ClusterConfig:
 
 
 def boot(layout: Layout, number: int) -> int:
-    """A node whose PID 1 runs nothing but containerd."""
+    """Start a node whose PID 1 runs only containerd."""
     found = config(layout)
     save_config(found, layout)
     item = found.nodes[number - 1]
@@ -118,7 +120,7 @@ def test_node_cgroup_is_its_root_and_has_its_limits(layout: Layout, lan: Lan) ->
         assert run_in_node(pid, "cat", "/sys/fs/cgroup/memory/memory.limit_in_bytes").strip() == str(512 << 20)
         assert run_in_node(pid, "cat", "/sys/fs/cgroup/cpu/cpu.cfs_quota_us").strip() == "50000"
     assert pid in cgroups.list_pids(layout.node_cgroup("node-1"))
-    # What eats more than the node has is killed, and the host does not notice.
+    # A process that exceeds the node's memory is killed without affecting the host.
     done = subprocess.run(
         ["nsenter", "--target", str(pid), "--all", "--", "busybox", "tail", "/dev/zero"],
         capture_output=True,

@@ -63,7 +63,9 @@ def test_addon_names_are_case_insensitive_and_deduplicated() -> None:
 
 
 def test_addon_list_names_the_objects_that_processes_create() -> None:
-    """They are other processes' modules, which what removes their objects does not import."""
+    """The list repeats the names, because the code that removes the objects does not import the processes'
+    modules.
+    """
     made = (
         *chaos_mesh.CRDS,
         *keda_crds.KEDA_CRDS,

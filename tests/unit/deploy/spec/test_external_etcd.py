@@ -1,4 +1,4 @@
-"""What `argosy up --etcd-servers` refuses before anything starts, and how it says so."""
+"""Test the errors that `argosy up --etcd-servers` reports before anything starts."""
 
 from __future__ import annotations
 

@@ -126,7 +126,7 @@ def test_controllers_prefer_their_local_api_server() -> None:
 
 
 def test_hollow_nodes_listen_where_they_have_addresses_of_their_own() -> None:
-    """In this machine's network they would listen on all of its addresses."""
+    """In the host's network namespace they would listen on all of its addresses."""
 
     def port(config: ClusterConfig) -> int:
         (found,) = [item for item in control_plane(config) if item.kind == "hollow"]
@@ -158,7 +158,7 @@ def test_second_cluster_uses_only_its_own_lan_addresses() -> None:
 
 
 def test_ports_80_and_443_fall_back_to_the_ingress() -> None:
-    """As kind's `extraPortMappings` ask for them, each with its node."""
+    """The mappings each name a node, as those from kind's `extraPortMappings` do."""
     asked = tuple(PortMapping(port + 8000, port, "node-1") for port in (80, 443, 30080))
     config = replace(CLUSTER, port_mappings=(*asked, PortMapping(8443, 443, "node-1", protocol="UDP")))
 
@@ -221,7 +221,9 @@ def test_cli_dials_every_api_server_socket(monkeypatch: pytest.MonkeyPatch) -> N
 
 
 def test_nodes_sharing_the_host_disk_have_no_disk_eviction_thresholds() -> None:
-    """A machine whose disk is nearly full can run a cluster; a node that is a machine keeps upstream's threshold."""
+    """A host with a nearly full disk can still run a cluster. A node with its own disk keeps upstream's
+    thresholds.
+    """
 
     def thresholds(config: ClusterConfig) -> tuple[tuple[str, ...], float]:
         (line,) = (line for line in python_lines(config) if line[2] == "argosy.node_agent")

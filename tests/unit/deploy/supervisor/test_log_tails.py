@@ -1,4 +1,4 @@
-"""Containers' logs are read as they grow, rotate and go."""
+"""Test that container logs are followed as they grow, rotate and are deleted."""
 
 from __future__ import annotations
 

@@ -222,7 +222,7 @@ async def test_a_node_is_forgotten_only_once_nothing_of_it_is_left(
 
 
 def test_certificate_sync_creates_no_directory_for_a_leaving_node(site: NodeGroupHarness) -> None:
-    """Its own may just have been removed."""
+    """The node's directory may just have been removed."""
     leaving = NodeConfig("node-small-x", 2, 1, 1 << 30, group="small", leaving=True)
     config = site.config().with_node(leaving)
     certificates.ensure_certificates(site.layout, config, build_topology(site.layout, config), real_host())

@@ -1,4 +1,4 @@
-"""What `argosy status` says of processes that do not stay up."""
+"""Test what `argosy status` reports about processes that keep exiting."""
 
 import asyncio
 import logging

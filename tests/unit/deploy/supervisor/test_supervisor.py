@@ -25,7 +25,7 @@ from argosy.deploy.spec.layout import Layout
 
 pytestmark = pytest.mark.root
 
-# Stands in for the entry points: an API server is what accepts on the sockets it is handed, a store what waits.
+# A stand-in for the entry points. As an API server it accepts on the sockets it is passed, and as etcd it just waits.
 FAKE_ENTRY_POINT = """
 import os, socket, sys, time
 flags = dict(zip(sys.argv, sys.argv[1:]))
@@ -54,7 +54,7 @@ RUNNING = ("apiserver", "controllers", "scheduler", "metrics", "autoscaler")
 
 @pytest.fixture
 def checkout(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Packages in which the control plane's processes are the stand-ins."""
+    """Create a package tree in which the control plane's entry points are the stand-ins."""
     packages = tmp_path / "argosy"
     for name in ("etcd", *(f"control_plane/{item}" for item in RUNNING)):
         folder = packages / name
@@ -88,13 +88,13 @@ def pid_of(layout: Layout, name: str) -> int:
 
 
 def responding_pid(port: int) -> int:
-    """Which process answers on the API's port."""
+    """Return the PID of the process that responds on the API port."""
     with socket.create_connection(("127.0.0.1", port), timeout=10) as sock:
         return int(sock.makefile().read())
 
 
 def kill(pid: int) -> None:
-    """SIGKILL, and wait until it is dead: until then the kernel may still complete its calls."""
+    """Send SIGKILL and wait until the process is dead, because until then the kernel may still complete its calls."""
     os.kill(pid, signal.SIGKILL)
     eventually(lambda: children.read_start_ticks(pid) == 0)
 
@@ -124,7 +124,7 @@ def test_processes_run_in_their_namespaces_whatever_becomes_of_others(layout: La
         pid, wanted = pid_of(layout, process), os.stat(layout.netns_path(member)).st_ino
         assert wait_until(lambda p=pid, w=wanted: os.stat(f"/proc/{p}/ns/net").st_ino == w, 5.0), process
     assert netns.is_port_open(layout.netns_path("etcd-1"), "10.77.2.1", 6443), "the LAN's socket listens too"
-    # One that cannot run waits longer, and disturbs nobody.
+    # A process that keeps failing backs off, and does not affect the others.
     eventually(lambda: processes(layout).get("dns-1", {}).get("restarts", 0) >= 2)
     found = processes(layout)
     assert found["dns-1"]["exit"] == "code 3"
@@ -148,7 +148,7 @@ def test_a_new_supervisor_adopts_the_children_and_their_sockets(layout: Layout, 
 
 
 def test_unrecorded_child_of_a_dead_supervisor_is_killed_and_replaced(layout: Layout, config: ClusterConfig) -> None:
-    """Between the start of a process and the note of it: an API server has the port then, a store its folder."""
+    """The supervisor died before recording a child, which holds the API port or the etcd data directory."""
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
     before = {name: pid_of(layout, name) for name in ("supervisor", "etcd-1", "apiserver-1", "scheduler-1")}
@@ -204,7 +204,7 @@ def test_api_server_is_not_restarted_when_etcd_membership_changes(layout: Layout
 
 
 def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layout, config: ClusterConfig) -> None:
-    """One of an earlier release lives on under a supervisor of this one."""
+    """An API server from an earlier release can still be running under this release's supervisor."""
     launch.start_supervisor(layout)
     eventually(lambda: pid_of(layout, "scheduler-1") > 0)
     before = {name: pid_of(layout, name) for name in ("supervisor", "apiserver-1")}
@@ -257,7 +257,7 @@ def test_supervisor_is_a_singleton_and_survives_malformed_requests(layout: Layou
         cwd=IMPORT_ROOT,
     )
     assert done.returncode != 0 and "has a running supervisor" in done.stderr
-    # Requests that are none are refused.
+    # Invalid requests are rejected.
     with pytest.raises(control_socket.ControlError, match=r"known operations: .*status"):
         control_socket.call(layout, "no-such-thing")
     with socket.socket(socket.AF_UNIX) as sock:

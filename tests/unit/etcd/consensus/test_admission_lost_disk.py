@@ -204,7 +204,7 @@ async def test_new_member_is_admitted_only_once_enough_peers_record_its_identity
 @pytest.mark.parametrize("seed", range(12))
 @scene(run_simulated)
 async def test_bootstrap_completes_despite_repeated_crashes(*, seed: int) -> None:
-    """Members are killed again and again within their first half second, now one, now all of them."""
+    """One member or all of them are killed repeatedly within their first half second."""
     cluster = Cluster(seed)
     for name in NAMES:
         cluster.boot(name)

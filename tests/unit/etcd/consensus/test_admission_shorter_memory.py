@@ -1,7 +1,7 @@
-"""A member whose folder remembers less than it promised must not help others to forget what was acknowledged.
+"""Tests that a member with stale data cannot help a quorum to lose acknowledged writes.
 
-`m3` acknowledged writes with `m2` while `m1` was away. Now `m2` is away, and `m3` comes back with another memory:
-with `m1` it would be a majority that knows of no such writes. test_admission_lost_disk.py has it without any.
+`m3` and `m2` acknowledged writes while `m1` was down. Now `m2` is down and `m3` returns with different data. Together
+with `m1` it would form a quorum that lacks those writes. test_admission_lost_disk.py covers an empty data directory.
 """
 
 from __future__ import annotations

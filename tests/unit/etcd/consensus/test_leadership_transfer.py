@@ -93,7 +93,7 @@ async def test_leadership_moves_on_request_and_when_the_leader_stops() -> None:
     await client.channels[at].unary("/etcdserverpb.Maintenance/MoveLeader", request, timeout_s=20)
     assert cluster.leader() == target.config.name
     await put(client, 0, b"k")
-    # A command that comes in the moment of handing over makes the other's log too old to win at once.
+    # A command that arrives during the transfer would leave the target's log too far behind to win at once.
     while len(target.state_machine.client_urls) < len(NAMES):
         await asyncio.sleep(0.01)
     await cluster.wait_for_convergence()

@@ -58,7 +58,7 @@ async def test_former_leader_does_not_revoke_leases_through_the_new_leader() -> 
     former = cluster.leader()
     old, new = cluster.members[former], cluster.members[next(name for name in NAMES if name != former)]
     await asyncio.sleep(1.9)
-    # It takes no commands while it hands over, and the lease runs out meanwhile.
+    # The leader rejects proposals during the transfer, and the lease expires meanwhile.
     old.raft._guard.reject_proposals_until_s = old.clock.monotonic() + 5
     await asyncio.sleep(1)
     await old.move_leader(new.state_machine.member_id)

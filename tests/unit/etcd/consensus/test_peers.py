@@ -130,7 +130,9 @@ async def test_another_cluster_is_refused(ends: PeerPair, *, caplog: pytest.LogC
 async def test_repeated_dials_from_an_unknown_member_are_logged_once(
     ends: PeerPair, *, caplog: pytest.LogCaptureFixture
 ) -> None:
-    """If all other members were replaced while one was down, it sees their repeated dials as strangers'."""
+    """If all other members were replaced while one was down, it sees their repeated dials as coming from unknown
+    members.
+    """
     old = TcpPeerTransport("m1", CLUSTER, ends.addresses["m1"], ends.addresses, None)
     ends.peers.append(old)
     dials, accept = [0], old._accept

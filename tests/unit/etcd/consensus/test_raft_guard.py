@@ -22,7 +22,7 @@ def success_ack(next_index: int, term: int = TERM) -> NextNodeIdx:
 
 def test_acks_count_only_from_members_and_for_the_current_term() -> None:
     leader = GuardHarness(leads=True)
-    leader.receive(success_ack(5, term=TERM - 1))  # of a log that was cut off since
+    leader.receive(success_ack(5, term=TERM - 1))  # for a log that has since been truncated
     leader.receive(success_ack(5), STRANGER)  # removed meanwhile
     assert leader.counted == []
     leader.receive(success_ack(5))

@@ -109,14 +109,14 @@ async def test_follower_read_takes_one_round_trip_to_the_leader() -> None:
         ({}, True),
         ({"voters": "ab"}, True),
         ({"voters": "abcd"}, False),
-        ({"voters": "acd"}, False),  # a learner asks, or who was removed
+        ({"voters": "acd"}, False),  # the requester is a learner or was removed
         ({"voters": "bcd"}, False),  # the leader was removed itself
         ({"asked_in": 0}, False),  # an earlier release
         ({"asked_in": 6}, False),
-        ({"asked_in": 8}, False),  # another may have been elected
+        ({"asked_in": 8}, False),  # another leader may have been elected
         ({"is_leader": False}, False),
         ({"has_commit_in_term": False}, False),
-        ({"what": "keep_alive"}, False),  # of lease 7
+        ({"what": "keep_alive"}, False),  # the 7 is then a lease ID
     ],
 )
 def test_when_a_follower_read_index_request_alone_confirms_leadership(

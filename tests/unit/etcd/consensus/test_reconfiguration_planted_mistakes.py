@@ -197,7 +197,7 @@ def detects_failure(body: Callable[[], Awaitable[None]]) -> bool:
     except (AssertionError, TimeoutError, WalFailed):
         return True
     finally:
-        gc.collect()  # tasks that failed are told of now, not in the midst of another test
+        gc.collect()  # report failed tasks now, not during another test
     return False
 
 

@@ -52,7 +52,7 @@ def test_multi_level_btree_round_trips() -> None:
 
 
 def test_meta_page_matches_the_bbolt_layout() -> None:
-    """Fields and their order are those of bbolt's internal/common, the checksum is FNV's published value of `a`."""
+    """The layout is that of bbolt's internal/common. The checksum is FNV's published test vector for `a`."""
     assert encoded({})[:72].hex() == (
         "0000000000000000" "0400" "0000" "00000000" "edda0ced" "02000000" "00100000" "00000000"
         "0300000000000000" "0000000000000000" "0200000000000000" "0400000000000000" "0000000000000000"

@@ -150,7 +150,7 @@ def test_state_machine_matches_the_reference_model(operations: list[tuple], rece
 
 
 def test_a_first_compaction_may_begin_at_0() -> None:
-    """etcd takes it, and some clients compact at the revision that they remember, which is 0 at first."""
+    """etcd accepts this, and some clients compact at their last remembered revision, which starts at 0."""
     machine = StateMachine()
     request = pb.CompactionRequest(revision=0).SerializeToString()
     machine.apply(CommandKind.COMPACT, request)

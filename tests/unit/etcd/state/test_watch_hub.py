@@ -1,4 +1,4 @@
-"""Watches that are slow, begin in the past, fall behind a compaction, or have events too large for a message."""
+"""Tests for watches that are slow, start in the past, fall behind a compaction, or have oversized events."""
 
 from __future__ import annotations
 

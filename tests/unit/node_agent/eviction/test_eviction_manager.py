@@ -81,7 +81,7 @@ async def test_unused_images_go_before_pods_do(world: World) -> None:
         facts(world).levels = {NODEFS_SIGNAL: SignalLevel(50, 100), IMAGEFS_SIGNAL: SignalLevel(50, 100)}
 
     world.runtime.remove_image = frees  # type: ignore[method-assign]
-    # Images are seen, and grow old, before there is a shortage.
+    # Let the images be detected and age before there is disk pressure.
     await asyncio.sleep(700)
     facts(world).levels = {NODEFS_SIGNAL: SignalLevel(5, 100), IMAGEFS_SIGNAL: SignalLevel(50, 100)}
     await world.wait_until(lambda: facts(world).levels[NODEFS_SIGNAL].available == 50, limit_s=30)

@@ -1,4 +1,4 @@
-"""What network and DNS faults do to single packets."""
+"""Tests for the effect of network and DNS faults on single packets."""
 
 import ipaddress
 import struct

@@ -1,4 +1,4 @@
-"""`/metrics/cadvisor` of a node whose usage is known."""
+"""Tests for `/metrics/cadvisor` on a node with fixed usage figures."""
 
 from __future__ import annotations
 

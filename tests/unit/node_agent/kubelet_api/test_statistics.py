@@ -4,6 +4,6 @@ from argosy.node_agent.kubelet_api.statistics import compute_rates
 
 
 def test_a_counter_that_went_back_gives_no_rate() -> None:
-    """Clients read `usageNanoCores` as unsigned, and refuse a whole summary over a negative one."""
+    """Clients parse `usageNanoCores` as unsigned, and reject the whole summary if it is negative."""
     before = {"busy": 100, "idle": 5, "reset": 900}
     assert compute_rates(before, {"busy": 300, "idle": 5, "reset": 100, "new": 7}, 2.0) == {"busy": 100, "idle": 0}

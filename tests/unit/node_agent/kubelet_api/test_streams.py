@@ -1,4 +1,4 @@
-"""exec, attach, port-forward and logs of real containers, by every kubectl that the machine has."""
+"""Tests for exec, attach, port-forward and logs on real containers, with every installed kubectl."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""`/stats/summary` and `/metrics/resource` of a node whose usage is known."""
+"""Tests for `/stats/summary` and `/metrics/resource` on a node with fixed usage figures."""
 
 from __future__ import annotations
 

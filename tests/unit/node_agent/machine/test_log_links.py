@@ -34,7 +34,7 @@ def test_collectors_find_each_log_by_a_link_until_the_container_is_removed(tmp_p
     files.delete_attempt_log(pod, "main", 0)
     assert os.listdir(links) == ["web_default_main-id1.log"]
     (links / "gone_default_main-x.log").symlink_to(tmp_path / "pods/default_gone_u/main/0.log")
-    files = files_in(tmp_path)  # another agent, which did not make the link
+    files = files_in(tmp_path)  # a restarted kubelet, which did not create the link
     files.remove("uid-1")
     for _ in range(LOG_RETENTION_SWEEPS):
         assert "web_default_main-id1.log" in os.listdir(links), "a collector may not have opened it yet"

@@ -23,7 +23,8 @@ def test_the_condition_follows_the_forwarding_setting(tmp_path: Path, monkeypatc
     async def node_after(setting: int, node: dict) -> dict:
         shell(f"echo {setting} > /proc/sys/net/ipv4/ip_forward")
         async with asyncio.timeout(10):
-            while bool(message := condition.read_message_file(path)) == bool(setting):  # it is a file
+            # a file has no event to wait for
+            while bool(message := condition.read_message_file(path)) == bool(setting):
                 await asyncio.sleep(0.01)
         present = node_status.NodeState(0.0, True, "", NodePressure(), "", network_problem=message)
         return {"status": {"conditions": node_status._conditions(node.get("status", {}), present)}}

@@ -74,7 +74,7 @@ def run_with_registry(test) -> None:
             for server in node.servers:
                 await server.stop(0)
 
-    with tempfile.TemporaryDirectory() as root:  # pytest's are too long for a socket
+    with tempfile.TemporaryDirectory() as root:  # pytest's paths are too long for a socket
         asyncio.run(main(Node(root)))
 
 

@@ -43,7 +43,7 @@ def container_with_hook(name: str, hook: str, port: int, **more: object) -> Json
 
 
 def serve_hook(world: World, port: int, status: int, asked: list[tuple[int, float]], take_s: float = 0.0) -> None:
-    """Serve one hook; `asked` gets the port and the time of each request."""
+    """Serve one hook, and append the port and time of each request to `asked`."""
 
     async def handler(_request: Request) -> Response:
         asked.append((port, round(asyncio.get_running_loop().time(), 1)))
@@ -57,7 +57,7 @@ def serve_hook(world: World, port: int, status: int, asked: list[tuple[int, floa
 @pytest.mark.parametrize("status", [404, 500])
 @scene(run_on_node)
 async def test_http_hook_ignores_the_response_status(world: World, *, status: int) -> None:
-    """Upstream's `runHTTPHandler` fails for a connection that fails, and for nothing else."""
+    """Upstream's `runHTTPHandler` fails only if the connection does."""
     asked: list[tuple[int, float]] = []
     serve_hook(world, 81, status, asked)
     serve_hook(world, 82, status, asked)
@@ -117,7 +117,9 @@ async def test_https_hook_falls_back_to_http(world: World) -> None:
 
 @scene(run_on_node)
 async def test_all_pre_stop_hooks_begin_at_once_and_only_signals_have_an_order(world: World) -> None:
-    """Upstream's `killContainer`: the hook first, then `waitForTurn`, then SIGTERM with what is left of the time."""
+    """Upstream's `killContainer` runs the hook, then `waitForTurn`, then sends SIGTERM with the remaining grace
+    period.
+    """
     asked: list[tuple[int, float]] = []
     for port in (91, 92, 93):
         serve_hook(world, port, 200, asked, take_s=4.0)

@@ -45,7 +45,9 @@ async def wait_for_startup(world: World) -> None:
 
 @scene(run_on_node)
 async def test_matching_exit_code_restarts_all_containers(world: World) -> None:
-    """On by default in 1.36; conditions and messages are those of `GenerateAllContainersRestartingCondition`."""
+    """The feature is on by default in 1.36. Conditions and messages follow
+    `GenerateAllContainersRestartingCondition`.
+    """
     world.api.put("pods", pod_with_restart_rule())
     await wait_for_startup(world)
     (sandbox,) = await world.runtime.list_sandboxes()
@@ -107,7 +109,7 @@ async def test_repeated_restart_all_backs_off(world: World) -> None:
 @pytest.mark.parametrize("after_s", [0.0, 0.1, 1.0, 1.99, 2.0, 2.05, 2.2])
 @scene(run_on_node)
 async def test_interrupted_restart_all_is_finished_after_a_kubelet_restart(world: World, *, after_s: float) -> None:
-    """Containers have two seconds to end."""
+    """The containers get two seconds to stop."""
     pod = pod_with_restart_rule()
     pod["metadata"]["annotations"]["fake.argosy.dev/stop-after-s"] = "5"
     world.api.put("pods", pod)

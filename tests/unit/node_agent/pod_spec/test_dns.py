@@ -68,7 +68,7 @@ def test_resolv_conf_options_lines_are_merged() -> None:
 
 
 def test_root_search_domain_is_not_inherited() -> None:
-    """systemd-resolved writes `search .` where there is none; after other domains it breaks lookups of musl."""
+    """systemd-resolved writes `search .` if there are no domains. After other domains, that breaks musl's lookups."""
     node = dns.parse_resolv_conf("search old.example\nsearch .\n")
     found, _ = dns.pod_dns(make_pod(), node, ("10.96.0.10",), "cluster.local")
     assert found.searches == ("default.svc.cluster.local", "svc.cluster.local", "cluster.local")

@@ -29,7 +29,9 @@ def test_cgroup_values() -> None:
 
 
 def test_container_without_limits_inherits_pod_level_limits() -> None:
-    """Upstream's `getMemoryLimit`, `getCPULimit`; JVM and Go size themselves by the container's group."""
+    """This follows upstream's `getMemoryLimit` and `getCPULimit`. The JVM and Go size themselves by the container's
+    cgroup.
+    """
     own = {"limits": {"cpu": "1", "memory": "512Mi"}, "requests": {"cpu": "500m", "memory": "256Mi"}}
     bare, limited = {"name": "bare"}, container_with_resources(limits={"memory": "64Mi"})
     pod = make_pod(containers=[bare, limited], resources=own)
@@ -44,7 +46,7 @@ def test_container_without_limits_inherits_pod_level_limits() -> None:
 
 
 def test_oom_score_adjustments() -> None:
-    """Upstream's `GetContainerOOMScoreAdjust`, with a node of 1000 MiB."""
+    """This follows upstream's `GetContainerOOMScoreAdjust`, on a node with 1000 MiB."""
     node = 1000 << 20
     small, large = (
         container_with_resources(requests={"memory": "100Mi"}),

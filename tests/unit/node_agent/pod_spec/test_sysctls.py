@@ -40,7 +40,7 @@ def with_sysctl(name: str, **spec: object) -> JsonObject:
 
 
 def test_an_administrator_allows_further_sysctls() -> None:
-    """Upstream's --allowed-unsafe-sysctls (pkg/kubelet/sysctl/allowlist.go)."""
+    """This is upstream's --allowed-unsafe-sysctls (pkg/kubelet/sysctl/allowlist.go)."""
     allowed = build_allowlist(["kernel.msg*", "net.core.somaxconn", "net/ipv4/route/min_pmtu"])
 
     def refused(pod: JsonObject) -> str:

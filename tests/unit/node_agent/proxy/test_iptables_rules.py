@@ -39,10 +39,10 @@ class Packet:
 
 @dataclass(frozen=True)
 class Verdict:
-    """What may happen to a new connection."""
+    """One possible outcome for a new connection."""
 
     kind: str
-    """dnat, reject, drop or untouched."""
+    """One of dnat, reject, drop or untouched."""
     target: str = ""
     masqueraded: bool = False
 

@@ -106,7 +106,7 @@ def test_service_is_reached_from_everywhere(lan: Any, kernel: Kernel, pods: dict
 
 
 def test_neighbours_do_not_reach_localhost_through_route_localnet(lan: Any, kernel: Kernel) -> None:
-    """The client may send to 127.0.0.99 by way of the node; only our rule keeps it out."""
+    """The client routes 127.0.0.99 through the node, so only the proxy's rule blocks it."""
     lan.run("ip", "addr", "add", "127.0.0.99/8", "dev", "lo")
     lan.serve(lan.node, "127.0.0.99", 7000)
     ip("-n", lan.client, "route", "del", "local", "127.0.0.0/8", "table", "local")
@@ -338,7 +338,7 @@ def test_affinity_ends_after_its_time_also_when_that_changes(lan: Any, kernel: K
     deadline = time.monotonic() + 30
     while len(answers) < 2 and time.monotonic() < deadline:
         answers.add(lan.ask(lan.node, VIP, 80)[0])
-        time.sleep(1.5)  # the kernel's own time: nothing tells when an entry is over
+        time.sleep(1.5)  # real time, because the kernel does not signal expiry
     assert len(answers) > 1, "a client that comes back after the time-out is free again"
 
 
@@ -381,7 +381,7 @@ def test_udp_flows_of_a_node_port_move_on_also_when_only_the_port_changes(
 def test_internal_and_external_traffic_policies_are_independent(
     lan: Any, kernel: Kernel, pods: dict[str, str]
 ) -> None:
-    """internalTrafficPolicy is for the cluster address only, externalTrafficPolicy for all others."""
+    """internalTrafficPolicy applies only to the cluster IP, and externalTrafficPolicy to all other addresses."""
     kernel.sync_all(ports(PODS, node_name="node-2", internalTrafficPolicy="Local"))
     with pytest.raises(TimeoutError):
         lan.ask(lan.node, VIP, 80, NO_RESPONSE_TIMEOUT_S)
@@ -421,7 +421,7 @@ def test_invalid_packets_are_dropped_unless_the_kernel_is_liberal(lan: Any) -> N
 
 
 def test_load_balancer_ip_takes_precedence_over_a_host_port(lan: Any, kernel: Kernel, pods: dict[str, str]) -> None:
-    """The node holds the address as its own, and the CNI's portmap takes the port of all its own addresses."""
+    """The node holds the load balancer IP as a local address, and CNI's portmap matches all local addresses."""
     lan.run("ip", "addr", "add", "192.0.2.9/32", "dev", "lo")
     kernel.sync_all(ports(PODS[:1], status={"loadBalancer": {"ingress": [{"ip": "192.0.2.9"}]}}))
     host_port = f"-m addrtype --dst-type LOCAL -p tcp --dport 80 -j DNAT --to-destination {PODS[1]}:8080"

@@ -274,7 +274,7 @@ def test_node_restart_reallocates_devices_or_fails_the_pod(tmp_path: Path) -> No
         await plugin.start()
         await world.wait_until(lambda: world.container_id("b") != before)
         assert (plugin.calls, world.devices("b")) == ([("Allocate", ["gpu-1"])], "gpu-1")
-        # At the first try after its time is over; they come 10, 20 and 40 s apart.
+        # The pod fails at the first attempt after its wait has expired. Attempts are 10, 20 and 40 s apart.
         await world.wait_until(lambda: world.status("default/a")["phase"] == "Failed", limit_s=90.0)
         assert world.status("default/a")["reason"] == "UnexpectedAdmissionError"
         assert "previously allocated devices are no longer healthy" in world.status("default/a")["message"]

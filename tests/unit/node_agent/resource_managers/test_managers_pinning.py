@@ -1,4 +1,4 @@
-"""The CPU, memory and topology managers on a whole agent, on a machine with two NUMA nodes."""
+"""Tests for the CPU, memory and topology managers in a whole kubelet, on a machine with two NUMA nodes."""
 
 from __future__ import annotations
 

@@ -17,7 +17,7 @@ SNAPSHOTTER_DIR = "/var/lib/containerd/io.containerd.snapshotter.v1.overlayfs"
 
 
 class FakeContainerd:
-    """A channel to a runtime with one image."""
+    """A fake channel to a containerd that has one image."""
 
     def __init__(self, info: str = '{"chainID": "sha256:top"}') -> None:
         self._info = info

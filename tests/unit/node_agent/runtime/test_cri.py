@@ -17,7 +17,7 @@ from tests.scene import scene, virtual_time
 
 
 class FakeContainerd:
-    """A channel to a runtime that takes `work_s` for each call, and downloads until `stalls_at_s`."""
+    """A fake channel to a containerd that takes `work_s` for each call, and downloads until `stalls_at_s`."""
 
     def __init__(self, work_s: float, stalls_at_s: float | None = None, *, unpacks: bool = False) -> None:
         """Create the fake. Without `stalls_at_s` it reports no progress; with `unpacks` it unpacks after that
@@ -71,7 +71,9 @@ class FakeContainerd:
 async def test_cancelling_the_caller_does_not_cancel_the_cri_call(
     *, call: Callable[[CriRuntime], Awaitable[object]], waits: bool
 ) -> None:
-    """However often who waits for it is cancelled; only calls that may take long let them go before."""
+    """The call completes however often its caller is cancelled. Only potentially long calls release the caller
+    early.
+    """
     containerd = FakeContainerd(10.0)
     task = asyncio.ensure_future(call(CriRuntime(containerd)))
     for _ in range(3):
@@ -98,7 +100,7 @@ async def test_stalled_pull_fails_with_a_timeout(*, stalls_at_s: float, within_s
 @pytest.mark.parametrize("containerd", [FakeContainerd(10_000.0, None), FakeContainerd(10_000.0, 20.0, unpacks=True)])
 @scene(virtual_time)
 async def test_pull_has_no_timeout_when_progress_is_unknown_or_unpacking(*, containerd: FakeContainerd) -> None:
-    """Upstream's has none; fifteen minutes were too few for large images on slow disks."""
+    """Upstream has no timeout either, and large images on slow disks can take over fifteen minutes."""
     assert await CriRuntime(containerd).pull_image("large:1", None, None) == "sha256:1"
 
 
@@ -132,7 +134,7 @@ async def test_a_container_that_hangs_hides_only_its_own_statistics() -> None:
 async def test_sandbox_stops_despite_a_truncated_cni_result(
     *, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """A containerd that was killed as it wrote it never could."""
+    """If containerd was killed while writing the result, it could otherwise never stop the sandbox."""
     monkeypatch.setattr(cni_results, "RESULT_CACHE_DIR", str(tmp_path))
     broken, whole = tmp_path / "argosy-one-eth0", tmp_path / "cni-loopback-one-lo"
     other = tmp_path / "argosy-two-eth0"
@@ -167,7 +169,7 @@ class FailingContainerd(FakeContainerd):
 
 @scene(virtual_time)
 async def test_error_message_omits_secrets_in_registry_urls() -> None:
-    """Messages become events, which more people may read than may pull the image."""
+    """Error messages become Events, which users who may not pull the image can read."""
     said = (
         'failed to do request: Get "https://blobs.test/a/data?sig=s3cret&se=2026": EOF, also http://b.test/?t=s3cret'
     )

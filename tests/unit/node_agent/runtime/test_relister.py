@@ -12,13 +12,13 @@ from tests.scene import scene
 
 
 class ScriptedRuntime:
-    """A runtime whose lists and events the test says."""
+    """A fake runtime whose lists and events the test controls."""
 
     def __init__(self) -> None:
         self.state: ContainerState | None = None
         self.pending_events: asyncio.Queue[str] = asyncio.Queue()
         self.while_listing: list[str] = []
-        """Events that come after the list was made and before it arrives."""
+        """Events that are delivered after a list is taken but before it is returned."""
 
     async def list_sandboxes(self) -> list[Sandbox]:
         return []
@@ -40,7 +40,7 @@ class ScriptedRuntime:
 
 
 def run(body: Callable[[ScriptedRuntime, Relister, list[ContainerState | None]], Awaitable[None]]) -> None:
-    """`seen` is the container's state whenever somebody was told of it."""
+    """Run `body` with a relister and a list that receives the container's state at each notification."""
 
     async def main() -> None:
         runtime, seen = ScriptedRuntime(), []
@@ -81,7 +81,7 @@ async def test_exit_event_during_a_relist_is_not_lost(
     runtime.state = ContainerState.EXITED
     await asyncio.sleep(2.0)
     assert seen == [ContainerState.RUNNING, ContainerState.EXITED]
-    # Nothing is awaited for ever.
+    # The relister eventually stops waiting for a change that no list shows.
     runtime.pending_events.put_nowait("never")
     await asyncio.sleep(5.0)
     assert not relister._awaited

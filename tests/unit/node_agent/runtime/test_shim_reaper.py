@@ -12,7 +12,7 @@ from tests.scene import scene, virtual_time
 
 @dataclass
 class FakeShims(ShimManager):
-    """Shims by sandbox, and a runtime that may be down."""
+    """A fake shim manager with shims by sandbox ID, and a runtime that can be down."""
 
     shims: dict[str, Shim]
     lost: dict[str, int] = field(default_factory=dict)

@@ -20,12 +20,12 @@ TWO_NUMA_NODES = machine()
     [
         (TWO_NUMA_NODES, "0-15", 1, "0"),
         (TWO_NUMA_NODES, "0-15", 2, "0,8"),
-        (TWO_NUMA_NODES, "1-15", 1, "8"),  # the core that is begun already
+        (TWO_NUMA_NODES, "1-15", 1, "8"),  # the partly used core
         (TWO_NUMA_NODES, "1-15", 2, "1,9"),  # a whole one rather than halves of two
         (TWO_NUMA_NODES, "1-15", 3, "1,8-9"),
         (TWO_NUMA_NODES, "1-15", 8, "4-7,12-15"),  # a whole NUMA node
         (TWO_NUMA_NODES, "1-15", 10, "1,4-7,9,12-15"),
-        (TWO_NUMA_NODES, "0-3,7-11,15", 2, "7,15"),  # from the node that has least left
+        (TWO_NUMA_NODES, "0-3,7-11,15", 2, "7,15"),  # from the NUMA node with the fewest free CPUs
         (machine(4, 2, 1, sockets=2), "1-7", 4, "4-7"),  # a socket of two NUMA nodes
         (machine(4, 2, 1, sockets=2), "1-7", 2, "2-3"),
         (machine(1, 8, 1, sockets=2), "1-7", 4, "4-7"),  # a NUMA node of two sockets

@@ -37,7 +37,7 @@ def test_missing_symlinks_are_restored_by_the_next_write(tmp_path: Path) -> None
 
 @needs_root
 def test_a_link_belongs_to_the_owner_of_its_file(tmp_path: Path) -> None:
-    """In a sticky folder, as a tmpfs is, `fs.protected_symlinks` lets nobody follow a stranger's link."""
+    """In a sticky directory such as a tmpfs, `fs.protected_symlinks` forbids following another user's symlink."""
     atomic.write_payload(
         str(tmp_path), {"token": ProjectedFile(b"1", 0o600, 1001), "ca.crt": ProjectedFile(b"2", 0o644)}, None, 0.0
     )

@@ -30,7 +30,7 @@ PVC_SOURCE = {"persistentVolumeClaim": {"claimName": "c"}}
 
 
 def add_bound_pvc(node: Node, source: JsonObject, **spec: Any) -> JsonObject:
-    """A claim `c` that is bound to a volume of `source`."""
+    """Add the PVC `c`, bound to a PV with the given volume source."""
     claim = {
         "metadata": {"name": "c", "namespace": "default", "uid": "u"},
         "spec": {"volumeName": "v"},
@@ -257,7 +257,7 @@ def test_symlinked_local_volume_keeps_its_first_writers_fs_group(tmp_path: Path)
 
 @pytest.fixture
 def disk(tmp_path: Path) -> Iterator[str]:
-    """An empty loop device."""
+    """Yield an empty loop device."""
     with open(tmp_path / "image", "wb") as file:
         file.truncate(16 << 20)
     device = subprocess.check_output(["losetup", "--find", "--show", tmp_path / "image"], text=True).strip()

@@ -46,7 +46,9 @@ def test_an_empty_dir_lasts_while_the_pod_does(tmp_path: Path) -> None:
 def test_an_empty_dir_in_memory_is_no_larger_than_its_pod(
     tmp_path: Path, limit: str, pod_limit: str, size_mib: int
 ) -> None:
-    """Upstream's `calculateEmptyDirMemorySize`: the least of the volume's, the pod's and the node's."""
+    """The size is the smallest of the volume's, pod's and node's limits (upstream's
+    `calculateEmptyDirMemorySize`).
+    """
     node, source = Node(tmp_path), {"medium": "Memory", **({"sizeLimit": limit} if limit else {})}
     resources = {"limits": {"memory": pod_limit}} if pod_limit else {}
     pod = pod_with_volume({"emptyDir": source})
@@ -66,7 +68,7 @@ def test_an_empty_dir_in_memory_is_no_larger_than_its_pod(
     [({}, None, 0o777), ({}, 7, 0o2777), ({"medium": "Memory"}, None, 0o1777), ({"medium": "Memory"}, 7, 0o3777)],
 )
 def test_an_empty_dir_has_upstreams_mode(tmp_path: Path, source: JsonObject, group: int | None, mode: int) -> None:
-    """`drwxrwsrwt` with fsGroup in memory: the kernel gives a tmpfs the sticky bit, and the kubelet leaves it."""
+    """In memory with an fsGroup the mode is `drwxrwsrwt`: a tmpfs has the sticky bit, and the kubelet keeps it."""
     node = Node(tmp_path)
     pod = pod_with_volume({"emptyDir": source}, securityContext={} if group is None else {"fsGroup": group})
     try:

@@ -101,7 +101,7 @@ async def test_a_node_makes_and_removes_the_volumes_of_its_claims(cluster: Clust
     assert len(await cluster.list(PVS)) == 1
     assert (await cluster.events("ProvisioningFailed"))[0].endswith("ReadWriteOncePod are supported")
     (path / "file").write_text("x")
-    # Somebody deletes the volume: it stays while it is bound, and its folder goes before it.
+    # A deleted PV remains while it is bound, and its directory is removed before the object.
     await cluster.delete(PVS, meta.name(volume))
     await cluster.settle()
     assert (path / "file").exists()

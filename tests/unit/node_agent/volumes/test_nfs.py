@@ -60,7 +60,7 @@ def test_an_export_is_mounted_once_and_left_as_it_is(node: Node, tmp_path: Path,
     add_bound_pvc(node, {"nfs": EXPORT}, mountOptions=["hard", "nfsvers=4.1"])
     pod = pod_with_volume(PVC_SOURCE if is_claimed else {"nfs": EXPORT}, securityContext={"fsGroup": 77})
     node.set_up(pod)
-    node = Node(tmp_path / "node")  # the next agent
+    node = Node(tmp_path / "node")  # a restarted kubelet
     add_bound_pvc(node, {"nfs": EXPORT})
     node.set_up(pod)
     target = tmp_path / "node/pods/uid-1/volumes/kubernetes.io~nfs/v"

@@ -98,7 +98,7 @@ def test_optional_objects_may_be_missing(tmp_path: Path) -> None:
 
 
 def test_large_volume_removal_does_not_block_the_event_loop(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A hundred thousand take seconds, in which no other pod was probed."""
+    """Removing a hundred thousand files takes seconds, during which no other pod would be probed."""
     node, pod, turns = Node(tmp_path), pod_with_volume({"emptyDir": {}}), 0
     node.set_up(pod)
     gate, rmtree = threading.Event(), shutil.rmtree

@@ -65,13 +65,13 @@ def test_response_received_during_a_generator_stall_is_not_a_failure() -> None:
         async with server(OK) as url:
             generator = LoadGenerator(url, 200.0, 0.5)
             await send_requests(generator, 5)
-            # A new request, since one that is under way may end in the very next round.
+            # Start a new request, because one in flight may finish in the next loop iteration.
             sent = generator.whole.sent
             while generator.whole.sent == sent:
                 await asyncio.sleep(TICK_S)
                 generator.tick(begin=True)
             await asyncio.sleep(0)
-            # Nothing of this process runs, as on a machine with too much to do.
+            # Block the whole process, as if it were starved of CPU.
             time.sleep(0.8)
             await drain(generator)
             return generator

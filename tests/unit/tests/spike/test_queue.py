@@ -19,7 +19,7 @@ REQUIRED_PROGRAMS = ("sh", "nc", "tr", "sed", "sleep", "grep", "hostname")
 
 
 class FakeRedisLists:
-    """Redis' lists, for the commands that are used."""
+    """A fake of the Redis list commands that the queue uses."""
 
     def __init__(self) -> None:
         self.lists: dict[str, list[bytes]] = {}
@@ -103,7 +103,7 @@ def test_worker_finishes_its_current_item_on_shutdown(tmp_path: Path) -> None:
 
 
 async def _working(command: list[str], programs: Path) -> FakeRedisLists:
-    """Two items done, then told to end in the midst of the third of four."""
+    """Let a worker finish two of four items, and terminate it during the third."""
     lists = FakeRedisLists()
     async with serving(lists) as port, asyncio.timeout(30):
         environment = {

@@ -24,7 +24,7 @@ from tests.spike.timeline import COLUMNS, Latency, LoadSample, Outcome, State, T
 
 
 def sample_timeline() -> Timeline:
-    """The load is there from 2 s to 20 s; the node came for the third pod."""
+    """Build a timeline with load from 2 s to 20 s, in which a node is added for the third pod."""
     return Timeline(
         [
             State(0.0, 1, 1, 0, 1, 3),

@@ -1,4 +1,4 @@
-"""What `argosy store keys`, `get`, `watch` and `members` print of a real store, whose first member is away."""
+"""Test the output of `argosy store keys`, `get`, `watch` and `members` for an etcd whose first member is down."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy envtest-assets` fills the folder that envtest looks into."""
+"""Test that `argosy envtest-assets` fills the directory that envtest searches."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""`argosy examples` lists what the pages use and copies it, never over what somebody has changed."""
+"""Test that `argosy examples` lists and copies the documentation's examples, and never overwrites a changed file."""
 
 from __future__ import annotations
 

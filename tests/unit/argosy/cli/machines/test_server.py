@@ -1,4 +1,4 @@
-"""`argosy server` on a machine that has a control plane."""
+"""Test `argosy server` on a machine that already has a control plane."""
 
 from typing import Any
 

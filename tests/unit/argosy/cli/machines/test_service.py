@@ -22,7 +22,7 @@ URLS = [
 
 @pytest.fixture
 def asked(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str, bool]]:
-    """Names, namespaces and --https that URLs were asked for."""
+    """Record the name, namespace and --https flag of each URL lookup."""
     found: list[tuple[str, str, bool]] = []
 
     async def find(_layout: object, _config: object, name: str, namespace: str, https: bool) -> list[ServiceUrl]:

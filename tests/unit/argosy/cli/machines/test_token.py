@@ -1,4 +1,4 @@
-"""`argosy token create --start-script`; the cluster is not asked here."""
+"""Test `argosy token create --start-script` without contacting a cluster."""
 
 from __future__ import annotations
 

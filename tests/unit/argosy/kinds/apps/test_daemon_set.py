@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""DaemonSets: defaults, rules, columns, and when they count a change."""
+"""Test DaemonSet defaults, validation, table columns and generation changes."""
 
 import pytest
 

@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""Deployments: defaults, rules, columns."""
+"""Test Deployment defaults, validation and table columns."""
 
 import pytest
 

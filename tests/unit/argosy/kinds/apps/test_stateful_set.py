@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""StatefulSets: defaults, rules, what may change, columns."""
+"""Test StatefulSet defaults, validation, allowed updates and table columns."""
 
 from typing import Any
 

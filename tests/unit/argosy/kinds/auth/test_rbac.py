@@ -1,4 +1,4 @@
-"""Roles and their bindings."""
+"""Test the RBAC kinds: roles and their bindings."""
 
 from tests.unit.argosy.kinds.rules import create_errors, kind_of, prepare_for_create, table_cells, update_errors
 

@@ -1,4 +1,4 @@
-"""HorizontalPodAutoscaler: defaults, rules, columns, and that its two versions are views of one object."""
+"""Test HorizontalPodAutoscaler defaults, validation, table columns and conversion between its two versions."""
 
 from typing import Any
 

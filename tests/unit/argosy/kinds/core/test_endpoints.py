@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""Columns of Endpoints."""
+"""Test the table columns of Endpoints."""
 
 from tests.unit.argosy.kinds.rules import create_errors, table_cells
 

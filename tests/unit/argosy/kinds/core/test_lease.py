@@ -1,4 +1,4 @@
-"""Leases: rules, and fields that are dropped."""
+"""Test Lease validation and dropped fields."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""LimitRanges: defaults and rules."""
+"""Test LimitRange defaults and validation."""
 
 from tests.unit.argosy.kinds.rules import create_errors, prepare_for_create
 

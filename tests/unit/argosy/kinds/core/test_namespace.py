@@ -1,4 +1,4 @@
-"""Namespaces: defaults, finalizers, columns."""
+"""Test Namespace defaults, finalizers and table columns."""
 
 from argosy.objects.types import JsonObject
 from tests.unit.argosy.kinds.rules import kind_of, prepare_for_create

@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""PersistentVolumes: defaults, rules, what may change, columns."""
+"""Test PersistentVolume defaults, validation, allowed updates and table columns."""
 
 from typing import Any
 

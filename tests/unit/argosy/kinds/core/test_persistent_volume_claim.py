@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""PersistentVolumeClaims: defaults, rules, what may change, columns."""
+"""Test PersistentVolumeClaim defaults, validation, allowed updates and table columns."""
 
 from __future__ import annotations
 

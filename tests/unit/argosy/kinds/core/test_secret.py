@@ -1,4 +1,4 @@
-"""Secrets and ConfigMaps: what they take in, refuse, and never change."""
+"""Test the accepted input, validation and immutability of Secrets and ConfigMaps."""
 
 import base64
 

@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""Services: defaults, rules, what they keep of what was allocated, columns."""
+"""Test Service defaults, validation and table columns, and which allocations an update keeps."""
 
 import pytest
 

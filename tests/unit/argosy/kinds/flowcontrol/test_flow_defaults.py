@@ -1,4 +1,4 @@
-"""The flow schemas and priority levels that a cluster starts with."""
+"""Test the default FlowSchemas and PriorityLevelConfigurations."""
 
 from argosy.kinds import KINDS
 from argosy.kinds.flowcontrol.flow_defaults import build_default_objects

@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""EndpointSlices: what DNS and proxies can use, and what is dropped."""
+"""Test EndpointSlice validation, which DNS and the proxies rely on, and dropped fields."""
 
 from __future__ import annotations
 

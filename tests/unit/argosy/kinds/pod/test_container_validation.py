@@ -1,4 +1,4 @@
-"""Containers: how they are resized."""
+"""Test validation of container resize policies."""
 
 from argosy.kinds import KINDS
 

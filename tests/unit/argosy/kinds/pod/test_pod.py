@@ -1,5 +1,5 @@
 # ruff: noqa: E501  # tables of upstream messages, one to a line
-"""Pods: defaults, rules with upstream's words, what may change, and what `kubectl get pods` shows."""
+"""Test Pod defaults, validation with upstream's messages, allowed updates, and the columns of `kubectl get pods`."""
 
 from typing import Any
 
@@ -491,7 +491,7 @@ def test_status_rules() -> None:
 def test_status_allows_a_restart_only_if_restart_rules_do(
     container: JsonObject, others: JsonObject, may: bool
 ) -> None:
-    """By rules for exit codes, too, where the pod's policy is Never (upstream's `ContainerShouldRestart`)."""
+    """Exit code rules allow a restart even if the pod's policy is Never (upstream's `ContainerShouldRestart`)."""
     spec = {"restartPolicy": "Never", "containers": [{"name": "c", **container}, {"name": "d", **others}]}
     ended = [{"name": "c", "state": {"terminated": {"exitCode": 42}}}]
     old = {"spec": spec, "status": {"containerStatuses": ended}}

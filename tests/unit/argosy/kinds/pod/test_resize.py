@@ -1,4 +1,6 @@
-"""pods/resize: what it takes of a pod and what it allows (pkg/apis/core/validation, TestValidatePodResize)."""
+"""Test which fields pods/resize takes and which changes it allows (pkg/apis/core/validation,
+TestValidatePodResize).
+"""
 
 from __future__ import annotations
 

@@ -90,7 +90,7 @@ def test_diff_distinguishes_false_from_unset() -> None:
 
 
 def test_pod_ip_and_pod_ips_are_kept_in_sync() -> None:
-    """Some node agents write one of the two fields only."""
+    """Some kubelet implementations write only one of the two fields."""
     for given in (
         {"podIP": "10.0.0.1"},
         {"podIPs": [{"ip": "10.0.0.1"}]},

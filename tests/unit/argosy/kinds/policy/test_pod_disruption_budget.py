@@ -1,4 +1,4 @@
-"""PodDisruptionBudgets: rules and columns."""
+"""Test PodDisruptionBudget validation and table columns."""
 
 from tests.unit.argosy.kinds.rules import create_errors, table_cells
 

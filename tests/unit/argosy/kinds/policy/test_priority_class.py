@@ -1,4 +1,4 @@
-"""PriorityClasses: rules, and what may not change."""
+"""Test PriorityClass validation and immutable fields."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""StorageClasses: defaults, rules, what may change."""
+"""Test StorageClass defaults, validation and allowed updates."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""How webhook functions answer reviews."""
+"""Test how webhook functions respond to reviews."""
 
 import asyncio
 import base64

@@ -1,4 +1,4 @@
-"""Which devices claims get on the node `a`."""
+"""Test which devices are allocated to claims on the node `a`."""
 
 import itertools
 import random

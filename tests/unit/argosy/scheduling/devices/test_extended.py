@@ -1,4 +1,4 @@
-"""From a pod's extended resources to a claim."""
+"""Test converting a pod's extended resources to a ResourceClaim."""
 
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import extended

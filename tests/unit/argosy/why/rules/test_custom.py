@@ -1,4 +1,4 @@
-"""Custom resources, by their conditions, generation, events, finalizers and what they own."""
+"""Test the diagnosis of custom resources from their conditions, generation, Events, finalizers and dependents."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Why claims get no devices."""
+"""Test the diagnosis of ResourceClaims that get no devices."""
 
 from argosy.objects.types import JsonObject
 from argosy.why import diagnosis

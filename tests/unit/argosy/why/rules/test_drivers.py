@@ -1,4 +1,4 @@
-"""Pods and claims that wait for a CSI driver."""
+"""Test the diagnosis of pods and PVCs that wait for a CSI driver."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Pods and their containers, in states that are hard to catch on a cluster."""
+"""Test the diagnosis of pod and container states that are hard to catch on a real cluster."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Workloads: rollouts, refusals, Jobs."""
+"""Test the diagnosis of workloads: rollouts, rejected pods and Jobs."""
 
 from __future__ import annotations
 

@@ -19,7 +19,7 @@ LAST = frames.END_HEADERS | frames.END_STREAM
 
 
 class ScriptedConnection:
-    """One connection of a server that does what its test says."""
+    """One connection of a server whose behaviour the test scripts."""
 
     def __init__(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
         self._reader = reader
@@ -27,7 +27,7 @@ class ScriptedConnection:
         self.calls = self.pings = 0
 
     async def next(self, kind: int) -> Frame:
-        """The next frame of that kind."""
+        """Return the next frame of this kind, skipping others."""
         while True:
             head = await self._reader.readexactly(frames.FRAME_HEADER_BYTES)
             payload = await self._reader.readexactly(int.from_bytes(head[:3], "big"))
@@ -75,7 +75,7 @@ class ScriptedServer:
         try:
             await next(self._scripts)(ScriptedConnection(reader, writer))
         except asyncio.IncompleteReadError:
-            """The client went."""
+            """The client disconnected."""
         writer.close()
 
 
@@ -219,7 +219,7 @@ async def test_caller_respects_max_concurrent_streams() -> None:
         peer.send_response((await peer.next(frames.DATA))[2], b"first")
         for answered in range(1, 7, 2):
             streams = [(await peer.next(frames.DATA))[2] for _ in range(2)]
-            # What the client had sent before comes before its answer to this.
+            # Everything that the client has already sent arrives before its acknowledgement of this PING.
             peer.send(frames.encode_frame(frames.PING, 0, 0, b"and then"))
             await peer.next(frames.PING)
             under_way.append(peer.calls - answered)

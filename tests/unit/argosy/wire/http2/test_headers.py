@@ -31,12 +31,12 @@ def test_decoder_reads_what_hpack_encodes(heads, packed, indexed):
 
 
 @given(st.lists(st.binary(max_size=40), min_size=1, max_size=3))
-@example([b"\x80"])  # no such place in the tables
+@example([b"\x80"])  # an invalid table index
 @example([b"\x00\x81"])  # ends within a name
-@example([b"\x04\x7f\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01"])  # a length without end
+@example([b"\x04\x7f\x80\x80\x80\x80\x80\x80\x80\x80\x80\x80\x01"])  # an unterminated length
 @example([b"\x3f\xe1\x1f\x82"])  # a table of 4,096 bytes
 @example([b"\x3f\xe2\x1f\x82"])  # one byte more than is allowed
-@example([b"\x82\x20"])  # its size changes too late
+@example([b"\x82\x20"])  # a table size update after a field
 def test_decoder_agrees_with_hpack_on_arbitrary_bytes(blocks):
     ours, theirs = HpackDecoder(), hpack.Decoder()
     for block in blocks:
@@ -49,7 +49,7 @@ def test_decoder_agrees_with_hpack_on_arbitrary_bytes(blocks):
 
 @given(st.binary(max_size=40))
 @example(b"")
-@example(b"\xff\xff\xff\xff")  # the end of the code, which no text has
+@example(b"\xff\xff\xff\xff")  # the EOS symbol, which no string may contain
 def test_huffman_decoder_agrees_with_hpack(data):
     assert decode_or_refuse(huffman.decode, data) == decode_or_refuse(hpack.huffman_table.decode_huffman, data)
 

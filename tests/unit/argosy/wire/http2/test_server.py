@@ -1,4 +1,4 @@
-"""The HTTP/2 server against a client that keeps the rules, bends them, or breaks them."""
+"""Test the HTTP/2 server against well-behaved, unusual and protocol-violating clients."""
 
 from __future__ import annotations
 
@@ -267,7 +267,7 @@ async def test_responses_respect_the_clients_flow_control_windows(server: Http2S
     client.send(frames.encode_window_update(1, 90))
     while got < 100:
         got += len((await client.read_until(frames.DATA, 1)).payload)
-    # A grown default applies to open streams too; then the connection's window is the limit.
+    # A larger initial window also applies to open streams. The connection's window then becomes the limit.
     client.send(frames.encode_settings({frames.INITIAL_WINDOW_SIZE: 1 << 20}))
     total = frames.DEFAULT_WINDOW_BYTES - 7
     while got < total:
@@ -376,7 +376,7 @@ async def test_unread_response_is_eventually_reset(
     await client.read_until(frames.DATA, 1)
     (held,) = server.connections
     monkeypatch.setattr(exchange, "UNREAD_TIMEOUT_S", 0.0)
-    held.check_alive()  # something has left since the last time
+    held.check_alive()  # data has been sent since the last check
     held.check_alive()
     assert int.from_bytes((await client.read_until(frames.RST_STREAM)).payload, "big") == frames.INTERNAL_ERROR
     assert list(held._streams) == [3]
@@ -661,7 +661,7 @@ async def test_concurrent_large_requests_are_bounded_and_time_out(
     client.open(11, "/t/Each")
     client.data(11, long[:100], end=False)
     client.data(1, long[100:])
-    # One is answered, and the next that waits may go on; the last may not, whatever it says.
+    # One call completes, so the next waiting one gets more window. The last one does not, whatever it sends.
     assert (await client.read_until(frames.WINDOW_UPDATE, 5)).payload
     (served,) = server.connections
     monkeypatch.setattr(stream, "FIRST_MESSAGE_TIMEOUT_S", 0.0)

@@ -1,4 +1,4 @@
-"""Unary calls that are answered without a task of their own."""
+"""Test unary calls that are handled without a task of their own."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""When the pings of gRPC for Go are answered."""
+"""Test when the server acknowledges grpc-go's PINGs."""
 
 from __future__ import annotations
 

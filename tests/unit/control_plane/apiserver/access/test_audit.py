@@ -56,8 +56,8 @@ async def send_grpc_requests(api, http):
         await maps.get("cm", namespace="default")
 
 
-# What upstream's test/integration/controlplane/audit expects of each: verb, code, has a name at once, has request and
-# response objects.
+# What upstream's test/integration/controlplane/audit expects for each request: the verb, the code, whether the name
+# is known on receipt, and whether there is a request object and a response object.
 EXPECTED = [
     ("create", 201, False, True, True),
     ("get", 200, True, False, True),

@@ -53,7 +53,7 @@ def pod_metrics(name: str, timestamp: str = FRESH, window: str = "15s", **cpu: s
 
 
 def value(name: str, number: str, timestamp: str = FRESH, **more: Any) -> JsonObject:
-    """A MetricValue of a pod."""
+    """Build a MetricValue for a pod."""
     return {"describedObject": {"kind": "Pod", "name": name}, "value": number, "timestamp": timestamp, **more}
 
 

@@ -72,13 +72,13 @@ def test_utilization(current: int, percent: int, usage: tuple[int, ...], wanted:
 
 def test_unready_pods_count_as_idle_on_scale_up() -> None:
     pods = [pod(0, ready=False, started=20), pod(1), pod(2)]
-    # Without the unready one: 600 % of 30 -> up; with it as 0: (500+700)/3 = 40 % of 30 -> 4.
+    # The ready pods average 60 % against a target of 30. With the unready one as 0: (500+700)/3 = 40 % -> 4.
     assert utilization(3, 30, pods, usage_samples(300, 500, 700)) == 4
 
 
 def test_pods_without_metrics_count_at_their_request_on_scale_down() -> None:
     pods = [pod(i) for i in range(4)]
-    # 3 pods at 20 % of 50 would halve; the fourth is thought to use 100 %: (60+100)/4 = 40 %, ratio 0.8 -> 4.
+    # Three pods at 20 % of 50 would halve. The fourth counts as 100 %: (60+100)/4 = 40 %, ratio 0.8 -> 4.
     assert utilization(4, 50, pods, usage_samples(200, 200, 200, None)) == 4
     # All but one idle: (0+0+0+100)/4 = 25 %, ratio 0.5 -> 2.
     assert utilization(4, 50, pods, usage_samples(0, 0, 0, None)) == 2
@@ -92,7 +92,7 @@ def test_pods_without_metrics_count_as_idle_on_scale_up() -> None:
 
 def test_missing_metrics_never_reverse_the_scaling_direction() -> None:
     pods = [pod(i) for i in range(5)]
-    # One pod at 40 % of 50 asks for fewer; four at 100 % would ask for more: nothing happens.
+    # One pod at 40 % of 50 calls for fewer replicas, but with four at 100 % it would be more, so nothing changes.
     assert utilization(5, 50, pods, usage_samples(400, None, None, None, None)) == 5
 
 
@@ -160,7 +160,7 @@ def test_object_and_external_metrics_determine_replicas() -> None:
     st.integers(1, 200),
 )
 def test_missing_pod_metrics_only_dampen_scaling(usage: list[int | None], percent: int) -> None:
-    """With pods whose metrics are missing, the answer lies between the present number and what it is without them."""
+    """With missing metrics, the result lies between the current count and the result without those pods."""
     pods = [pod(i) for i in range(len(usage))]
     known = [i for i, milli in enumerate(usage) if milli is not None]
     if not known:

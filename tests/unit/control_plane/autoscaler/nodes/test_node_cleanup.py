@@ -1,4 +1,4 @@
-"""Nodes whose machines are gone, with the whole autoscaler in virtual time."""
+"""Tests for nodes whose machines are gone, with the whole autoscaler in virtual time."""
 
 from dataclasses import replace
 

@@ -35,7 +35,7 @@ def test_percentiles_are_those_of_a_weighted_list(samples: list[tuple[float, flo
     wanted = set()
     for bucket, weight in weighed:
         sum_ += weight
-        # Where the sum meets the share to within rounding either neighbour is right.
+        # If the sum equals the share within rounding error, either neighbouring bucket is correct.
         if sum_ >= share * total * (1 - 1e-6):
             wanted.add(CPU_BUCKETS.bucket_start(bucket + 1))
         if sum_ >= share * total * (1 + 1e-6):

@@ -180,7 +180,7 @@ def test_serving_csr_must_be_for_the_requesting_node(
 def test_serving_certificate_names_only_the_observed_node_address(
     asked: tuple[str, ...], seen: str, others: tuple[JsonObject, ...], named: list[str]
 ) -> None:
-    """It never names a Service's, the API server's, another node's or a loopback address."""
+    """The certificate never names a loopback address, or that of a Service, the API server or another node."""
     obj = serving_csr(asked, seen)
     assert signing.verified_addresses(obj, signing.parse_csr(obj), (NODE, *others), {"10.77.2.1"}) == named
 

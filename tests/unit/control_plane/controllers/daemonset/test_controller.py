@@ -141,7 +141,7 @@ async def test_failed_pods_are_replaced_with_exponential_backoff(world: World) -
             if meta.status(each).get("phase") != "Failed":
                 world.api.change("pods", meta.key(each), {"status": {"phase": "Failed"}})
         await world.settle(0.1)
-    # The first goes at once; then 1, 2, 4, 8, 16 and 32 seconds pass.
+    # The first failed pod is replaced at once, and later ones after 1, 2, 4, 8, 16 and 32 seconds.
     assert 6 <= len(uids) <= 8
     gaps = [b - a for a, b in zip(list(uids.values())[2:], list(uids.values())[3:], strict=False)]
     assert all(b > 1.5 * a for a, b in itertools.pairwise(gaps))
@@ -167,7 +167,7 @@ async def test_a_rolling_update_replaces_one_node_after_the_other(world: World) 
     assert set(images_by_node(world).values()) == {"app:2"}
     assert get_daemon_set(world)["status"]["updatedNumberScheduled"] == 3
 
-    # Going back restarts what was updated, and raises the old revision's number.
+    # A rollback restarts the updated pods, and gives the old revision a higher number.
     world.api.change("daemonsets", "default/agent", {"spec": {"template": template("app:1", app="agent")}})
     await world.settle(20)
     assert set(images_by_node(world).values()) == {"app:1"}

@@ -1,6 +1,6 @@
-"""A Deployment that is changed at random, at any moment of a rollout, ends where it was asked to in the end.
+"""Tests that a Deployment converges after random changes at any point of a rollout.
 
-After upstream's "iterative rollouts should eventually progress" (`test/e2e/apps/deployment.go`).
+This follows upstream's "iterative rollouts should eventually progress" (`test/e2e/apps/deployment.go`).
 """
 
 from __future__ import annotations

@@ -29,8 +29,8 @@ def replica_set(name: str, size: Size) -> JsonObject:
         (0, [(10, 10)], (0, 0), [10]),  # all must stay available, and there are no new pods yet
         (2, [(10, 10)], (0, 0), [8]),
         (2, [(8, 8)], (5, 5), [3]),  # available new pods stand in for old ones
-        (2, [(8, 8)], (5, 0), [8]),  # new pods that do not start cost no old ones
-        (2, [(8, 7)], (5, 0), [8]),  # nor do they when an old one fails beside them
+        (2, [(8, 8)], (5, 0), [8]),  # unavailable new pods allow no scale-down
+        (2, [(8, 7)], (5, 0), [8]),  # not even when an old pod has failed too
         (2, [(10, 8)], (0, 0), [8]),  # phase 1 only: the unhealthy two are all that may go
         (2, [(8, 8), (5, 0)], (0, 0), [8, 0]),  # phase 1 reaches the younger set before phase 2 the older
         (0, [(5, 3), (5, 5)], (2, 2), [3, 5]),

@@ -190,7 +190,7 @@ async def test_changed_schedule_does_not_run_for_past_times(cluster: Cluster) ->
 
 @scene(run)
 async def test_manually_created_job_gets_an_unexpected_job_event(cluster: Cluster) -> None:
-    """As `kubectl create job --from=cronjob/report`."""
+    """The Job is created as `kubectl create job --from=cronjob/report` would."""
     cluster.start_controllers(*CONTROLLERS)
     FakeKubelet(cluster)
     owner = await cluster.create(CRON_JOBS, make_cron_job("0 0 1 1 *"))

@@ -245,7 +245,7 @@ def test_a_headless_pod_without_the_named_port_is_not_in_endpoints() -> None:
 
 @scene(run)
 async def test_recreated_service_adopts_the_existing_slices(world: World) -> None:
-    """Else the garbage collector deletes them for their old owner, and traffic has no endpoints for a while."""
+    """Otherwise the garbage collector would delete them, leaving the Service without endpoints for a while."""
     world.api.put("services", service())
     world.api.put("pods", web_pod(world, "a", "10.244.0.1"))
     start_controllers(world)

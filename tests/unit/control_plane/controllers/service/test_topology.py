@@ -57,7 +57,7 @@ def test_each_zone_has_its_own_endpoints_where_they_suffice() -> None:
 
 
 def test_zones_with_many_endpoints_give_to_those_with_few() -> None:
-    """Upstream's row "slices to create and update within 3 zone threshold"."""
+    """This is upstream's case "slices to create and update within 3 zone threshold"."""
     steps = SlicePlan(
         to_create=[ready_slice("a", "b"), ready_slice("c", "c", "a")],
         to_update=[ready_slice("a", "a"), ready_slice("b", "c", "a")],
@@ -105,7 +105,7 @@ def node(name: str, zone: str, *, cpu: str = "2", is_ready: bool = True, **label
 
 
 def test_zones_are_weighted_by_the_cpu_of_their_ready_nodes() -> None:
-    """Upstream's TestSetNodes."""
+    """This follows upstream's TestSetNodes."""
     zones = topology.ZoneCapacity()
     master = {"node-role.kubernetes.io/control-plane": ""}
     for found in (

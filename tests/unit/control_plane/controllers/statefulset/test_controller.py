@@ -177,7 +177,7 @@ async def test_partition_and_on_delete_hold_pods_back(world: World) -> None:
     world.api.change("statefulsets", "default/db", {"spec": {"template": template("app:2", app="db")}})
     await world.settle(20)
     assert images(world) == {"db-0": "app:1", "db-1": "app:1", "db-2": "app:2"}
-    # Below the partition a pod that is deleted comes back as it was.
+    # A deleted pod below the partition is recreated from the old revision.
     await world.client.resource("", "v1", "pods").delete("db-0", namespace="default")
     await world.client.resource("", "v1", "pods").delete("db-2", namespace="default")
     await world.settle(20)
@@ -317,7 +317,7 @@ async def test_pvc_retention_policy_sets_owner_references(world: World, *, delet
     await world.settle(0.5)
     assert owners("data-db-1") == [meta.uid(second)]
     assert owners("data-db-0") == ([set_uid] if deleted else [])
-    # The pod is gone, its claim not yet: the next pod of that name waits, or it would lose its data later.
+    # The pod is gone but its PVC is not yet. The replacement must wait, or it would lose its data later.
     await world.settle(5)
     world.api.change("statefulsets", "default/db", {"spec": {"replicas": 2}})
     await world.settle(10)

@@ -25,7 +25,7 @@ THING_OWNS = {"apiVersion": "x/v1", "kind": "Thing", "name": "t", "uid": "u", "c
     ],
 )
 def test_pvc_owner_references_under_the_delete_retention_policy(before: list, after: list[str] | None) -> None:
-    """As upstream's `isClaimOwnerUpToDate` and `updateClaimOwnerRefForSetAndPod`."""
+    """This follows upstream's `isClaimOwnerUpToDate` and `updateClaimOwnerRefForSetAndPod`."""
     set_ = stateful_set(persistentVolumeClaimRetentionPolicy={"whenDeleted": "Delete", "whenScaled": "Delete"})
     set_["metadata"]["uid"] = "s"
     claim = {"metadata": {"name": "data-db-0", "ownerReferences": before}}

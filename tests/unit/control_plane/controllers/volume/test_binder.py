@@ -159,7 +159,7 @@ async def test_pvcs_wait_for_their_provisioner_and_first_consumer(cluster: Clust
     waiting = await cluster.get(PVCS, "default/c-later")
     assert waiting is not None
     assert meta.annotations(waiting)[storage.PROVISIONER_ANNOTATION] == "example.com/disk"
-    # As the provisioner does it.
+    # Create the PV as the provisioner would.
     await cluster.create(
         PVS,
         volume(

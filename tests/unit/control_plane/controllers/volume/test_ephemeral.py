@@ -50,6 +50,6 @@ async def test_foreground_pod_deletion_does_not_deadlock_with_its_pvc(
     await cluster.delete("pods", "default/p", propagation="Foreground")
     await cluster.settle()
     assert meta.is_deleting(await cluster.get(PVCS, "default/p-scratch") or {})
-    await cluster.delete("pods", "default/p", grace_period_s=0)  # as its node does when it has stopped
+    await cluster.delete("pods", "default/p", grace_period_s=0)  # as the kubelet does once the pod has stopped
     await cluster.settle()
     assert (await cluster.list(PVCS), await cluster.list("pods")) == ([], [])

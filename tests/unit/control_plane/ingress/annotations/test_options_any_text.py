@@ -77,7 +77,7 @@ def test_every_annotation_is_documented_with_its_support_state(docs: str) -> Non
     [("allowlist-source-range", "whitelist-source-range"), ("limit-allowlist", "limit-whitelist")],
 )
 def test_annotation_aliases_have_the_same_support_state(name: str, older: str) -> None:
-    """ingress-nginx's `AnnotationAliases`."""
+    """The pairs come from ingress-nginx's `AnnotationAliases`."""
     assert SUPPORT_BY_ANNOTATION[older] is SUPPORT_BY_ANNOTATION[name]
 
 

@@ -177,7 +177,7 @@ async def test_external_metrics(adapter: PrometheusAdapter, prometheus: FakeProm
 async def test_non_namespaced_external_metrics_ignore_the_namespace(
     adapter: PrometheusAdapter, prometheus: FakePrometheus
 ) -> None:
-    """`namespaced: false`, as prometheus-adapter's docs/externalmetrics.md has it: every namespace gets all of it."""
+    """With `namespaced: false`, every namespace sees all series (prometheus-adapter's docs/externalmetrics.md)."""
     adapter.set_rules(
         parse_rules({"externalRules": [{**CONFIG["externalRules"][0], "resources": {"namespaced": False}}]})
     )

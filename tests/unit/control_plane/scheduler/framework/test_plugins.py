@@ -139,7 +139,7 @@ def assert_matches_model(snapshot: Snapshot, model: ReferenceScheduler, wanted: 
             total += scores * plugin.weight
     found = dict(zip(names, total.tolist(), strict=True))
     expected = model.scores(wanted, names, DEFAULT)
-    # The constant parts of a rule that does not concern the pod may be left out.
+    # A plugin that does not apply to the pod may omit its constant score, so allow a constant offset.
     assert len({found[name] - expected[name] for name in names}) == 1, (found, expected)
     decision = cycle.select_node(info, snapshot, profile, SeededRng(1))
     assert isinstance(decision, cycle.Placement)
@@ -218,7 +218,7 @@ def test_image_locality_counts_image_volumes() -> None:
         # Rows of upstream's TestNodeResourcesBalancedAllocation.
         ([(4000, 10000), (6000, 10000)], [], (3000, 5000), [68, 75]),
         ([(4000, 10000), (4000, 10000)], [], (0, 0), None),
-        # Even before and after; and a pod that makes an uneven node even.
+        # The pod unbalances the first node and balances the second.
         ([(1000, 1000), (1000, 1000)], [(1, (500, 0))], (0, 500), [62, 87]),
         # A node without memory has nothing to balance.
         ([(1000, 0)], [], (500, 0), [75]),
@@ -249,7 +249,7 @@ def schedule_pod(pod_: JsonObject, nodes: list[JsonObject], placed: list[tuple[J
 
 
 def test_node_taints_policy_honor_excludes_tainted_zones_from_spread() -> None:
-    """Zone z2 is empty but closed: by default it keeps the least count at 0, so that z1 is overfull."""
+    """Zone z2 is empty but tainted. By default it keeps the minimum count at 0, so z1 would exceed the skew."""
     nodes = [node("a", labels={ZONE: "z1"}), node("b", labels={ZONE: "z2"}, taints=[TAINTS[0]])]
     placed = [(pod("q", labels={"app": "a"}), "a")]
     rule = {"maxSkew": 1, "topologyKey": ZONE, "whenUnsatisfiable": "DoNotSchedule", "labelSelector": SELECTORS[1]}

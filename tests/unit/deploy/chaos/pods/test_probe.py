@@ -1,4 +1,4 @@
-"""The traffic probe's report."""
+"""Test the traffic probe's report."""
 
 from argosy.deploy.chaos.pods.probe import Sample, summarize
 

@@ -1,4 +1,4 @@
-"""The short forms that name pods and peers."""
+"""Test the short forms that select pods and peers."""
 
 import pytest
 

@@ -114,7 +114,7 @@ def test_kubeconfigs_get_the_renewed_certificate(
 
 @pytest.fixture
 def short(site: tuple[Layout, ClusterConfig, Host]) -> Iterator[tuple[Layout, ClusterConfig]]:
-    """Certificates that are due as soon as they are made, as they begin five minutes earlier."""
+    """Create certificates that are due for renewal at once, because their validity starts five minutes earlier."""
     layout, config, _ = site
     config = replace(config, certificate_life_s=60.0)
     cluster.save_config(config, layout)
@@ -145,7 +145,7 @@ def test_running_cluster_renews_certificates_unless_a_command_holds_it(short: tu
 
 
 def test_default_certificate_lifetime_is_not_saved(site: tuple[Layout, ClusterConfig, Host]) -> None:
-    """Earlier releases know no such field."""
+    """Earlier releases do not know this field."""
     layout, config, _ = site
     assert "certificate_life_s" not in json.loads(Path(layout.config_file).read_text())
     cluster.save_config(replace(config, certificate_life_s=60.0), layout)

@@ -1,4 +1,4 @@
-"""A user's kubeconfig keeps what is not ours, through `up` and `down`."""
+"""Test that `up` and `down` leave the other entries of a user's kubeconfig unchanged."""
 
 from __future__ import annotations
 
@@ -78,7 +78,7 @@ def test_a_link_stays_and_is_written_through(tmp_path: Path) -> None:
     """Users who keep their dotfiles in a repository often symlink their kubeconfig."""
     kept, link = tmp_path / "dotfiles", tmp_path / "config"
     link.symlink_to(kept)
-    for _ in range(2):  # at first it leads to nothing
+    for _ in range(2):  # the link dangles at first
         kubeconfig.merge(str(link), build_kubeconfig("argosy"))
         assert link.is_symlink() and yaml.safe_load(kept.read_text())["current-context"] == "argosy"
         assert kubeconfig.remove_cluster_entries(str(link), "argosy")
@@ -109,7 +109,7 @@ def test_kubeconfig_that_cannot_be_replaced_is_written_in_place(
     def refuse(*paths: str) -> None:
         if str(file) not in paths:
             return unlink(*paths)
-        raise OSError(errno.EBUSY, "Device or resource busy")  # it is a mount
+        raise OSError(errno.EBUSY, "Device or resource busy")  # as for a bind-mounted file
 
     monkeypatch.setattr(os, "rename", refuse)
     monkeypatch.setattr(os, "unlink", refuse)
@@ -121,7 +121,7 @@ def test_kubeconfig_that_cannot_be_replaced_is_written_in_place(
 
 
 def test_special_file_is_not_replaced(tmp_path: Path) -> None:
-    """`KUBECONFIG=/dev/null` is what people give who want none."""
+    """Users set `KUBECONFIG=/dev/null` when they want no kubeconfig."""
     pipe = tmp_path / "pipe"
     os.mkfifo(pipe)
     reader = os.open(pipe, os.O_RDONLY | os.O_NONBLOCK)

@@ -43,7 +43,7 @@ def test_stale_kubectl_discovery_cache_is_removed(tmp_path: Path, monkeypatch: p
 
 @pytest.fixture
 def sudoer(monkeypatch: pytest.MonkeyPatch) -> Iterator[pwd.struct_passwd]:
-    """Somebody who is not root, with a home that they can reach."""
+    """Yield a non-root user with an accessible home directory."""
     if os.geteuid() != 0:
         pytest.skip("only root can be somebody else")
     home = tempfile.mkdtemp(prefix="argosy-home-")

@@ -1,4 +1,4 @@
-"""From Services and Ingresses to URLs, by how this machine reaches the cluster."""
+"""Test deriving URLs for Services and Ingresses from how the host reaches the cluster."""
 
 from __future__ import annotations
 
@@ -111,7 +111,7 @@ def test_an_ingress_of_another_controller_answers_at_its_address() -> None:
 
 
 def test_a_controller_made_for_kind_answers_at_published_ports() -> None:
-    """Its Ingresses say `localhost`, and mean the ports that lead to its node."""
+    """Such a controller reports `localhost` in Ingress status, meaning the ports published for its node."""
     found = ingress("web.test")
     found["status"]["loadBalancer"] = {"ingress": [{"hostname": "localhost"}]}
     with pytest.raises(NoUrlError, match="run `argosy up --name demo -p 8080:80` to publish it"):

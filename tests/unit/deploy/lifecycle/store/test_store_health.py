@@ -1,4 +1,4 @@
-"""`argosy status` tells why a store whose processes run takes no writes."""
+"""Test that `argosy status` explains why a running etcd accepts no writes."""
 
 from __future__ import annotations
 

@@ -18,7 +18,7 @@ LAYOUT = Layout("unit")
 
 
 class FakeClusterState:
-    """The configuration as the commands leave it, and whether the store answers."""
+    """The configuration as the commands have saved it, and whether etcd responds."""
 
     def __init__(self, stores: int) -> None:
         self.config = ClusterConfig("unit", stores=stores)

@@ -29,7 +29,7 @@ from argosy.node_agent.runtime.interface import RegistryAuth
     ],
 )
 def test_credentials_are_matched_to_images(place: str, reference: str, fits: bool) -> None:
-    """Upstream's `URLsMatch` and `BasicDockerKeyring` (pkg/credentialprovider/keyring.go)."""
+    """This follows upstream's `URLsMatch` and `BasicDockerKeyring` (pkg/credentialprovider/keyring.go)."""
     auths = base64.b64encode(json.dumps({place: {"username": "u"}}).encode()).decode()
     listed = keyring.parse_pull_secret({"metadata": {"name": "s"}, "data": {".dockercfg": auths}})
     assert bool(keyring.match_credentials(listed, reference)) is fits

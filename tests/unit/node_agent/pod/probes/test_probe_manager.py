@@ -45,7 +45,7 @@ async def test_readiness_follows_its_thresholds(world: World) -> None:
 
 @scene(run_on_node)
 async def test_readiness_is_probed_until_a_terminating_container_exits(world: World) -> None:
-    """Upstream stops only liveness and startup probes of a pod that goes (`StopLivenessAndStartup`)."""
+    """Upstream stops only the liveness and startup probes of a terminating pod (`StopLivenessAndStartup`)."""
     probe = {"exec": {"command": ["x"]}, "periodSeconds": 1, "failureThreshold": 1}
     pod = pod_with_probes(readinessProbe=probe, livenessProbe=probe)
     pod["metadata"]["annotations"] = {"fake.argosy.dev/stop-after-s": "25"}

@@ -52,7 +52,7 @@ def mirror(world: World) -> JsonObject:
 
 
 def running_pod_uids(world: World) -> list[str]:
-    """The uids of pods that have a sandbox."""
+    """Return the UIDs of the pods that have a ready sandbox."""
     return [sandbox.uid for sandbox in world.runtime.sandboxes() if sandbox.ready]
 
 

@@ -62,7 +62,7 @@ async def start_node(cluster: Cluster, name: str, root: Path) -> Client:
 
 
 async def start_with_volume(cluster: Cluster, root: Path, *, addon: bool = True) -> Path:
-    """Gives the file that the claim `data` has, on node-1."""
+    """Start a cluster with the PVC `data` on node-1, and return the path of a file in its volume."""
     if addon:
         await install_snapshot_crds(cluster)
     cluster.start_controllers(*BASE_CONTROLLERS, *(SNAPSHOT_CONTROLLERS if addon else ()), volume_snapshots=addon)
@@ -74,7 +74,7 @@ async def start_with_volume(cluster: Cluster, root: Path, *, addon: bool = True)
 
 
 async def create_pvc(cluster: Cluster, name: str, node: str = "", size: str = "1Gi", **spec: Any) -> None:
-    """`node`: what the scheduler chose."""
+    """Create a PVC. `node` is the node that the scheduler selected for it, if any."""
     wanted = make_pvc(name, size, **{"storageClassName": "local-path", **spec})
     wanted["metadata"] |= selected_node_patch(node)["metadata"] if node else {}
     await cluster.create(PVCS, wanted)

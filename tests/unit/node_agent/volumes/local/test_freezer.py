@@ -21,7 +21,7 @@ from argosy.objects.types import JsonObject
 from tests.scene import real_time, scene
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="cgroups need root")
-# Each number goes into `first`, then into `last`: at any one moment they differ by one line at most.
+# Appends each number to `first` and then to `last`, so at any moment they differ by at most one line.
 WRITER = 'echo $$ > "$1/cgroup.procs"; i=0; while :; do i=$((i+1)); echo $i >> first; echo $i >> last; done'
 
 

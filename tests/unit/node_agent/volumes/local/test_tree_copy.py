@@ -37,7 +37,7 @@ def copy_tree(source: Path, between: Callable[[], object] = lambda: None) -> Pat
 
 
 def settle(folder: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """What is there counts as old from the file system's next tick on."""
+    """Wait for the file system's next timestamp tick, so that existing files count as old."""
     monkeypatch.setattr(tree_copy, "MIN_FILE_AGE_NS", 0)
     mark = folder.parent / "mark"
     mark.touch()

@@ -1,4 +1,4 @@
-"""Nodes that wait for a network plug-in, and plug-ins that do not come up."""
+"""Test the diagnosis of nodes that wait for a CNI plugin, and of plugins that do not start."""
 
 from __future__ import annotations
 

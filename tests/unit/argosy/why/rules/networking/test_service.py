@@ -1,4 +1,4 @@
-"""Services and the Ingresses and policies around them; above all, what must not raise an alarm."""
+"""Test the diagnosis of Services and their Ingresses and policies, especially that there are no false alarms."""
 
 from __future__ import annotations
 

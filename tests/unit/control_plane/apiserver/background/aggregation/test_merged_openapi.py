@@ -40,7 +40,7 @@ def test_aggregated_server_contributes_only_its_registered_openapi_paths() -> No
     own: Any = SimpleNamespace(v2_json=lambda: b'{"paths": {}, "definitions": {}}')
     merged = MergedOpenApi(lambda: own, services, documents)
     assert orjson.loads(merged.v2_json())["paths"] == {"/apis/a/v1/": "a", "/apis/b/v1/": "b"}
-    # The APIService is given another Service: nothing of the earlier one is kept.
+    # When the APIService points to another Service, nothing cached from the old one is kept.
     remotes["b"].service_key = ("c", "n", 443)
     documents.mark_stale("b")
     assert list(documents._openapi_v2) == [("a", "n", 443)]

@@ -31,6 +31,6 @@ async def test_crd_that_is_not_loaded_yet_keeps_its_apiservice(api) -> None:
     await parts.feeder.wait_until_consistent()
     services = api.client().resource("apiregistration.k8s.io", "v1", "apiservices")
     before = await services.get("v1.stable.example.com")
-    parts.resources.remove("stable.example.com", "crontabs")  # as at a start
+    parts.resources.remove("stable.example.com", "crontabs")  # as during startup
     await registration.sync_local_api_services(pipeline, starting=False)
     assert (await services.get("v1.stable.example.com"))["metadata"]["uid"] == before["metadata"]["uid"]

@@ -1,4 +1,4 @@
-"""The REST edge over real TLS on loopback: objects, errors, certificates, time limits."""
+"""Tests for the REST server over real TLS on loopback: objects, errors, certificates and timeouts."""
 
 from __future__ import annotations
 

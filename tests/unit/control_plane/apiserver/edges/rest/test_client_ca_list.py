@@ -50,7 +50,7 @@ def test_unexpected_ssl_context_layout_logs_a_warning_without_crashing(
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    monkeypatch.setattr(client_ca_list, "_SSL_CTX_OFFSET", offset)  # The object's reference count, and its type.
+    monkeypatch.setattr(client_ca_list, "_SSL_CTX_OFFSET", offset)  # These offsets hold the refcount and the type.
     client_ca_list.advertise_client_cas(context, str(tmp_path / "ca.crt"))
     assert "client CAs" in caplog.text
     assert CLIENT_CA.encode() not in server_hello(context)

@@ -1,4 +1,4 @@
-"""Selecting requests, counting them across API servers, and a fault's life from creation to healing."""
+"""Tests for matching requests to faults, counting them across API servers, and a fault's lifecycle."""
 
 import asyncio
 

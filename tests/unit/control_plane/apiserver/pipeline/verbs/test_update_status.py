@@ -1,6 +1,6 @@
-"""What a write of an object's status changes, and that a write of the object changes all but that.
+"""Tests for which fields a status write changes, and that a normal write changes everything but status.
 
-The table is upstream's: `PrepareForUpdate` of each kind's status strategy in `pkg/registry`.
+The table follows `PrepareForUpdate` of each kind's status strategy in upstream's `pkg/registry`.
 """
 
 from __future__ import annotations

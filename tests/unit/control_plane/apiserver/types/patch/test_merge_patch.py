@@ -1,4 +1,4 @@
-"""JSON merge patch: the RFC's examples and its algorithm."""
+"""Tests for JSON merge patch against the RFC's examples and algorithm."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Strategic merge patch: lists by key, every directive, upstream's refusals."""
+"""Tests for strategic merge patch: merging lists by key, every directive, and upstream's errors."""
 
 from typing import Any
 

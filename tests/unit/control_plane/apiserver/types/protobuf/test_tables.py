@@ -1,8 +1,8 @@
-"""The field tables against the file descriptors inside an installed kubectl, and against upstream's definitions.
+"""Tests that compare the protobuf field tables with an installed kubectl's descriptors and upstream's definitions.
 
-kubectl up to 1.33 embeds gzipped FileDescriptorProtos of every API package: numbers, types and (as gogoproto's
-`nullable`, option 65001) which fields Go holds by value. Skipped where no such kubectl is installed; what the OpenAPI
-definitions know of names is always compared.
+kubectl up to 1.33 embeds gzipped FileDescriptorProtos of every API package. They give field numbers, types and (as
+gogoproto's `nullable`, option 65001) which fields Go holds by value. That comparison is skipped if no such kubectl is
+installed. Field names are always compared with the OpenAPI definitions.
 """
 
 import glob

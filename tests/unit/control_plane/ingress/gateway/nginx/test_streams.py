@@ -1,4 +1,4 @@
-"""TLS, TCP and UDP through a real nginx."""
+"""Tests for TLS, TCP and UDP routes through a real nginx."""
 
 from __future__ import annotations
 

@@ -155,7 +155,7 @@ async def test_a_watch_streams_and_ends_with_its_client(api, http, shelf) -> Non
 async def test_upgraded_connection_is_proxied_both_ways(api, http, shelf) -> None:
     async def echo(reader, writer):
         head = (await reader.readuntil(b"\r\n\r\n")).decode()
-        if head.startswith("POST"):  # the server also looks whether this one is available
+        if head.startswith("POST"):  # availability checks also arrive here
             shelf.head = head
         writer.write(b"HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: echo\r\n\r\nhello ")
         while data := await reader.read(100):

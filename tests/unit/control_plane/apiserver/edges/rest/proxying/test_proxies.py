@@ -254,7 +254,7 @@ async def test_proxy_rejects_targets_with_disallowed_addresses(api, http, port) 
         await run_pod(api, port, f"sly-{index}", ip)
         response, status = await http.call("GET", f"{POD}/sly-{index}/proxy/")
         assert (response.status, status["message"]) == (400, "address not allowed")
-    # Endpoints that somebody wrote by hand: of no pod, and of a pod with another address.
+    # Manually written endpoints: one without a pod, and one whose pod has a different address.
     await create_service(api, {"": port}, name="elsewhere", pod="")
     await create_service(api, {"": port}, name="pretended", ip="192.0.2.2")
     for name in ("elsewhere", "pretended"):
