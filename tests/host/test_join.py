@@ -24,7 +24,7 @@ DENY_INGRESS = {
     "spec": {"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Ingress"]},
 }
 REPAIR_S = 5.0
-# Timed in the guest, so that SSH is not part of it. Prints each table's return in milliseconds.
+# Runs in the guest, so that SSH is not timed. Prints the milliseconds until each table is restored.
 FLUSH_AND_TIME_REPAIR = """
 tables=$(nft list tables | grep argosy)
 nft flush ruleset

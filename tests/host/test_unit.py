@@ -1,4 +1,4 @@
-"""The systemd unit when things go wrong. A control plane without nodes is the quickest cluster to start."""
+"""Test the systemd unit's failure handling, using a control plane without nodes because it starts fastest."""
 
 from __future__ import annotations
 
@@ -53,7 +53,7 @@ def store_pid(vm: Vm) -> str:
 
 
 def start_with_broken_store(vm: Vm) -> None:
-    """Start the unit with a file in the place of the store's directory, and wait until `argosy start` has failed."""
+    """Start the unit with a file in place of etcd's data directory, and wait until `argosy start` has failed."""
     vm.run(f"systemctl stop {UNIT}; mv {STORE} {STORE}.away; touch {STORE}")
     since = vm.run("date +@%s")
     vm.run(f"systemctl start --no-block {UNIT}")

@@ -1,4 +1,4 @@
-"""A response gives its connection back for reuse, or closes it."""
+"""Test that a response releases its connection for reuse, or closes it."""
 
 import asyncio
 import socket

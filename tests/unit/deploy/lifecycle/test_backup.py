@@ -155,7 +155,7 @@ def layouts(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Callable[[str], 
 
 
 def test_files_named_by_flags_are_backed_up(tmp_path: Path, layouts: Callable[[str], Layout]) -> None:
-    """Without the keys of an EncryptionConfiguration nobody could read the Secrets."""
+    """Without the keys in the EncryptionConfiguration, the restored Secrets would be unreadable."""
     one, two = layouts("one"), layouts("two")
     keys = tmp_path / "keys.yaml"
     keys.write_text("keys")

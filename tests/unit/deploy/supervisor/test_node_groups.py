@@ -40,7 +40,7 @@ SMALL = NodeGroupConfig("small", 1, 3, 2, 1 << 30, ("pool=small",), ("dedicated=
 
 
 class TemporaryLayout(Layout):
-    """A cluster's files below a folder of the test."""
+    """A layout that keeps a cluster's files in the test's directory."""
 
     root = ""
 

@@ -34,7 +34,7 @@ def responders_by_path(edge: IngressHarness, host: str, *paths: str) -> dict[str
         ("satisfy", "any"),
         ("whitelist-source-range", "10.0.0.0/8"),
         ("allowlist-source-range", "10.0.0.0/8"),
-        ("allowlist-source-range", ""),  # ingress-nginx lets nobody in either
+        ("allowlist-source-range", ""),  # ingress-nginx also denies everyone
         ("denylist-source-range", "10.0.0.0/8"),
         ("enable-modsecurity", "true"),
         ("enable-modsecurity", "on"),

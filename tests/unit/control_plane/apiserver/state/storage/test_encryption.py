@@ -426,7 +426,7 @@ async def test_unreachable_or_unhealthy_kms_plugin_is_reported(vault: KmsHarness
 
 @scene(real_time)
 async def test_secrets_are_encrypted_through_a_kms_plugin_on_a_unix_socket(*, tmp_path: Path) -> None:
-    """The plug-in and its channel are real gRPC here."""
+    """This test connects to the plugin over real gRPC."""
     from argosy.wire.grpc_network import GrpcNetwork
 
     path, socket = tmp_path / "config.yaml", tmp_path / "kms.sock"

@@ -41,7 +41,7 @@ async def test_csr_records_its_requester_and_is_approved_only_via_the_subresourc
 
 @scene("with_api")
 async def test_updating_csr_conditions_requires_the_sign_permission(api) -> None:
-    """Upstream's CertificateSigning plug-in guards the conditions as it does the certificate."""
+    """Upstream's CertificateSigning plugin guards the conditions as it does the certificate."""
     group = "certificates.k8s.io"
     request = base64.b64encode(pki.certificate_request(pki.private_key(), "jane")).decode()
     spec = {"request": request, "signerName": "example.com/own", "usages": ["client auth"]}
