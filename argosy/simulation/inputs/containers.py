@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Iterator
-from typing import Final
+from typing import Any, Final
 
 from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.catalog import Catalog
@@ -40,7 +40,7 @@ def put_application_first(key: Key, catalog: Catalog, chosen: str, assumptions: 
     return obj
 
 
-def _list_hints(obj: JsonObject, scaler: JsonObject | None) -> Iterator[object]:
+def _list_hints(obj: JsonObject, scaler: JsonObject | None) -> Iterator[Any]:
     """Yield the containers that the workload's autoscaler measures, and then kubectl's default one."""
     for metric in dig(scaler, "spec", "metrics", default=[]):
         yield dig(metric, "containerResource", "container")
