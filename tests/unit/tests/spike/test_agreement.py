@@ -5,7 +5,8 @@ from __future__ import annotations
 import msgspec
 import pytest
 
-from tests.spike.agreement import TIME_TO_CAPACITY, Measurements, compare, list_figures
+from tests.root import ROOT
+from tests.spike.agreement import SEEDS, TIME_TO_CAPACITY, Measurements, compare, list_figures
 from tests.spike.calibration import Calibration
 from tests.spike.simulated import simulate
 from tests.spike.timeline import State, Timeline
@@ -43,3 +44,12 @@ def test_each_simulated_scenario_waits_for_a_second_node(strategy: str, replicas
     assert (figures["peak replicas"], figures["peak nodes"]) == (replicas, 2)
     assert figures["node Ready, s"] - figures["node asked for, s"] == pytest.approx(20, abs=0.1)
     assert None not in figures.values()
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("strategy", "time"), [("hpa", "yes"), ("ahead", "MISS"), ("queue", "yes")])
+def test_the_saved_real_runs_compare_as_the_benchmarks_page_says(strategy: str, time: str) -> None:
+    real = msgspec.json.decode((ROOT / "tests/spike/measured.json").read_bytes(), type=Measurements)
+    simulated = [simulate(strategy, real.rate, real.load_s, real.calibration, seed) for seed in SEEDS]
+    rows = compare(strategy, real.timelines[strategy], simulated).rows[:3]
+    assert [row[-1].partition(":")[0] for row in rows] == ["yes", "yes", time]
