@@ -9,8 +9,8 @@ from collections.abc import Iterable
 from typing import Final
 
 from argosy.config_file.documents import STANDARD_INPUT, display_name
-from argosy.simulation.report.units import format_time
 from argosy.simulation.scenario import ScenarioError
+from argosy.simulation.units import format_time
 
 MAX_FILE_BYTES: Final = 32 << 20
 MAX_DURATION_S: Final = 31 * 86_400

@@ -6,8 +6,8 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.simulation.report.totals import Spread, Totals, count_losses, wait_s
-from argosy.simulation.report.units import format_amount, format_count, format_percent, format_time
 from argosy.simulation.result import LOSS_REASONS, Result, Study, WorkloadResult
+from argosy.simulation.units import format_amount, format_count, format_percent, format_time
 from argosy.why.rules.phrases import pluralize
 
 PHASES: Final = {

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import Literal, NamedTuple
 
-from argosy.simulation.report.units import format_time
 from argosy.simulation.result import Marker, Note, Study
+from argosy.simulation.units import format_time
 
 
 class NoteGroup(NamedTuple):

@@ -20,8 +20,8 @@ from argosy.simulation.report.charts import MAX_POINTS, collect_node_lines, coll
 from argosy.simulation.report.notes import group_notes, list_events
 from argosy.simulation.report.series import Steps, shorten
 from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
-from argosy.simulation.report.units import MAX_SATURATION, format_time
 from argosy.simulation.result import Marker, Study
+from argosy.simulation.units import MAX_SATURATION, format_time
 from argosy.ui.page import content_security_policy, read_built_asset
 from argosy.ui.story.packs import to_gzip_base64
 from argosy.why.explanation import sanitize_line

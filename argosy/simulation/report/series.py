@@ -8,8 +8,8 @@ from typing import NamedTuple
 import numpy as np
 from numpy.typing import NDArray
 
-from argosy.simulation.report.units import MAX_SATURATION
 from argosy.simulation.result import Series, WorkloadResult
+from argosy.simulation.units import MAX_SATURATION
 
 Floats = NDArray[np.float64]
 

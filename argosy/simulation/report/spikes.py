@@ -6,8 +6,8 @@ from typing import Final, NamedTuple
 
 from argosy.simulation.report.answer import PHASES, label_of
 from argosy.simulation.report.totals import wait_s
-from argosy.simulation.report.units import format_count, format_time
 from argosy.simulation.result import LOSS_REASONS, Spike, Study
+from argosy.simulation.units import format_count, format_time
 
 MAX_SPIKES: Final = 5
 """The most spikes that a report lists for one variant."""

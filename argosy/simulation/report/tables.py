@@ -8,14 +8,14 @@ from typing import Final, NamedTuple
 from argosy.simulation.report.answer import StudyTotals, label_of
 from argosy.simulation.report.series import Steps
 from argosy.simulation.report.totals import Spread, Totals, count_losses
-from argosy.simulation.report.units import (
+from argosy.simulation.result import LOSS_REASONS, Study
+from argosy.simulation.units import (
     format_amount,
     format_count,
     format_percent,
     format_saturation,
     format_time,
 )
-from argosy.simulation.result import LOSS_REASONS, Study
 
 _MEASURES: Final[dict[str, tuple[str, Callable[[float], str]]]] = {
     "requests": ("Requests", format_count),

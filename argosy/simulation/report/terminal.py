@@ -17,8 +17,8 @@ from argosy.simulation.report.charts import collect_node_lines, collect_workload
 from argosy.simulation.report.notes import NoteGroup, group_notes, list_events
 from argosy.simulation.report.series import Steps, find_peaks
 from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
-from argosy.simulation.report.units import format_count, format_time
 from argosy.simulation.result import Study
+from argosy.simulation.units import format_count, format_time
 from argosy.why.explanation import sanitize_line
 
 MAX_WORKLOAD_ROWS: Final = 12

@@ -10,8 +10,8 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.config_file.schema import suggest_name
+from argosy.simulation import units
 from argosy.simulation.inputs.values import list_names, parse_duration
-from argosy.simulation.report import units
 from argosy.simulation.report.totals import Totals
 from argosy.simulation.result import Check, Result
 from argosy.simulation.scenario import Scenario, ScenarioError, Workload

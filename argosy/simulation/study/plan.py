@@ -7,11 +7,11 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.simulation.report.units import format_time
 from argosy.simulation.result import Result, Study, Variant
 from argosy.simulation.scenario import Scenario
 from argosy.simulation.study.assertions import Assertion
 from argosy.simulation.study.messages import Job
+from argosy.simulation.units import format_time
 
 
 @dataclass(frozen=True)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final, Self, TextIO
 
 from argosy.host import Clock
-from argosy.simulation.report.units import format_time
+from argosy.simulation.units import format_time
 
 LOG_INTERVAL_S: Final = 10.0
 REDRAW_INTERVAL_S: Final = 0.2

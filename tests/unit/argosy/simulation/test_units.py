@@ -2,7 +2,7 @@
 
 import math
 
-from argosy.simulation.report.units import format_count, format_percent, format_time
+from argosy.simulation.units import format_count, format_percent, format_time
 
 
 def test_small_and_nearly_complete_losses_are_not_rounded_away() -> None:
