@@ -11,6 +11,7 @@ import pytest
 
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.cli import app
+from argosy.deploy.rootless.errors import RootlessError
 from argosy.objects.errors import not_found
 from tests.root import ROOT
 
@@ -22,7 +23,8 @@ def iter_deploy_errors() -> Iterator[Exception]:
     for path in sorted(set((ROOT / "deploy").rglob("*.py")) - {ROOT / "deploy/action/steps.py"}):
         for name in ERROR_CLASS_PATTERN.findall(path.read_text(encoding="utf-8")):
             module = ".".join(path.relative_to(ROOT).with_suffix("").parts)
-            yield getattr(importlib.import_module(f"argosy.{module}"), name)("what is wrong")
+            error_class = getattr(importlib.import_module(f"argosy.{module}"), name)
+            yield error_class("what is wrong", *["how to fix it"] * (error_class is RootlessError))
 
 
 @pytest.fixture(autouse=True)
