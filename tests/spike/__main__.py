@@ -42,8 +42,8 @@ def new_cluster(name: str) -> Iterator[Cluster]:
         cluster.stop()
 
 
-def measure(ways: Sequence[ScalingStrategy], options: argparse.Namespace) -> Measurements:
-    """Run the strategies that this machine can run on real clusters, and save their charts and measurements."""
+def select_possible(ways: Sequence[ScalingStrategy]) -> list[ScalingStrategy]:
+    """Return the strategies that this machine can run, and print why the others are skipped."""
     possible = []
     for way in ways:
         try:
@@ -51,6 +51,11 @@ def measure(ways: Sequence[ScalingStrategy], options: argparse.Namespace) -> Mea
             possible.append(way)
         except Skipped as reason:
             print(f"{way.title}: skipped, {reason}\n", flush=True)
+    return possible
+
+
+def measure(possible: Sequence[ScalingStrategy], options: argparse.Namespace) -> Measurements:
+    """Run strategies on real clusters, and save their charts and measurements."""
     with new_cluster(options.name) as cluster:
         queue = next((way for way in possible if isinstance(way, QueueScaling)), None)
         measured = Measurements(options.rate, options.load_s, calibrate(cluster, options.rate, queue))
@@ -88,6 +93,8 @@ def main() -> int:
     if options.replay:
         measured = msgspec.json.decode(options.replay.read_bytes(), type=Measurements)
     elif os.geteuid() == 0:
+        if not (ways := select_possible(ways)):
+            return 0
         measured = measure(ways, options)
     else:
         print("a real cluster needs root", file=sys.stderr)
