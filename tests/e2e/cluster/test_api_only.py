@@ -17,6 +17,7 @@ from argosy.base import well_known
 from argosy.recording import file
 from argosy.testing import run
 from tests.e2e import clients
+from tests.ports import free_ports
 
 UNSHARE_COMMAND = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 NAME = f"api-{os.getpid()}"
@@ -84,9 +85,14 @@ def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[UnprivilegedUser]
             found.argosy("down")
 
 
+def own_port() -> str:
+    """Return a `--port` flag, because this user cannot see which ports root's starting clusters have reserved."""
+    return f"--port={free_ports(1)[0]}"
+
+
 def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None:
     assert user.argosy_expecting_error("up").startswith("a cluster cannot run without root, because")
-    assert "3 hollow nodes are Ready" in user.argosy("up", "--api-only", "--hollow-nodes", "3")
+    assert "3 hollow nodes are Ready" in user.argosy("up", "--api-only", own_port(), "--hollow-nodes", "3")
     user.argosy("record", "start")
     user.kubectl("create", "deployment", "web", "--image=nginx", "--replicas=2")
     user.kubectl("rollout", "status", "deployment/web", "--timeout=60s")
@@ -120,14 +126,14 @@ def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None
     names = {path.removeprefix(logs + "/") for path in left if path.startswith(logs + "/")}
     assert names == {"control-plane.err", "control-plane.log", "removed"}
     assert not any(NAME in path for path in left if not path.startswith(logs))
-    user.argosy("up", "--api-only", "--in-memory")
+    user.argosy("up", "--api-only", own_port(), "--in-memory")
     assert not (user.home / logs / "removed").exists(), "logs are of the cluster that is there"
     assert "/registry/namespaces/default " in user.argosy("store", "keys")
     user.argosy("down")
 
 
 def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -> None:
-    line = [sys.executable, "-m", "argosy.cli", "up", "--api-only", "--hollow-nodes", "200", "--name", NAME]
+    line = [sys.executable, "-m", "argosy.cli", "up", "--api-only", own_port(), "--hollow-nodes=200", "--name", NAME]
     with user.start_command(*line) as starting:
         assert starting.stdout is not None
         assert any("the API server is ready" in text for text in starting.stdout)
@@ -142,7 +148,7 @@ def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -
 
 @pytest.mark.soak
 def test_up_fails_when_a_component_keeps_crashing(user: UnprivilegedUser) -> None:
-    line = ("up", "--api-only", "--hollow-nodes", "1", "--flag", "hollow:--taints=no-effect")
+    line = ("up", "--api-only", own_port(), "--hollow-nodes", "1", "--flag", "hollow:--taints=no-effect")
     assert user.argosy_expecting_error(*line).startswith("the component hollow keeps failing: --register-with-taints")
     status = user.run_command(sys.executable, "-m", "argosy.cli", "status", "-o", "json", "--name", NAME, check=False)
     assert [item["healthy"] for item in json.loads(status.stdout)["processes"]] == [False]
