@@ -56,7 +56,8 @@ class Plan:
         if not self.recording or scenario is self.scenarios[0]:
             return self.recording
         path, name = Path(self.recording), re.sub(r"[/\0]", "-", scenario.name)
-        return str(path.with_stem(f"{path.stem}-{name}"))
+        stem = path.stem.removesuffix(".jsonl")
+        return str(path.with_name(f"{stem}-{name}{path.name.removeprefix(stem)}"))
 
 
 def _count(number: int, noun: str) -> str:
