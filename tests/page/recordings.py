@@ -45,7 +45,8 @@ class RecordingBuilder:
         """
         known = next((each for each in KINDS.all if each.kind == kind), None)
         group, plural = (known.group, known.plural) if known else ("example.com", f"{kind.lower()}s")
-        space = {} if known and not known.namespaced else {"namespace": "default"}
+        namespace = fields.get("metadata", {}).get("namespace", "default")
+        space = {} if known and not known.namespaced else {"namespace": namespace}
         key = "/".join([f"{plural}.{group}".rstrip("."), *space.values(), name])
         metadata = {"name": name, **space, "uid": f"uid-{len(self.lines)}", **fields.pop("metadata", {})}
         if owner:

@@ -77,6 +77,20 @@ def test_ui_opens_at_the_failure_with_the_cause_first(browser: Browser, url: str
         expect(inspector(page).locator("li[aria-current=true]")).to_contain_text("unknown mode")
 
 
+def test_overview_shows_system_pods_only_if_they_are_unhealthy_or_searched(browser: Browser, tmp_path: Path) -> None:
+    run = RecordingBuilder()
+    run.pod(0, "etcd", "control-plane.argosy.dev", metadata={"namespace": "kube-system"})
+    run.pod(0, "scheduler", "control-plane.argosy.dev", CRASHING, metadata={"namespace": "kube-system"})
+    run.add(10, "end")
+    with open_page(browser, url_of(run, tmp_path)) as page:
+        card = page.locator(".card", has_text="Pods without an owner")
+        expect(card).to_contain_text("scheduler")
+        expect(card).not_to_contain_text("etcd")
+        expect(page.get_by_text("Unscheduled pods")).to_have_count(0)
+        page.get_by_placeholder("Search").fill("etcd")
+        expect(card).to_contain_text("etcd")
+
+
 def test_inspector_shows_an_objects_diff_and_author_at_any_time(browser: Browser, url: str) -> None:
     with open_page(browser, f"{url}#t=4.5&object=configmaps/default/settings") as page:
         shown = inspector(page)

@@ -1,4 +1,4 @@
-/* Made by `make page`; do not edit. Sources: aa0427d5cca89f9ffdcbbe213d7a848e2439109e477bee7a6276423ecd5c2b31 */
+/* Made by `make page`; do not edit. Sources: dcf04495c63cc7ec9e0857b28cdfc7e597460e4f835608bb37a3f2c00b3a9d58 */
 /* Includes uPlot.
 
 The MIT License (MIT)

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import Final
 
+from argosy.base import component_pods
 from argosy.kinds import columns
 from argosy.kinds.pod.summary import summarize_pod
 from argosy.objects import conditions, meta, quantity
@@ -49,6 +50,8 @@ def _pod(pod: JsonObject, tracks: ObjectTracker) -> DisplayStatus:
     else:
         tone = "busy" if word in _STARTING or word.removeprefix("Init:")[:1].isdigit() else "bad"
     look = {"tone": tone, "word": word, "restarts": summary.restarts}
+    if component_pods.is_component_pod(pod):
+        return {**look, "process": True}
     node = tracks.find_by_name("Node", "", meta.spec(pod).get("nodeName", ""))
     return look if node is None else {**look, "node": node.id}
 

@@ -19,7 +19,9 @@ export function Nodes() {
     .all("Node")
     .map((node) => ({ node, pods: place.search && passes(node) ? moment.podsOn(node) : shown(moment.podsOn(node)) }))
     .filter(({ node, pods }) => pods.length || passes(node));
-  const unplaced = shown(moment.all("Pod").filter((pod) => moment.look(pod).node === undefined));
+  // A pod that stands for one of the control plane's processes needs no node.
+  const needsNode = (look) => look.node === undefined && !look.process;
+  const unplaced = shown(moment.all("Pod").filter((pod) => needsNode(moment.look(pod))));
   const pods = tiles.reduce((sum, tile) => sum + tile.pods.length, 0);
   return (
     <Section title="Nodes" aside={`${count(pods, "pod")} on ${count(tiles.length, "node")}`}>

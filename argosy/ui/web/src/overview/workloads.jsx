@@ -2,7 +2,7 @@
 
 import { usePage } from "../model/place.js";
 import { Chip, ObjectLink, Status } from "../parts/links.jsx";
-import { Section, Some } from "../parts/section.jsx";
+import { Section, Some, URGENCY } from "../parts/section.jsx";
 
 const ROOTS = [
   "custom",
@@ -19,8 +19,11 @@ const BOOKKEEPING = ["EndpointSlice", "Endpoints", "ControllerRevision"];
 const MAX_DEPTH = 6;
 
 export function Workloads() {
-  const { moment, passes } = usePage();
-  const isRoot = (object) => !moment.owner(object);
+  const { moment, passes, place } = usePage();
+  // The control plane and DNS are in every run, so they are shown only when they are unhealthy or a filter is set.
+  const isWanted = (object) =>
+    !object.system || place.namespace || place.search || URGENCY.includes(moment.look(object).tone);
+  const isRoot = (object) => !moment.owner(object) && isWanted(object);
   const holdsMatch = (object, depth = 0) =>
     passes(object) || (depth < MAX_DEPTH && moment.owned(object).some((child) => holdsMatch(child, depth + 1)));
   const roots = ROOTS.flatMap((kind) => moment.all(kind)).filter((object) => isRoot(object) && holdsMatch(object));

@@ -3,7 +3,7 @@
 import { useState } from "preact/hooks";
 import { number } from "../model/words.js";
 
-const URGENCY = ["bad", "busy"];
+export const URGENCY = ["bad", "busy"];
 
 export function Section({ title, aside, children, class: name }) {
   return (
