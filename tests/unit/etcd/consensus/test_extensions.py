@@ -100,3 +100,16 @@ async def test_unknown_command_from_a_newer_release_stops_the_member() -> None:
         with pytest.raises(UnknownCommandError, match="kind 99"):
             await task
     cluster.tasks.clear()
+
+
+@scene(virtual_time)
+async def test_first_extended_command_waits_for_a_member_that_is_still_connecting() -> None:
+    """A new cluster serves requests as soon as a majority is connected."""
+    cluster, _ = await start_cluster()
+    await cluster.kill("m3")
+    while "m3" in cluster.members["m1"]._admission._linked:
+        await asyncio.sleep(0.1)
+    asyncio.get_running_loop().call_later(1, cluster.boot, "m3")
+    await cluster.members["m1"].require_extension_support()
+    assert "m3" in cluster.tasks
+    await cluster.close()
