@@ -1,7 +1,10 @@
 """The scheduling queue: ready pods are ordered by priority, and failed ones wait for a backoff or an event.
+
 As upstream (pkg/scheduler/internal/queue), it has three parts: `active` (a heap), `backoff` (a heap by expiry time)
 and `unschedulable` (until an event concerns a plugin that rejected the pod). Backoffs and events take effect when the
-caller pops.
+caller pops. While `active` is empty, pods leave `backoff` early, unless their last attempt ended in an error
+(upstream's SchedulerPopFromBackoffQ).
+
 A pod whose attempt takes a while, because extenders are called or victims are evicted, is in flight: it is in none of
 the three, and the events that occur meanwhile are recorded for it. Ready pods are divided into lanes by the extenders
 that they need. While one lane is closed, the others continue.
@@ -13,6 +16,7 @@ import asyncio
 import contextlib
 import heapq
 import itertools
+import math
 from collections import Counter
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass, field
@@ -109,6 +113,8 @@ class SchedulingQueue:
         self._active: dict[Hashable, list[tuple[int, float, int, str]]] = {}
         self._closed: set[Hashable] = set()
         self._backoff: list[tuple[float, int, str]] = []
+        self._may_leave_early: list[tuple[int, int, float, int, str]] = []
+        """A heap of the rejected pods in `backoff`, by the second in which it expires and then by priority."""
         self._in_active: dict[str, QueuedPod] = {}
         self._in_backoff: dict[str, QueuedPod] = {}
         self._unschedulable: dict[str, QueuedPod] = {}
@@ -246,6 +252,8 @@ class SchedulingQueue:
     def pop_ready(self) -> QueuedPod | None:
         """Remove and return the highest-priority ready pod, or None if no pod is ready."""
         self._flush()
+        if not self._in_active:
+            self._end_one_backoff_early()
         while heaps := [heap for lane, heap in self._active.items() if heap and lane not in self._closed]:
             priority, since_s, _, key = heapq.heappop(min(heaps, key=lambda heap: heap[0]))
             queued = self._in_active.get(key)
@@ -287,7 +295,20 @@ class SchedulingQueue:
         else:
             self._in_backoff[key] = queued
             heapq.heappush(self._backoff, (queued.ready_at_s, next(self._numbers), key))
+            if queued.rejected_by:
+                order = (math.floor(queued.ready_at_s), -queued.info.priority, queued.ready_at_s)
+                heapq.heappush(self._may_leave_early, (*order, next(self._numbers), key))
             self._wake.set()
+
+    def _end_one_backoff_early(self) -> None:
+        """Activate one rejected pod from `backoff`. The others stay, so that they cannot delay a new pod."""
+        while self._may_leave_early:
+            _, _, ready_at_s, _, key = heapq.heappop(self._may_leave_early)
+            held = self._in_backoff.get(key)
+            if held is not None and held.ready_at_s == ready_at_s and held.rejected_by:
+                del self._in_backoff[key]
+                self._activate(key, held)
+                return
 
     def _activate(self, key: str, queued: QueuedPod, info: PodInfo | None = None) -> None:
         queued.info = info or queued.info
@@ -324,6 +345,8 @@ class SchedulingQueue:
             if held is not None and held.ready_at_s == ready_at_s:
                 del self._in_backoff[key]
                 self._activate(key, held)
+        while self._may_leave_early and self._may_leave_early[0][2] <= now_s:
+            heapq.heappop(self._may_leave_early)
 
 
 def _concerns(change: ClusterEvent, rejected_by: tuple[str, ...]) -> bool:

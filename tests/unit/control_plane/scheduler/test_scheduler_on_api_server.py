@@ -65,9 +65,11 @@ async def test_pods_are_bound_with_conditions_and_events(*, tmp_path: Path) -> N
 
         async def said() -> list[str] | None:
             found = [event["reason"] for event in (await events.list(namespace="default")).items]
-            return sorted(found) if len(found) >= 3 else None
+            return sorted(found) if found.count("Scheduled") >= 2 else None
 
-        assert await wait_until(said) == ["FailedScheduling", "Scheduled", "Scheduled"]
+        # The large pod may fail once more, between the big node's creation and its first status.
+        reasons = ["FailedScheduling", "Scheduled", "Scheduled"]
+        assert await wait_until(said) in (reasons, ["FailedScheduling", *reasons])
         lease = (
             await api.client()
             .resource("coordination.k8s.io", "v1", "leases")
