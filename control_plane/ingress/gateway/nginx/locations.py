@@ -86,7 +86,7 @@ class LocationRenderer:
             yield "return 503;"
         else:
             yield f"set $proxy_upstream_name {backend.name};"
-            yield from self._mirrors(filters)
+            yield from self._mirrors(filters, prefix)
             yield from _timeouts(rule.timeout_s, module)
             uri = ""
             if filters.path_rewrite:
@@ -150,22 +150,28 @@ class LocationRenderer:
                 value = f"${{{before[1:]}}}{value}"
             yield f"{module}_set_header {quote(header.name)} {quote(value)};"
 
-    def _mirrors(self, filters: RouteFilters) -> Iterator[str]:
+    def _mirrors(self, filters: RouteFilters, prefix: str) -> Iterator[str]:
         mirrors = [each for each in filters.mirrors if each.backend.addresses and self._can_dial(each.backend)]
         if mirrors:
             yield f"client_max_body_size {MAX_MIRRORED_BODY_BYTES};"
             yield f'if ($content_length ~ "[0-9]{{{len(str(MAX_MIRRORED_BODY_BYTES))}}}") {{ return 413; }}'
         for number, mirror in enumerate(mirrors):
-            yield f"mirror {self._location('/_argosy-mirror-', tuple(self._mirror(mirror, number, filters)))};"
+            body = tuple(self._mirror(mirror, number, filters, prefix))
+            yield f"mirror {self._location('/_argosy-mirror-', body)};"
 
-    def _mirror(self, mirror: RequestMirror, number: int, filters: RouteFilters) -> Iterator[str]:
+    def _mirror(self, mirror: RequestMirror, number: int, filters: RouteFilters, prefix: str) -> Iterator[str]:
         yield "internal;"
         if mirror.fraction < 1:
             drawn = self._shared.define_weighted_choice(
                 f"{number}$request_id", [(mirror.fraction, ""), (1 - mirror.fraction, "1")]
             )
             yield f"if ({drawn}) {{ return 204; }}"
-        yield from self._proxy_directives(mirror.backend, filters, "proxy", "$request_uri")
+        uri = "$request_uri"
+        if filters.path_rewrite:
+            # A subrequest cannot see the normalized path, so a path that needs normalizing is copied as it came.
+            rewritten = self._define_new_uri(filters.path_rewrite, prefix)
+            uri = self._shared.define_map(rewritten, {'""': uri, "default": rewritten})
+        yield from self._proxy_directives(mirror.backend, filters, "proxy", uri)
 
     def _redirect(self, redirect: JsonObject, prefix: str) -> Iterator[str]:
         scheme = redirect.get("scheme") or self._listener.protocol.lower()

@@ -175,8 +175,9 @@ def test_cors_answers_allowed_origins_only(front: GatewayHarness) -> None:
     assert told("https://b.test") == told("http://a.test") == (200, {})
 
 
-def test_mirrors_get_copies_of_all_or_of_their_share(front: GatewayHarness, pod: Callable[..., str]) -> None:
-    copies: dict[str, queue.Queue[str]] = {"all": queue.Queue(), "half": queue.Queue()}
+def add_mirrors(front: GatewayHarness, pod: Callable[..., str], *names: str) -> dict[str, queue.Queue[str]]:
+    """Add a Service for each name, and return the queues that receive the paths of their POST requests."""
+    copies: dict[str, queue.Queue[str]] = {name: queue.Queue() for name in names}
 
     class Noting(Backend):
         def do_POST(self) -> None:
@@ -185,6 +186,22 @@ def test_mirrors_get_copies_of_all_or_of_their_share(front: GatewayHarness, pod:
 
     for name in copies:
         front.service(name, pod(name, Noting))
+    return copies
+
+
+def test_a_mirror_gets_the_rewritten_path(front: GatewayHarness, pod: Callable[..., str]) -> None:
+    copies = add_mirrors(front, pod, "copy")["copy"]
+    mirror = route_filter("RequestMirror", backendRef=backend("copy"))
+    changes = {"/a": replace_prefix("/x"), "/b": replace_full_path("/y")}
+    rewrites = {at: route_filter("URLRewrite", path=to) for at, to in changes.items()}
+    serve(front, *(rule("web", path(at), filters=[rewrite, mirror]) for at, rewrite in rewrites.items()))
+    for sent, copied in {"/a/c%2Fd?e": "/x/c%2Fd?e", "/b/c?e": "/y?e", "/a/../a/c": "/a/../a/c"}.items():
+        assert front.request(sent, body=b"c").responder == "web"
+        assert copies.get(timeout=READY_TIMEOUT_S) == copied
+
+
+def test_mirrors_get_copies_of_all_or_of_their_share(front: GatewayHarness, pod: Callable[..., str]) -> None:
+    copies = add_mirrors(front, pod, "all", "half")
     shares: dict[str, JsonObject] = {"all": {}, "half": {"percent": 50}, "missing": {}}
     mirrors = [route_filter("RequestMirror", backendRef=backend(name), **share) for name, share in shares.items()]
     serve(front, rule("web", path("/a"), filters=mirrors))
