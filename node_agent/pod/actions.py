@@ -279,7 +279,12 @@ def _init_step(pod: JsonObject, pod_state: PodState, health: ContainerHealth, in
         if status.state is ContainerState.RUNNING:
             return PodActions(containers_to_kill=tuple(kill), init_to_start=tuple(start))
         if status.state is ContainerState.EXITED and status.exit_code == 0:
-            continue
+            if status.reason != "OOMKilled":
+                continue
+            # One of its processes was killed, so its work may be incomplete (upstream `isInitContainerFailed`).
+            if restart_policy(pod, container) == "Never":
+                return PodActions(kill_pod=True)
+            return PodActions(containers_to_kill=tuple(kill), init_to_start=(*start, container))
         lost = status.state is ContainerState.UNKNOWN and restart_policy(pod, container) == "Never"
         if lost or not should_restart(pod, container, status):
             return PodActions(kill_pod=True)

@@ -340,13 +340,11 @@ class PodRunner:
         name, pod, waiting = container["name"], self._local.pod, self._local.status.waiting
         shown = f"{meta.name(pod)}_{meta.namespace(pod)}({self._local.uid})"
         message = f"back-off {backoff.format_go_duration(delay_s)} restarting failed container={name} pod={shown}"
-        before = waiting.get(name)
         waiting[name] = WaitingState("CrashLoopBackOff", message)
-        if before is None or before.reason != "CrashLoopBackOff":
-            event = f"Back-off restarting failed container {name} in pod {shown}"
-            self._context.recorder.event(
-                pod, "Warning", "BackOff", event, field_path=container_field_path(pod, container)
-            )
+        event = f"Back-off restarting failed container {name} in pod {shown}"
+        self._context.recorder.event(
+            pod, "Warning", "BackOff", event, field_path=container_field_path(pod, container)
+        )
 
     async def _prune(self, pod_state: PodState) -> None:
         """Remove the pod's old exited containers, and its old stopped sandboxes that no longer have containers.

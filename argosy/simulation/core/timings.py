@@ -9,7 +9,7 @@ import math
 import re
 from typing import Final, NamedTuple
 
-from argosy.node_agent.pod.probes.probe_manager import MIN_INITIAL_DELAY_S
+from argosy.node_agent.pod.probes.probe_manager import MIN_INITIAL_DELAY_S, first_readiness_probe_s
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
@@ -44,7 +44,7 @@ def compute_probe_times(container: JsonObject, startup_s: float, pod_age_s: floa
         failed_s = math.inf
     ready_s = started_s
     if probe := container.get("readinessProbe"):
-        passed_s = _next_run_s(probe, max(_initial_delay_s(probe), started_s), startup_s)
+        passed_s = _next_run_s(probe, first_readiness_probe_s(probe, started_s), startup_s)
         ready_s = passed_s + ((probe.get("successThreshold") or 1) - 1) * _period_s(probe)
     return ProbeTimes(started_s, ready_s, failed_s if failed_s < startup_s else math.inf)
 

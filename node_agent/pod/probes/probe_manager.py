@@ -34,6 +34,20 @@ _TITLES = {"startup": "Startup", "liveness": "Liveness", "readiness": "Readiness
 _UNKNOWN_RETRIES = 3
 MIN_INITIAL_DELAY_S = 0.3
 """The minimum delay before the first probe. Otherwise a server that is just opening its port would lose a period."""
+SYNC_LAG_S = 1.0
+"""Upstream notices a container's start within this time, and then tries its readiness probe at once."""
+
+
+def first_readiness_probe_s(probe: JsonObject, started_s: float) -> float:
+    """Return a container's age at its first readiness probe, given its age when it came to count as started.
+
+    The probe is due at that moment and then once per period, but is skipped until its initial delay has passed.
+    """
+    delay_s = max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
+    if delay_s <= started_s + SYNC_LAG_S:
+        return max(delay_s, started_s)
+    period_s = float(probe.get("periodSeconds") or 10)
+    return started_s + math.ceil(round((delay_s - started_s) / period_s, 6)) * period_s
 
 
 @dataclass
@@ -49,6 +63,7 @@ class _Probed:
     failed: str = ""
     paused_until_s: float = -math.inf
     """Probes that began before this time are ignored."""
+    startup_passed: asyncio.Event = field(default_factory=asyncio.Event)
     tasks: dict[str, asyncio.Task[None]] = field(default_factory=dict)
 
 
@@ -163,13 +178,7 @@ class ProbeManager:
         timeout_s = max(1.0, float(probe.get("timeoutSeconds") or 1))
         passes_needed = max(1, int(probe.get("successThreshold") or 1))
         failures_allowed = max(1, int(probe.get("failureThreshold") or 3))
-        delay_s = max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
-        # The runtime's clock may be ahead of ours, so treat a future start time as now.
-        age_s = max(0.0, self._host.clock.now() - container_started_at)
-        await asyncio.sleep(max(0.0, delay_s - age_s))
-        if kind != "readiness":
-            # As upstream, wait for the next whole period. An earlier failure would kill a slow starter too soon.
-            await asyncio.sleep((self._first_sync_s[item.pod_uid] - self._host.clock.monotonic()) % period_s)
+        await self._wait_for_first_run(kind, probe, item, container_started_at, period_s)
         last = ProbeOutcome.UNKNOWN
         run_length = 0
         while True:
@@ -191,6 +200,23 @@ class ProbeManager:
                 await asyncio.sleep(max(0.05, period_s - spent_s))
             else:
                 await asyncio.sleep(0.5 if kind == "readiness" else period_s)
+
+    async def _wait_for_first_run(
+        self, kind: str, probe: JsonObject, item: _Probed, container_started_at: float, period_s: float
+    ) -> None:
+        clock = self._host.clock
+        # The runtime's clock may be ahead of ours, so treat a future start time as now.
+        start_s = clock.monotonic() - max(0.0, clock.now() - container_started_at)
+        if kind == "readiness":
+            if not item.started:
+                await item.startup_passed.wait()
+            age_s = clock.monotonic() - start_s
+            await asyncio.sleep(first_readiness_probe_s(probe, age_s) - age_s)
+            return
+        delay_s = max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
+        await asyncio.sleep(max(0.0, start_s + delay_s - clock.monotonic()))
+        # As upstream, wait for the next whole period. An earlier failure would kill a slow starter too soon.
+        await asyncio.sleep((self._first_sync_s[item.pod_uid] - clock.monotonic()) % period_s)
 
     async def _probe_with_retries(self, probe: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
         result = ProbeResult(ProbeOutcome.UNKNOWN)
@@ -214,6 +240,7 @@ class ProbeManager:
             item.failed = kind
         elif kind == "startup":
             item.started = True
+            item.startup_passed.set()
         if before != (item.started, item.ready, item.failed):
             log.info("probe result changed", kind=kind, container=item.container_id[:12], outcome=outcome.value)
             self._changed(item.pod_uid)

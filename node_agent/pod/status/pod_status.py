@@ -401,8 +401,10 @@ def compute_phase(
                 waiting += 1
         elif ended is None:
             pending_init += 1
-        elif ended["exitCode"] != 0 and not should_restart_on_exit(pod, container, ended["exitCode"]):
-            failed_init += 1
+        elif ended["exitCode"] != 0:
+            failed_init += not should_restart_on_exit(pod, container, ended["exitCode"])
+        elif ended.get("reason") == "OOMKilled" and not initialized:
+            failed_init += restart_policy(pod, container) == "Never"
     for status in mains:
         state = status["state"]
         if "running" in state:

@@ -58,3 +58,17 @@ async def test_a_finished_init_container_is_reported_while_the_next_image_is_pul
     annotations = {"fake.argosy.dev/exit-after-s.init": "2"}
     world.api.put("pods", make_pod(initContainers=inits, containers=mains, annotations=annotations))
     await world.wait_until(lambda: world.condition(WEB, "Initialized") == "True", limit_s=10)
+
+
+@scene(run_on_node)
+async def test_the_backoff_event_is_repeated_during_a_long_delay(world: World) -> None:
+    """Alerts on recent BackOff Events would otherwise resolve while the container still waits."""
+
+    def count_events() -> int:
+        return sum(event["count"] for event in world.api.all("events") if event["reason"] == "BackOff")
+
+    world.api.put("pods", make_pod())
+    await crash_until(world, "5m0s")
+    before = count_events()
+    await asyncio.sleep(250)
+    assert 3 <= count_events() - before <= 6

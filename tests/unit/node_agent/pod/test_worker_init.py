@@ -131,3 +131,17 @@ async def test_sidecars_of_a_pod_that_is_not_initialized_yet_end_by_their_signal
     await world.delete("web")
     await world.wait_until(lambda: world.status(WEB)["phase"] == "Failed", limit_s=15)
     assert world.container(WEB, "sidecar")["state"]["terminated"]["exitCode"] == 143
+
+
+@pytest.mark.parametrize("policy", ["Always", "OnFailure", "Never"])
+@scene(run_on_node)
+async def test_an_oom_killed_init_container_has_failed_even_with_exit_code_0(world: World, *, policy: str) -> None:
+    """That happens when the kernel kills a child process of a script that ignores the failure."""
+    world.api.put("pods", make_pod(initContainers=[{"name": "setup", "image": "busybox:1"}], restartPolicy=policy))
+    await world.wait_until(lambda: "running" in world.container(WEB, "setup").get("state", {}))
+    world.runtime.kill(container_id(world, "setup"), 0, "OOMKilled")
+    if policy == "Never":
+        await world.wait_until(lambda: world.status(WEB)["phase"] == "Failed")
+    else:
+        await world.wait_until(lambda: world.container(WEB, "setup")["restartCount"] == 1)
+    assert "containerID" not in world.container(WEB)

@@ -66,8 +66,7 @@ def test_probe_times_match_the_real_probe_manager(probes: JsonObject, startup_s:
     computed = timings.compute_probe_times(container, startup_s, POD_AGE_S)
     assert computed.failed_s == pytest.approx(failed_s)
     if failed_s == math.inf:
-        # The real readiness probe looks twice a second for the startup probe's success.
-        assert computed.ready_s == pytest.approx(ready_s, abs=0.5 if "startupProbe" in probes else 1e-6)
+        assert computed.ready_s == pytest.approx(ready_s, abs=1e-6)
 
 
 @pytest.mark.parametrize(

@@ -85,7 +85,8 @@ async def test_a_runtime_whose_clock_is_ahead_delays_no_probe(world: World) -> N
     ahead = virtual.virtual_host(asyncio.get_running_loop(), "runtime")
     ahead.clock.skew_s = 300.0  # type: ignore[attr-defined]
     world.runtime._host = ahead
-    world.api.put("pods", pod_with_probes(readinessProbe={"exec": {"command": ["x"]}, "initialDelaySeconds": 5}))
+    probe = {"exec": {"command": ["x"]}, "initialDelaySeconds": 5, "periodSeconds": 5}
+    world.api.put("pods", pod_with_probes(readinessProbe=probe))
     await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=10)
 
 
@@ -252,6 +253,18 @@ async def test_a_slow_starter_gets_a_whole_period_for_each_allowed_failure(
     await asyncio.sleep(killed_at_s - 1)
     assert world.events("Killing") == []
     await world.wait_until(lambda: world.events("Killing"), limit_s=2)
+
+
+@pytest.mark.parametrize(("delay_s", "ready_at_s"), [(1, 1), (5, 10), (10, 10), (15, 20)])
+@scene(run_on_node)
+async def test_readiness_is_first_probed_at_a_whole_period_after_its_initial_delay(
+    world: World, *, delay_s: int, ready_at_s: int
+) -> None:
+    probe = {"exec": {"command": ["x"]}, "periodSeconds": 10, "initialDelaySeconds": delay_s}
+    world.api.put("pods", pod_with_probes(readinessProbe=probe))
+    await asyncio.sleep(ready_at_s - 0.1)
+    assert world.condition("default/web", "Ready") == "False"
+    await world.wait_until(lambda: world.condition("default/web", "Ready") == "True", limit_s=1.5)
 
 
 @scene(run_on_node)
