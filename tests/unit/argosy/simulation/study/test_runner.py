@@ -68,7 +68,10 @@ def test_a_failure_ends_the_other_workers(name: str, error: type[Exception], mes
 
 
 @pytest.mark.usefixtures("_fake_worker")
-def test_ctrl_c_ends_the_workers() -> None:
+def test_ctrl_c_ends_the_workers(request: pytest.FixtureRequest) -> None:
+    # A shell's background job inherits an ignored SIGINT.
+    inherited = signal.signal(signal.SIGINT, signal.default_int_handler)
+    request.addfinalizer(lambda: signal.signal(signal.SIGINT, inherited))
     with pytest.raises(KeyboardInterrupt):
         runner.run_jobs([job("endless")], 1, lambda _: signal.raise_signal(signal.SIGINT))
 
