@@ -47,6 +47,7 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
     """
     earlier: dict[tuple[int, str, str], list[Call]] = defaultdict(list)
     repeats: Counter[tuple[object, ...]] = Counter()
+    throttled_changes: set[tuple[str, str]] = set()
     for call in trace.calls:
         if call.step >= baseline.shared_steps:
             break
@@ -63,6 +64,10 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
         # An ApiFault counts only the requests that its effect can apply to.
         counts = {"error": len(matching)}
         if call.verb in ("list", "watch"):
+            counts["throttle"] = len(matching)
+        if call.is_change and (call.verb, resource) not in throttled_changes:
+            # Once is enough: a 429 differs from a 500 only in how the operator classifies it.
+            throttled_changes.add((call.verb, resource))
             counts["throttle"] = len(matching)
         if call.is_change:
             counts |= {"crash": len(matching), "lost-response": sum(c.code < 400 for c in matching)}

@@ -50,6 +50,16 @@ def test_only_writes_with_a_resource_version_get_a_conflict() -> None:
     assert [point.verb for point in POINTS if point.fault == "conflict"] == ["update"]
 
 
+def test_the_first_change_of_each_sort_is_throttled() -> None:
+    """An operator may take every 4xx code for a permanent failure, although it retries a 500."""
+    assert ids("throttle") == {
+        "throttle,step=0,verb=list,resource=apps.example.com,namespace=default",
+        "throttle,step=1,verb=create,resource=pods,namespace=default",
+        "throttle,step=1,verb=update,resource=apps.example.com/status,namespace=default,name=web",
+        "throttle,step=2,verb=delete,resource=pods,namespace=default",
+    }
+
+
 def test_a_repeated_read_gets_only_a_few_errors() -> None:
     assert [point.nth for point in POINTS if point.verb == "get"] == [1, 2, 3]
 
