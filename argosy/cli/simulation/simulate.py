@@ -62,9 +62,9 @@ class Options:
     ] = None
     cpu_per_request: Annotated[str, _option("DURATION", "CPU time of a request. Default: 5ms.")] = ""
     startup: Annotated[str, _option("DURATION", "Time that an application takes to start. Default: 10s.")] = ""
-    flag: Annotated[Repeated, _option("FLAG", "Autoscaler flag, such as --flag=--scan-interval=5s. Repeatable.")] = (
-        None
-    )
+    flag: Annotated[
+        Repeated, _option("FLAG", "Autoscaler flag, such as --flag=--scan-interval=5s. Repeatable.", "--flag")
+    ] = None
     column: Annotated[
         Repeated, _option("WORKLOAD=COLUMN", "The column or series with a workload's load. Repeatable.")
     ] = None
@@ -80,7 +80,9 @@ class Options:
     compare: Annotated[
         Repeated, _option("[NAME=]PATH", "Also run a variant with these manifests and model changes. Repeatable.")
     ] = None
-    name: Annotated[str, _option("NAME", "What a comparison calls the unchanged scenario. Default: base.")] = ""
+    name: Annotated[
+        str, _option("NAME", "What a comparison calls the unchanged scenario. Default: base.", "--name")
+    ] = ""
     assertions: Annotated[
         Repeated, _option("CHECK", "Exit with 1 unless this holds, such as 'lost<0.1%'. Repeatable.", "--assert")
     ] = None
