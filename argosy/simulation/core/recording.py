@@ -9,13 +9,10 @@ import asyncio
 import itertools
 from collections.abc import Callable
 from dataclasses import replace
-from typing import Final
 
 from argosy.recording import file, follower, recording_dir
 from argosy.recording.part import PartWriter
 from argosy.simulation.core.virtual import EPOCH_S, VirtualClock
-
-NO_LIMIT_BYTES: Final = 1 << 40
 
 
 class SimulationRecording:
@@ -27,7 +24,7 @@ class SimulationRecording:
         self._epoch_s = epoch_s
         self._lines: list[file.RecordingLine] = []
         self._ids = itertools.count(1)
-        self._settings = recording_dir.RecordingSettings("simulation", epoch_s, NO_LIMIT_BYTES)
+        self._settings = recording_dir.RecordingSettings("simulation", epoch_s, recording_dir.DEFAULT_LIMIT_BYTES)
         recording_dir.start_recording(directory, self._settings)
 
     def part(self, name: str) -> PartWriter:

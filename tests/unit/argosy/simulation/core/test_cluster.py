@@ -12,7 +12,7 @@ from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUMES, PODS
 from argosy.objects import conditions, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
-from argosy.recording import file
+from argosy.recording import file, recording_dir
 from argosy.recording.history import History
 from argosy.simulation.core import virtual
 from argosy.simulation.core.cluster import SimulatedCluster
@@ -113,3 +113,22 @@ def test_logged_exception_fails_the_run_at_once_but_an_unreachable_webhook_does_
     with pytest.raises(SimulationError, match=r"seed 5 failed after 31\.\d+ s: component: caught") as raised:
         virtual.run(main())
     assert isinstance(raised.value.__cause__, KeyError)
+
+
+def test_a_recording_drops_its_oldest_history_at_the_size_limit(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(recording_dir, "DEFAULT_LIMIT_BYTES", recording_dir.MIN_LIMIT_BYTES)
+    saved = tmp_path / "run.jsonl"
+
+    async def main() -> None:
+        async with SimulatedCluster(ClusterSettings(recording=str(saved)), Hooks()) as cluster:
+            client = cluster.client()
+            for number in range(60):
+                await create(client, build_object("v1", "ConfigMap", f"map-{number}", data={"text": "a " * 25_000}))
+                await asyncio.sleep(1)
+                await client.configmaps.delete(f"map-{number}", namespace="default")
+
+    virtual.run(main())
+    text = saved.read_text()
+    assert '"map-59"' in text and '"map-0"' not in text
