@@ -323,6 +323,7 @@ def test_tokens_are_listed_without_their_secrets_and_deleted(joined: JoinSite) -
 
 
 @pytest.mark.soak
+@pytest.mark.timeout(600)
 def test_node_certificates_are_rotated_without_restarts(joined: JoinSite, web: list[dict]) -> None:
     """The cluster renews the certificates, and no process is restarted to load them."""
     machine = joined.machines[FIRST]

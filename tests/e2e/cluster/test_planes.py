@@ -209,6 +209,8 @@ def test_dead_control_plane_is_replaced(site: HighAvailabilitySite) -> None:
     first, second, third = site.planes
     first.power_off()
     cleanup.remove_cluster(first.layout)
+    # A real power failure would take the address with it. Here it lasts until its lifetime ends.
+    assert wait_until(lambda: VIRTUAL_IP not in first.run("ip", "addr").stdout, 30.0)
     first.set_link_state("up")
     wait_for_endpoints([second, third])
     line = create_join_arguments(third, "--server")

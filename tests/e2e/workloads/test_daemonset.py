@@ -102,6 +102,7 @@ def test_every_node_runs_one_daemon_pod(space: Cluster) -> None:
 @pytest.mark.soak
 def test_new_node_gets_a_daemon_pod(space: Cluster) -> None:
     """This follows docs/kubernetes/workloads.md, and then removes the node again."""
+    space.apply(daemon_set("agent"))
     space.argosy("node add", EXTRA_NODE)
     try:
         space.wait(f"node/{EXTRA_NODE}", "condition=Ready")

@@ -113,6 +113,8 @@ def test_rolling_update_loses_no_request(demo: DemoApp, load) -> None:
 @pytest.mark.soak
 def test_history_and_undo(demo: DemoApp) -> None:
     cluster = demo.cluster
+    cluster.kubectl("set", "image", "-n", "production", "deployment/api-server", "api=myregistry/api:v2.2.0")
+    cluster.kubectl("rollout", "status", "-n", "production", "deployment/api-server", "--timeout=90s")
     history = cluster.kubectl("rollout", "history", "-n", "production", "deployment/api-server")
     revisions = [int(line.split()[0]) for line in history.splitlines() if re.match(r"\d+\s", line)]
     assert len(revisions) >= 2
