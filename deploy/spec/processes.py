@@ -472,7 +472,8 @@ def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsLoc
         *("--metrics-bind-address", join_host_port(item.ip, item.metrics_port)),
         *_client(layout, config, topology, topology.control_planes[0], name, "dns"),
     )
-    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=2)
+    # DNS outlives the API server, whose closed port tells the other control planes to withdraw this endpoint.
+    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=4)
 
 
 def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> ProcessSpec:

@@ -59,7 +59,7 @@ REMOVE_GRACE_S: Final = 1.0
 """The grace period before SIGKILL when the cluster's state is being deleted anyway."""
 HOUSEKEEPING_PERIOD_S: Final = 30.0
 NODE_STOP_ORDER: Final = 1
-"""Nodes stop after the controllers, which would evict their pods, and before DNS, the API servers and etcd."""
+"""Nodes stop after the controllers, which would evict their pods, and before the API servers, DNS and etcd."""
 RECONFIGURABLE_KINDS: Final = ("relay", "autoscaler", "controllers", "ingress", "registry")
 """The kinds of process that are restarted when their flags or ports change in a running cluster."""
 STAGE_TIMEOUT_S: Final = 10.0

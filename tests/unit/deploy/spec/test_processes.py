@@ -205,6 +205,7 @@ def test_a_store_member_that_was_added_joins_and_serves_once_it_counts() -> None
 def test_the_store_stops_last_of_the_control_plane() -> None:
     order = {item.kind: item.stop_order for item in control_plane(CLUSTER)}
     assert order["scheduler"] < order["apiserver"] < order["etcd"] < order["uplink"]
+    assert order["apiserver"] < order["dns"], "DNS must answer until its endpoint is withdrawn"
 
 
 def test_cli_dials_every_api_server_socket(monkeypatch: pytest.MonkeyPatch) -> None:
