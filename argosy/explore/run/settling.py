@@ -81,15 +81,16 @@ class Settling:
         timeout.
         """
         activity = self._world.activity
-        deadline_s, fewest = activity.elapsed_s + self._patience_s, 0
+        deadline_s, fewest, calm_at_s = activity.elapsed_s + self._patience_s, 0, 0.0
         while True:
             await activity.next_tick()
             if not self._is_calm(baseline, self._injection.required_quiet_s):
-                if activity.elapsed_s > deadline_s + RECONNECT_S:
+                # `_is_ready` can wait beyond the deadline, and a timer that fires meanwhile is no endless activity.
+                if activity.elapsed_s > min(max(deadline_s, calm_at_s), deadline_s + 2 * SLOW_CHANGE_S) + RECONNECT_S:
                     detail = f"the operator is still busy after {self._patience_s:g} s"
                     raise self._fail(detail, self._compare(baseline, index))
                 continue
-            differences = self._compare(baseline, index)
+            calm_at_s, differences = activity.elapsed_s, self._compare(baseline, index)
             extra = baseline.find_extra_effects(self._world.trace, self._job.point)
             failure = Failure("differs", self._world.tracer.step, extra + differences)
             if not failure.differences and self._is_ready(baseline, index):
