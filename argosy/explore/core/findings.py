@@ -17,7 +17,7 @@ EFFECTS: Final = ("created", "deleted", "replaced")
 """The differences that record something the operator did, which no later retry can undo."""
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
-_KOPF_BACKOFF: Final = "by default it retries after 60 s, so --patience must be longer"
+_KOPF_BACKOFF: Final = "by default it retries after 60 s, so --patience must exceed that"
 Symptoms = frozenset[tuple[str, ...]]
 
 
