@@ -232,7 +232,7 @@ def _api_server(
         namespace=item.namespace,
         sockets=(HOST_SOCKET_NAME, item.name),
         stage=0,
-        stop_order=3,
+        stop_order=2,
         probe=TlsProbe(ip, item.port, f"{pki}/admin", f"{pki}/ca.crt"),
     )
 
@@ -473,7 +473,7 @@ def _dns(layout: Layout, config: ClusterConfig, topology: Topology, item: DnsLoc
         *_client(layout, config, topology, topology.control_planes[0], name, "dns"),
     )
     # DNS outlives the API server, whose closed port tells the other control planes to withdraw this endpoint.
-    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=4)
+    return ProcessSpec(name, "dns", arguments, namespace=item.namespace, stop_order=3)
 
 
 def _failover(layout: Layout, config: ClusterConfig, topology: Topology) -> ProcessSpec:

@@ -221,7 +221,7 @@ def test_sigterm_stops_in_order_and_the_last_writes_outlive_a_reboot(small: Clus
     order = [name for name, _ in ended]
     beside = {"autoscaler-1", "metrics-1"}
     assert set(order) == beside | {"controllers-1", "scheduler-1", "dns-1", "node-1", "apiserver-1", "etcd-1"}
-    assert order[-2:] == ["apiserver-1", "etcd-1"]
+    assert order[-3:] == ["apiserver-1", "dns-1", "etcd-1"]
     assert {how for name, how in ended if name != "node-1"} == {"code 0"}, ended
     assert "is not running" in small.argosy("status", check=False)
     host.simulate_reboot(small.name)
