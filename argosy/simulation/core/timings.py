@@ -9,7 +9,7 @@ import math
 import re
 from typing import Final, NamedTuple
 
-from argosy.node_agent.pod.probes.probe_manager import MIN_INITIAL_DELAY_S, first_readiness_probe_s
+from argosy.node_agent.pod.probes.probe_manager import first_readiness_probe_s, initial_delay_s
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 
@@ -53,13 +53,9 @@ def _period_s(probe: JsonObject) -> float:
     return float(probe.get("periodSeconds") or 10)
 
 
-def _initial_delay_s(probe: JsonObject) -> float:
-    return max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
-
-
 def _first_aligned_run_s(probe: JsonObject, pod_age_s: float) -> float:
     """Return the first run of a startup or liveness probe, whose periods count from the pod's first sync."""
-    return _next_run_s(probe, -pod_age_s, _initial_delay_s(probe))
+    return _next_run_s(probe, -pod_age_s, initial_delay_s(probe))
 
 
 def _next_run_s(probe: JsonObject, first_s: float, earliest_s: float) -> float:

@@ -38,12 +38,17 @@ SYNC_LAG_S = 1.0
 """Upstream notices a container's start within this time, and then tries its readiness probe at once."""
 
 
+def initial_delay_s(probe: JsonObject) -> float:
+    """Return the age that a container must reach before this probe may run."""
+    return max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
+
+
 def first_readiness_probe_s(probe: JsonObject, started_s: float) -> float:
     """Return a container's age at its first readiness probe, given its age when it came to count as started.
 
     The probe is due at that moment and then once per period, but is skipped until its initial delay has passed.
     """
-    delay_s = max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
+    delay_s = initial_delay_s(probe)
     if delay_s <= started_s + SYNC_LAG_S:
         return max(delay_s, started_s)
     period_s = float(probe.get("periodSeconds") or 10)
@@ -213,8 +218,7 @@ class ProbeManager:
             age_s = clock.monotonic() - start_s
             await asyncio.sleep(first_readiness_probe_s(probe, age_s) - age_s)
             return
-        delay_s = max(MIN_INITIAL_DELAY_S, float(probe.get("initialDelaySeconds") or 0))
-        await asyncio.sleep(max(0.0, start_s + delay_s - clock.monotonic()))
+        await asyncio.sleep(max(0.0, start_s + initial_delay_s(probe) - clock.monotonic()))
         # As upstream, wait for the next whole period. An earlier failure would kill a slow starter too soon.
         await asyncio.sleep((self._first_sync_s[item.pod_uid] - clock.monotonic()) % period_s)
 
