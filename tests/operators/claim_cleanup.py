@@ -4,8 +4,8 @@ Its finalizer deletes claims by the Ensemble's name. A stale API server can show
 Ensemble with that name (pravega/zookeeper-operator#312, k8ssandra/cass-operator#118). The fix selects claims by UID.
 """
 
-from common import FIXED, GROUP, VERSION, claim_spec
-from with_client import core, custom, run_informer
+from common import FIXED, claim_spec
+from with_client import core, run_informer, set_finalizers
 
 FINALIZER = "example.com/delete-claims"
 
@@ -18,19 +18,11 @@ def reconcile(ensemble: dict) -> None:
             selector = f"ensemble-uid={metadata['uid']}" if FIXED else f"ensemble={name}"
             for claim in core.list_namespaced_persistent_volume_claim(namespace, label_selector=selector).items:
                 core.delete_namespaced_persistent_volume_claim(claim.metadata.name, namespace)
-            set_finalizers(ensemble, [other for other in finalizers if other != FINALIZER])
+            set_finalizers("ensembles", ensemble, [other for other in finalizers if other != FINALIZER])
     elif FINALIZER not in finalizers:
-        set_finalizers(ensemble, [*finalizers, FINALIZER])
+        set_finalizers("ensembles", ensemble, [*finalizers, FINALIZER])
     elif not core.list_namespaced_persistent_volume_claim(namespace, label_selector=f"ensemble={name}").items:
         create_claim(metadata)
-
-
-def set_finalizers(ensemble: dict, finalizers: list[str]) -> None:
-    metadata = {**ensemble["metadata"], "finalizers": finalizers}
-    body = {**ensemble, "metadata": metadata}
-    custom.replace_namespaced_custom_object(
-        GROUP, VERSION, metadata["namespace"], "ensembles", metadata["name"], body
-    )
 
 
 def create_claim(owner: dict) -> None:

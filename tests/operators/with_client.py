@@ -31,6 +31,13 @@ def write_config_map(namespace: str, name: str, data: dict[str, str]) -> None:
         core.create_namespaced_config_map(namespace, body)
 
 
+def set_finalizers(plural: str, obj: dict, finalizers: list[str]) -> None:
+    """Replace the finalizers of a custom resource. This conflicts if the object has changed since it was read."""
+    metadata = {**obj["metadata"], "finalizers": finalizers}
+    body = {**obj, "metadata": metadata}
+    custom.replace_namespaced_custom_object(GROUP, VERSION, metadata["namespace"], plural, metadata["name"], body)
+
+
 def run_informer(plural: str, changed: Callable[[dict], None], deleted: Callable = lambda _obj: None) -> None:
     """List and watch a custom resource forever. After an API error, list again and deliver every object again."""
     known: dict[str, dict] = {}

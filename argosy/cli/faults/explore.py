@@ -65,7 +65,7 @@ class Options:
         _option(
             "NAME",
             "Inject only this fault: crash, lost-response, conflict, error, throttle, lag, stall, drop, "
-            "missed-events, reconnect, downtime or stale-restart. Repeatable.",
+            "missed-events, missed-deletion, reconnect, downtime or stale-restart. Repeatable.",
         ),
     ] = None
     ignore: Annotated[

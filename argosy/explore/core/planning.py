@@ -10,7 +10,8 @@ from typing import Final
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.points import Point
-from argosy.explore.core.trace import READS, Call, Trace
+from argosy.explore.core.trace import READS, Call, Step, Trace
+from argosy.objects import meta
 
 MAX_REPEATS: Final = 3
 """How many identical requests in one step get faults if they change nothing or may be heartbeats.
@@ -23,7 +24,7 @@ _DEFINITIONS: Final = ("customresourcedefinitions.apiextensions.k8s.io", "namesp
 """Resources that frameworks watch to discover what else to watch. They get faults only if the scenario edits them."""
 _ORDER: Final = (
     *("crash", "lost-response", "missed-events", "lag", "conflict", "error", "stale-restart"),
-    *("throttle", "downtime", "reconnect", "stall", "drop"),
+    *("throttle", "downtime", "missed-deletion", "reconnect", "stall", "drop"),
 )
 """The faults in order of how many bugs they tend to find."""
 
@@ -92,13 +93,24 @@ def _watch_points(baseline: Baseline) -> Iterator[Point]:
             yield from (Point("lag", index, resource=resource) for resource in sorted(later))
             yield from [Point("lag", index)] * (len(later) > 1)
             yield from (Point("reconnect", index, resource=resource) for resource in watched)
+        finalized = sorted(_finalized_resources(steps[index - 1], steps[index]).intersection(watched))
         for until in _span_ends(baseline, index):
             yield Point("downtime", index, until)
             yield from (Point(fault, index, until) for fault in ("missed-events", "stall", "drop") if watched)
+            yield from (Point("missed-deletion", index, until, resource=resource) for resource in finalized)
         active = {call.target.resource for call in trace.calls if call.step == index and call.is_change}
         active |= {ref.resource for ref in steps[index].written}
         for resource in (resource for resource in watched if resource in active and len(watched) > 1):
             yield from (Point(fault, index, index, resource=resource) for fault in ("missed-events", "stall"))
+
+
+def _finalized_resources(before: Step, step: Step) -> set[str]:
+    """Return the resources in which `step` deleted an object that had a finalizer.
+
+    The other watch faults end as soon as such a deletion waits for the operator, so they never hide its last event.
+    """
+    deleted = set(step.written) - {ref for ref, _ in step.objects}
+    return {ref.resource for ref, obj in before.objects if ref in deleted and meta.finalizers(obj)}
 
 
 def _span_ends(baseline: Baseline, first: int) -> Iterator[int]:

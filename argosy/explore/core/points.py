@@ -17,7 +17,7 @@ REQUEST_FAULTS: Final[dict[str, JsonObject]] = {
     "throttle": {"status": {"code": 429, "retryAfterSeconds": 1}},
 }
 """The faults that hit one request, and their effects."""
-STALLS: Final = {"stall": "Resume", "drop": "Drop", "missed-events": "Expire"}
+STALLS: Final = {"stall": "Resume", "drop": "Drop", "missed-events": "Expire", "missed-deletion": "Expire"}
 """The faults that hold back watch events from `step` to `until`, and how each of them ends."""
 FAULTS: Final = (*REQUEST_FAULTS, "lag", *STALLS, "reconnect", "downtime", "stale-restart")
 LAG_S: Final = 1.0
@@ -94,6 +94,7 @@ def describe_point(point: Point, steps: list[str]) -> str:
         "stall": f"{watch} stalls {span}",
         "drop": f"{watch} stalls {span} and is then dropped",
         "missed-events": f"{watch} misses its events {span} and then expires",
+        "missed-deletion": f"{watch} misses a DELETED event and all later events {span} and then expires",
         "reconnect": f"{watch} is dropped before {first} and gets 429 errors when it reconnects",
         "downtime": f"the operator is down {span}",
         "stale-restart": f"the operator restarts after {last} and first sees {point.resource or 'the cluster'} as "
@@ -114,7 +115,8 @@ def build_api_faults(point: Point, users: list[str], revision: int = 0) -> list[
     if point.fault in REQUEST_FAULTS:
         specs = [({**selectors, **request}, trigger, REQUEST_FAULTS[point.fault])]
     elif point.fault in STALLS:
-        specs = [(selectors, {}, {"watchStall": {"then": STALLS[point.fault]}})]
+        first_event = "DELETED" if point.fault == "missed-deletion" else ""
+        specs = [({**selectors, "events": first_event}, {}, {"watchStall": {"then": STALLS[point.fault]}})]
     elif point.fault == "lag":
         specs = [(selectors, {}, {"watchLag": {"duration": f"{LAG_S:g}s"}})]
     elif point.fault == "reconnect":

@@ -75,6 +75,16 @@ def test_a_fixed_operator_has_no_findings(name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.soak
+@pytest.mark.timeout(1800)
+@pytest.mark.parametrize("is_fixed", [False, True], ids=["buggy", "fixed"])
+def test_a_missed_deletion_behind_a_finalizer_reveals_a_stale_cache(is_fixed: bool, tmp_path: Path) -> None:
+    scenario = OPERATORS / "scenarios" / "claim_cleanup"
+    report = explore(OPERATORS / "name_cache.py", scenario, tmp_path, "--patience=10s", is_fixed=is_fixed)
+    expected = [] if is_fixed else [["ConfigMap default/zk is missing"]]
+    assert [finding["differences"] for finding in report["findings"]] == expected
+
+
+@pytest.mark.soak
 def test_a_crash_drops_a_write_that_follows_at_once(tmp_path: Path) -> None:
     """With a status subresource, kopf marks an object as handled and then patches its status without a pause."""
     scenario = shutil.copytree(OPERATORS / "scenarios" / "task_run", tmp_path / "scenario")

@@ -26,7 +26,8 @@ def busy_trace(run: int, *, can_be_stale: bool = True) -> Trace:
         Call(2, "delete", first, is_change=True),
         Call(3, "create", third, is_change=True),
     ]
-    return trace_of(pods[:2], [], pods[2:], calls=calls, effects=[Effect("deleted", 2, first)])
+    app = make("App", "web", {"finalizers": ["example.com/pods"]})
+    return trace_of([app, *pods[:2]], [], [app, pods[2]], calls=calls, effects=[Effect("deleted", 2, first)])
 
 
 POINTS = plan_points(Baseline([busy_trace(1), busy_trace(2)]))
@@ -67,6 +68,14 @@ def test_a_repeated_read_gets_only_a_few_errors() -> None:
 def test_events_are_missed_across_up_to_three_steps() -> None:
     spans = {(point.step, point.until) for point in POINTS if point.fault == "missed-events"}
     assert spans == {(1, 1), (1, 2), (1, 3), (2, 2), (2, 3), (3, 3)}
+
+
+def test_only_a_deletion_behind_a_finalizer_is_missed_on_its_own() -> None:
+    assert ids("missed-deletion") == {
+        f"missed-deletion,step=2,until={until},resource=apps.example.com" for until in (2, 3)
+    }
+    plain = plan_points(Baseline([trace_of([make("App", "web")], [])]))
+    assert "missed-deletion" not in {point.fault for point in plain}
 
 
 def test_a_span_ends_before_a_step_that_edits_what_the_operator_created() -> None:
