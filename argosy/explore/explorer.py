@@ -129,6 +129,7 @@ class _Exploration:
         report.steps = [str(step) for step in baseline.steps]
         report.varying_fields = baseline.list_varying_fields()
         report.results, report.findings, report.is_replay = {}, [], replay is not None
+        report.runs_without_fault.clear()
         report.patience_s = settings.patience_s or PATIENCE_S
         if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
             report.patience_s = min(PATIENCE_S, max(MIN_PATIENCE_S, settings.budget_s / 3))
@@ -177,12 +178,24 @@ class _Exploration:
                 raise SetupError(f"the run of {point} failed twice: {outcome.error}")
             if outcome.failure is None:
                 self._report.results[point] = "passed" if outcome.is_tested else "not reached"
+            elif not outcome.has_fired:
+                self._note_failure_without_fault(outcome.failure)
+                self._report.results[point] = "not confirmed"
             else:
                 is_confirmed = await self._confirm(point, outcome.failure, early_replays)
                 self._report.results[point] = "failed" if is_confirmed else "not confirmed"
         finally:
             for task in early_replays:
                 task.cancel()
+
+    def _note_failure_without_fault(self, failure: Failure) -> None:
+        """Record the failure of a run whose fault had not fired, and tell the user about the first of its kind."""
+        if not self._report.runs_without_fault[failure.symptoms]:
+            self._note(
+                f"A run failed in step {failure.step} although no fault had fired: {failure.summarize()}. "
+                "The operator or the scenario may have a race."
+            )
+        self._report.runs_without_fault[failure.symptoms] += 1
 
     async def _confirm(self, point: Point, failure: Failure, early_replays: list[asyncio.Task[Outcome]]) -> bool:
         """Record a run's failure as a finding, and return whether the failure was confirmed.

@@ -9,7 +9,7 @@ from dataclasses import dataclass, field
 from typing import Final, Literal
 from xml.etree import ElementTree
 
-from argosy.explore.core.findings import Finding
+from argosy.explore.core.findings import Finding, Symptoms
 from argosy.explore.core.points import Point, describe_point
 from argosy.objects.types import JsonObject
 
@@ -31,6 +31,8 @@ class Report:
     results: dict[Point, Result] = field(default_factory=dict)
     """The result of each point that was run."""
     findings: list[Finding] = field(default_factory=list)
+    runs_without_fault: Counter[Symptoms] = field(default_factory=Counter)
+    """How many runs failed in each way before their fault had fired."""
     varying_fields: list[str] = field(default_factory=list)
     notes: list[str] = field(default_factory=list)
     runs: int = 0
@@ -68,6 +70,9 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
         counts = Counter(point.fault for point in finding.similar).most_common()
         others = ", ".join(f"{count} {fault}" for fault, count in counts)
         lines.append(f"Other points with the same effect: {others}.")
+    if count := report.runs_without_fault[failure.symptoms]:
+        runs = "1 run" if count == 1 else f"{count} runs"
+        lines.append(f"This is probably a race that needs no fault: it also happened in {runs} before any had fired.")
     lines += [f"Recording: {finding.recording}", f"Replay:    {replay_command(finding.point)}"]
     return _printable("\n   ".join(lines))
 
@@ -112,6 +117,7 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
                 "differences": finding.failure.list_differences(),
                 "output": finding.failure.output,
                 "similar_points": [str(point) for point in finding.similar],
+                "runs_without_fault": report.runs_without_fault[finding.failure.symptoms],
                 "api_faults": finding.faults,
                 "recording": finding.recording,
                 "replay": replay_command(finding.point),

@@ -57,6 +57,8 @@ class Outcome(Struct, tag=True):
     """Why the run could not be carried out."""
     is_tested: bool = True
     """False if the fault never fired, or if the scenario gave up before the operator could recover."""
+    has_fired: bool = True
+    """False if the run ended before any fault had fired, so that a failure cannot be due to one."""
     trace: Trace | None = None
     """The trace of a clean run."""
     faults: list[JsonObject] = []

@@ -115,7 +115,8 @@ class _Run:
                 raise cause from None
             failure = cause.failure if isinstance(cause, RunFailed) else None
         fired_s = self._injection.fired_s
-        outcome = Outcome(failure, is_tested=self._is_conclusive and fired_s > 0, faults=self._injection.faults)
+        is_tested = self._is_conclusive and fired_s > 0
+        outcome = Outcome(failure, is_tested=is_tested, has_fired=fired_s > 0, faults=self._injection.faults)
         if self._baseline is None:
             pauses = (pause_s for pause_s, changes in world.activity.pauses if changes - world.trace.restless)
             world.trace.longest_pause_s = max(pauses, default=0.0)
