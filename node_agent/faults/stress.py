@@ -121,7 +121,10 @@ def _set_oom_score(pid: int, injection: Injection) -> None:
     then kills the container's own processes first, as it would after a real memory leak.
     """
     path, score = Path(f"/proc/{pid}/oom_score_adj"), injection.effects.get("memoryStress", {}).get("oomScoreAdj")
-    path.write_text(str(score or 0), encoding="ascii")
+    try:
+        path.write_text(str(score or 0), encoding="ascii")
+    except PermissionError:
+        raise OSError(f"oomScoreAdj {score or 0} needs CAP_SYS_RESOURCE on this node; use a higher value") from None
     if score is None and injection.memory_limit_bytes:
         with contextlib.suppress(PermissionError):  # Lowering it needs CAP_SYS_RESOURCE.
             path.write_text("-999", encoding="ascii")
