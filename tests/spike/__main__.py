@@ -1,13 +1,13 @@
 """Demonstrates autoscaling (`make spike`): a load spike adds pods and a node, which are removed again afterwards.
 
-    python -m tests.spike [--hpa] [--ahead] [--queue] [--load-s 60] [--rate 40] [--svg spike.svg] [--name NAME]
+    python -m tests.spike [--hpa] [--ahead] [--queue] [--load-s 60] [--rate 40] [--runs 1] [--svg spike.svg]
     python -m tests.spike --replay spike.json
 
 There are three strategies, and all run unless some are named. `--hpa` scales on CPU, `--ahead` adds pods on a
 schedule before the load, and `--queue` scales workers from and to zero on the length of a Redis queue. Each runs on
 its own temporary cluster with shortened periods. Their scaling delays are then printed side by side.
 
-The same scenarios then run in the simulator, with inputs that were measured on one more cluster, and the two are
+The same scenarios then run in the simulator, with inputs that were measured on separate clusters, and the two are
 compared. The real measurements are saved beside the charts, and `--replay` repeats the comparison from that file.
 """
 
@@ -25,7 +25,7 @@ import msgspec
 from argosy.testing import Cluster
 from tests.e2e import clients
 from tests.spike.agreement import SEEDS, Measurements, compare
-from tests.spike.calibration import calibrate
+from tests.spike.calibration import Calibration, calibrate, combine
 from tests.spike.chain import SpikeRun, start_cluster
 from tests.spike.picture import svg, text
 from tests.spike.simulated import simulate
@@ -54,14 +54,24 @@ def select_possible(ways: Sequence[ScalingStrategy]) -> list[ScalingStrategy]:
     return possible
 
 
+def measure_inputs(possible: Sequence[ScalingStrategy], options: argparse.Namespace) -> Calibration:
+    """Measure the simulator's inputs on as many new clusters as each strategy has runs."""
+    queue = next((way for way in possible if isinstance(way, QueueScaling)), None)
+    calibrations = []
+    for _ in range(options.runs):
+        with new_cluster(options.name) as cluster:
+            calibrations.append(calibrate(cluster, options.rate, queue))
+        print(f"measured {calibrations[-1]}", flush=True)
+    return combine(calibrations)
+
+
 def measure(possible: Sequence[ScalingStrategy], options: argparse.Namespace) -> Measurements:
     """Run strategies on real clusters, and save their charts and measurements."""
-    with new_cluster(options.name) as cluster:
-        queue = next((way for way in possible if isinstance(way, QueueScaling)), None)
-        measured = Measurements(options.rate, options.load_s, calibrate(cluster, options.rate, queue))
-    for way in possible:
+    measured = Measurements(options.rate, options.load_s, measure_inputs(possible, options))
+    for way in [*possible] * options.runs:
         with new_cluster(options.name) as cluster:
-            timeline = measured.timelines[way.name] = SpikeRun(cluster, way, options.rate, options.load_s).go()
+            timeline = SpikeRun(cluster, way, options.rate, options.load_s).go()
+        measured.timelines.setdefault(way.name, []).append(timeline)
         print(f"{way.title}: load for {options.load_s:.0f} s\n\n{text(timeline)}\n")
         picture = options.svg.with_stem(f"{options.svg.stem}-{way.name}")
         picture.write_text(svg(timeline, way.title), encoding="utf-8")
@@ -76,14 +86,15 @@ def parse_options() -> argparse.Namespace:
         parser.add_argument(f"--{way.name}", action="append_const", dest="names", const=way.name, help=way.title)
     parser.add_argument("--load-s", type=float, default=60.0, help="seconds of load")
     parser.add_argument("--rate", type=float, default=40.0, help="requests per second; 3/8 as many items of a queue")
+    parser.add_argument("--runs", type=int, default=1, help="real runs of each strategy; the charts show the last")
     parser.add_argument(
         "--svg", type=Path, default=Path("spike.svg"), help="base name of the charts: spike-hpa.svg, …"
     )
     parser.add_argument("--name", default="", help="name of the clusters (default: a random one)")
     parser.add_argument("--replay", type=Path, help="compare the simulator with the real runs saved in this file")
     options = parser.parse_args()
-    if options.load_s < 1 or options.rate <= 0:
-        parser.error("--load-s must be at least 1, and --rate must be greater than 0")
+    if options.load_s < 1 or options.runs < 1 or options.rate <= 0:
+        parser.error("--load-s and --runs must be at least 1, and --rate must be greater than 0")
     return options
 
 
@@ -101,14 +112,13 @@ def main() -> int:
         return 2
     runs = [(way, measured.timelines[way.name]) for way in ways if way.name in measured.timelines]
     if runs:
-        print(comparison([(way.title, timeline) for way, timeline in runs]).text())
+        print(comparison([(way.title, timelines[-1]) for way, timelines in runs]).text())
         print(f"the simulator's inputs: {measured.calibration}\n", flush=True)
-    for way, timeline in runs:
+    for way, timelines in runs:
         simulated = [simulate(way.name, measured.rate, measured.load_s, measured.calibration, seed) for seed in SEEDS]
-        print(compare(way.title, timeline, simulated).text(), flush=True)
-    missing = [
-        step.what for _, timeline in runs for step in timeline.steps() if step.at_s is None and not step.optional
-    ]
+        print(compare(way.title, timelines, simulated).text(), flush=True)
+    steps = [step for _, timelines in runs for timeline in timelines for step in timeline.steps()]
+    missing = [step.what for step in steps if step.at_s is None and not step.optional]
     if missing:
         print(f"did not happen: {', '.join(missing)}")
     return 1 if missing else 0

@@ -23,7 +23,7 @@ class Measurements:
     rate: float
     load_s: float
     calibration: Calibration
-    timelines: dict[str, Timeline] = field(default_factory=dict)
+    timelines: dict[str, list[Timeline]] = field(default_factory=dict)
     """The runs, by the name of their strategy."""
 
 
@@ -41,21 +41,29 @@ def list_figures(timeline: Timeline) -> dict[str, float | None]:
     }
 
 
-def compare(title: str, real: Timeline, simulated: Sequence[Timeline]) -> Table:
-    """Return a table that sets a real run beside the median and range of simulated ones, and says if they agree."""
-    table = Table(f"{title}: real and simulated", ("", "real", "simulated", "least", "most", "agreement"))
-    runs = [list_figures(timeline) for timeline in simulated]
-    for name, observed in list_figures(real).items():
-        values = [value for run in runs if (value := run[name]) is not None]
-        if observed is None or len(values) < len(runs):
-            table.add(name, observed, None, None, None, "MISS: it did not happen in every run")
+def compare(title: str, real: Sequence[Timeline], simulated: Sequence[Timeline]) -> Table:
+    """Return a table with the median and range of the real runs and of the simulated ones, and whether they agree."""
+    columns = ("", "real", "least", "most", "simulated", "least", "most", "agreement")
+    table = Table(f"{title}: real and simulated", columns)
+    for name in list_figures(real[0]):
+        observed, modelled = _summarize(name, real), _summarize(name, simulated)
+        if observed is None or modelled is None:
+            table.add(name, *[None] * 6, "MISS: it did not happen in every run")
             continue
-        middle, verdict = median(values), ""
+        verdict = ""
         if name.startswith("peak"):
-            verdict = "yes" if abs(middle - observed) <= COUNT_TOLERANCE else "MISS"
+            verdict = "yes" if abs(modelled[0] - observed[0]) <= COUNT_TOLERANCE else "MISS"
         elif name == TIME_TO_CAPACITY:
-            error = middle / observed - 1
+            error = modelled[0] / observed[0] - 1
             verdict = f"{'yes' if abs(error) <= TIME_TOLERANCE else 'MISS'}: {error:+.0%}"
-        table.add(name, observed, middle, min(values), max(values), verdict)
-    table.notes.append(f"simulated: the median of {len(runs)} seeds; capacity: all asked-for pods are Ready")
+        table.add(name, *observed, *modelled, verdict)
+    table.notes.append(
+        f"medians of {len(real)} real and {len(simulated)} simulated runs; capacity: all asked-for pods are Ready"
+    )
     return table
+
+
+def _summarize(name: str, runs: Sequence[Timeline]) -> tuple[float, float, float] | None:
+    """Return the median, the minimum and the maximum of a figure, or None if a run lacks it."""
+    values = [value for run in runs if (value := list_figures(run).get(name)) is not None]
+    return (median(values), min(values), max(values)) if len(values) == len(runs) else None

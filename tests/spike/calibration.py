@@ -5,14 +5,16 @@ The comparison with the simulator would prove nothing if these were fitted to th
 
 from __future__ import annotations
 
+import contextlib
 import time
-from dataclasses import dataclass
-from statistics import fmean
+from collections.abc import Iterator, Sequence
+from dataclasses import astuple, dataclass
+from statistics import median
 
 from argosy.control_plane.metrics.scrape_window import MetricsPoint, build_scrape
 from argosy.control_plane.metrics.scraper import parse_samples
 from argosy.testing import Cluster
-from tests.spike.chain import SpikeRun
+from tests.spike.chain import SCALE_DOWN_TIMEOUT_S, SpikeRun
 from tests.spike.observer import Observer
 from tests.spike.strategies import CpuScaling, QueueScaling
 
@@ -27,15 +29,16 @@ class Calibration:
 
     cpu_per_request_s: float
     shop_start_s: float
-    """The mean time from raising the replica count until a pod is ready, for pods that have room."""
+    """The time from raising the replica count until the new pod is ready, if it has room."""
     node_boot_s: float
     worker_start_s: float | None = None
     items_per_worker_per_s: float | None = None
+    worker_node_boot_s: float | None = None
+    """The boot time in the queue's cluster, where a new node also imports the image of Redis."""
 
 
 def calibrate(cluster: Cluster, rate: float, queue: QueueScaling | None) -> Calibration:
     """Measure the inputs. With `queue`, which must have checked its prerequisites, include those of the workers."""
-    worker_start_s, items_per_s = (None, None) if queue is None else _calibrate_workers(cluster, queue)
     shop = CpuScaling()
     shop.prepare(cluster)
     cluster.kubectl("delete", "hpa", "shop")
@@ -44,11 +47,23 @@ def calibrate(cluster: Cluster, rate: float, queue: QueueScaling | None) -> Cali
     assert outcome is not None and not outcome.failed, f"one pod could not serve the load: {outcome}"
     cpu_per_request_s = (_read_cpu(cluster).cpu_s - before.cpu_s) / outcome.sent
     shop_start_s = _measure_start_s(cluster, "shop")
-    return Calibration(cpu_per_request_s, shop_start_s, _measure_boot_s(cluster), worker_start_s, items_per_s)
+    boot_s = _measure_boot_s(cluster, "shop")
+    cluster.kubectl("delete", "deployment", "shop", "--cascade=foreground")
+    workers = () if queue is None else _calibrate_workers(cluster, queue)
+    return Calibration(cpu_per_request_s, shop_start_s, boot_s, *workers)
 
 
-def _calibrate_workers(cluster: Cluster, queue: QueueScaling) -> tuple[float, float]:
-    """Return the time that a worker takes to start, and the items that one worker does per second."""
+def combine(calibrations: Sequence[Calibration]) -> Calibration:
+    """Return the median of each input.
+
+    Each calibration needs a new cluster, because a node boots more slowly while an earlier one is being removed.
+    """
+    inputs = zip(*map(astuple, calibrations), strict=True)
+    return Calibration(*(None if None in values else median(values) for values in inputs))
+
+
+def _calibrate_workers(cluster: Cluster, queue: QueueScaling) -> tuple[float, float, float]:
+    """Return the time that a worker takes to start, the items that it does per second, and a node's boot time."""
     queue.prepare(cluster)
     cluster.kubectl("delete", "scaledobject", "worker")
     cluster.kubectl("scale", "deployment/worker", "--replicas=1")
@@ -58,9 +73,7 @@ def _calibrate_workers(cluster: Cluster, queue: QueueScaling) -> tuple[float, fl
     timeline = SpikeRun(cluster, queue, rate=50.0, load_s=1.0).send_load()
     assert timeline.outcome is not None
     items_per_s = timeline.outcome.sent / (time.monotonic() - began_s - timeline.load_from_s)
-    start_s = _measure_start_s(cluster, "worker")
-    cluster.kubectl("delete", "deployment", "worker", "queue", "--cascade=foreground")
-    return start_s, items_per_s
+    return _measure_start_s(cluster, "worker"), items_per_s, _measure_boot_s(cluster, "worker")
 
 
 def _read_cpu(cluster: Cluster) -> MetricsPoint:
@@ -70,30 +83,44 @@ def _read_cpu(cluster: Cluster) -> MetricsPoint:
 
 
 def _measure_start_s(cluster: Cluster, app: str) -> float:
-    """Scale a Deployment from one pod to a full node, and return the mean time until a new pod was ready."""
+    """Scale a Deployment from one pod to a full node, and return the median time until a new pod was ready.
+
+    The pods start one at a time, because the model's pods do not compete for the machine's CPUs while they start.
+    """
+    return median(_measure_one_start_s(cluster, app, replicas) for replicas in range(2, FITTING_PODS + 1))
+
+
+def _measure_one_start_s(cluster: Cluster, app: str, replicas: int) -> float:
+    with _observe(cluster, app) as observer:
+        cluster.kubectl("scale", f"deployment/{app}", f"--replicas={replicas}")
+        observer.wait(lambda state: state.ready == replicas, timeout_s=60.0, what="the new pod is ready")
+    states = observer.timeline.states
+    scaled_s = next(state.at_s for state in states if state.wanted == replicas)
+    return next(state.at_s for state in states if state.ready == replicas) - scaled_s
+
+
+def _measure_boot_s(cluster: Cluster, app: str) -> float:
+    """Add a pod to the full node, and return the time from the request for another node until that was ready.
+
+    The pod and the node are gone again when this returns.
+    """
+    with _observe(cluster, app) as observer:
+        cluster.kubectl("scale", f"deployment/{app}", f"--replicas={FITTING_PODS + 1}")
+        observer.wait(lambda state: state.nodes == 2, timeout_s=60.0, what="a second node is ready")
+        cluster.kubectl("scale", f"deployment/{app}", f"--replicas={FITTING_PODS}")
+        cluster.eventually(lambda: len(cluster.get("nodes")["items"]), equals=1, timeout_s=SCALE_DOWN_TIMEOUT_S)
+        observer.wait(lambda state: state.ready == FITTING_PODS, timeout_s=60.0, what="the first node is full")
+    states = observer.timeline.states
+    # The observer also counts the requests for earlier boots.
+    ready = next(state for state in states if state.nodes == 2)
+    return ready.at_s - next(state.at_s for state in states if state.asked == ready.asked)
+
+
+@contextlib.contextmanager
+def _observe(cluster: Cluster, app: str) -> Iterator[Observer]:
     observer = Observer(cluster.client, app)
     observer.start()
     try:
-        cluster.kubectl("scale", f"deployment/{app}", f"--replicas={FITTING_PODS}")
-        observer.wait(lambda state: state.ready == FITTING_PODS, timeout_s=60.0, what="the pods are ready")
+        yield observer
     finally:
         observer.stop()
-    states = observer.timeline.states
-    scaled_s = next(state.at_s for state in states if state.wanted == FITTING_PODS)
-    ready_s = (next(state.at_s for state in states if state.ready > count) for count in range(1, FITTING_PODS))
-    return fmean(ready_s) - scaled_s
-
-
-def _measure_boot_s(cluster: Cluster) -> float:
-    """Add a pod to the full node, and return the time from the request for another node until that was ready."""
-    observer = Observer(cluster.client, "shop")
-    observer.start()
-    try:
-        cluster.kubectl("scale", "deployment/shop", f"--replicas={FITTING_PODS + 1}")
-        observer.wait(lambda state: state.nodes == 2, timeout_s=60.0, what="a second node is ready")
-    finally:
-        observer.stop()
-    states = observer.timeline.states
-    return next(state.at_s for state in states if state.nodes == 2) - next(
-        state.at_s for state in states if state.asked
-    )

@@ -28,6 +28,8 @@ def simulate(strategy: str, rate: float, load_s: float, inputs: Calibration, see
     if strategy == "ahead":
         objects = [obj for obj in objects if obj["kind"] != "HorizontalPodAutoscaler"]
         objects.append(schedule(*window(DEFAULT_START_UNIX_S, load_s)))
+    boot_s = inputs.worker_node_boot_s if strategy == "queue" else inputs.node_boot_s
+    assert boot_s is not None, "the workers were not calibrated"
     scenario = Scenario(
         duration_s=load_to_s + SCALE_DOWN_TIMEOUT_S,
         warm_up_s=30.0,
@@ -35,7 +37,7 @@ def simulate(strategy: str, rate: float, load_s: float, inputs: Calibration, see
         workloads=(_build_workload(strategy, load, inputs),),
         node_groups=(
             NodeGroup(name="node", initial_size=1, min_size=1, max_size=1, cpus=NODE_CPUS),
-            NodeGroup(name="burst", initial_size=0, min_size=0, max_size=2, cpus=1.0, boot_s=inputs.node_boot_s),
+            NodeGroup(name="burst", initial_size=0, min_size=0, max_size=2, cpus=1.0, boot_s=boot_s),
         ),
         autoscaler_flags=tuple(flag.removeprefix("autoscaler:") for flag in FLAGS if flag.startswith("autoscaler:")),
         metrics_resolution_s=METRIC_RESOLUTION_S,

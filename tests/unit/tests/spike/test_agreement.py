@@ -11,7 +11,9 @@ from tests.spike.calibration import Calibration
 from tests.spike.simulated import simulate
 from tests.spike.timeline import State, Timeline
 
-INPUTS = Calibration(0.005, shop_start_s=1.0, node_boot_s=20.0, worker_start_s=1.0, items_per_worker_per_s=2.0)
+INPUTS = Calibration(
+    0.005, shop_start_s=1.0, node_boot_s=20.0, worker_start_s=1.0, items_per_worker_per_s=2.0, worker_node_boot_s=20.0
+)
 
 
 def build_timeline(replicas: int, ready_s: float, schedule_from_s: float | None = None) -> Timeline:
@@ -27,12 +29,13 @@ def test_counts_may_differ_by_one_and_the_time_by_15_percent(
     replicas: int, ready_s: int, verdicts: list[str]
 ) -> None:
     simulated = [build_timeline(replicas, ready_s + offset_s) for offset_s in (-5, 0, 9)]
-    assert [row[-1] for row in compare("hpa", build_timeline(6, 120), simulated).rows[:3]] == verdicts
+    real = [build_timeline(6, real_s) for real_s in (150, 120, 119)]
+    assert [row[-1] for row in compare("hpa", real, simulated).rows[:3]] == verdicts
 
 
 def test_the_time_of_a_schedule_counts_from_its_start_also_after_saving() -> None:
-    saved = msgspec.json.encode(Measurements(40, 60, INPUTS, {"ahead": build_timeline(5, 52, schedule_from_s=40)}))
-    assert list_figures(msgspec.json.decode(saved, type=Measurements).timelines["ahead"])[TIME_TO_CAPACITY] == 12
+    saved = msgspec.json.encode(Measurements(40, 60, INPUTS, {"ahead": [build_timeline(5, 52, schedule_from_s=40)]}))
+    assert list_figures(msgspec.json.decode(saved, type=Measurements).timelines["ahead"][0])[TIME_TO_CAPACITY] == 12
 
 
 @pytest.mark.parametrize(
@@ -47,7 +50,7 @@ def test_each_simulated_scenario_waits_for_a_second_node(strategy: str, replicas
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize(("strategy", "time"), [("hpa", "yes"), ("ahead", "MISS"), ("queue", "yes")])
+@pytest.mark.parametrize(("strategy", "time"), [("hpa", "yes"), ("ahead", "yes"), ("queue", "MISS")])
 def test_the_saved_real_runs_compare_as_the_benchmarks_page_says(strategy: str, time: str) -> None:
     real = msgspec.json.decode((ROOT / "tests/spike/measured.json").read_bytes(), type=Measurements)
     simulated = [simulate(strategy, real.rate, real.load_s, real.calibration, seed) for seed in SEEDS]
