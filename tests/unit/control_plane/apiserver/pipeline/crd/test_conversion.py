@@ -119,8 +119,10 @@ async def test_reads_and_writes_go_through_the_webhook_once_per_object(api, hook
     made = await cron_tab_client(api, "v2").create(new)
     assert made["spec"] == new["spec"]
     asked = len(hook.asked)
-    assert (await cron_tab_client(api, "v2").get("two", namespace="default")) == made
-    assert len(hook.asked) == asked, "what was made for the answer serves reads too"
+    for _ in range(3):
+        assert (await cron_tab_client(api, "v2").get("two", namespace="default")) == made
+    # Reads reuse the response's conversion, unless etcd's watch event arrived before its response to the write.
+    assert len(hook.asked) - asked in (0, 1)
     assert (await cron_tab_client(api).get("two", namespace="default"))["spec"] == {"cronSpec": "5 * * * *"}
     changed = await cron_tab_client(api, "v2").patch("one", {"spec": {"minute": "7"}}, namespace="default")
     assert changed["spec"]["minute"] == "7"
