@@ -17,15 +17,16 @@ import argparse
 import contextlib
 import os
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from pathlib import Path
+from statistics import median
 
 import msgspec
 
 from argosy.testing import Cluster
 from tests.e2e import clients
 from tests.spike.agreement import SEEDS, Measurements, compare
-from tests.spike.calibration import Calibration, calibrate, combine
+from tests.spike.calibration import Calibration, calibrate_shop, calibrate_workers
 from tests.spike.chain import SpikeRun, start_cluster
 from tests.spike.picture import svg, text
 from tests.spike.simulated import simulate
@@ -54,15 +55,21 @@ def select_possible(ways: Sequence[ScalingStrategy]) -> list[ScalingStrategy]:
     return possible
 
 
-def measure_inputs(possible: Sequence[ScalingStrategy], options: argparse.Namespace) -> Calibration:
-    """Measure the simulator's inputs on as many new clusters as each strategy has runs."""
-    queue = next((way for way in possible if isinstance(way, QueueScaling)), None)
-    calibrations = []
+def measure_medians(calibrate: Callable[[Cluster], Sequence[float]], options: argparse.Namespace) -> list[float]:
+    """Call `calibrate` on as many new clusters as each strategy has runs, and return the median of each result."""
+    results = []
     for _ in range(options.runs):
         with new_cluster(options.name) as cluster:
-            calibrations.append(calibrate(cluster, options.rate, queue))
-        print(f"measured {calibrations[-1]}", flush=True)
-    return combine(calibrations)
+            results.append(calibrate(cluster))
+    return [median(values) for values in zip(*results, strict=True)]
+
+
+def measure_inputs(possible: Sequence[ScalingStrategy], options: argparse.Namespace) -> Calibration:
+    """Measure the simulator's inputs, including those of the workers if the queue is among the strategies."""
+    inputs = measure_medians(lambda cluster: calibrate_shop(cluster, options.rate), options)
+    if queue := next((way for way in possible if isinstance(way, QueueScaling)), None):
+        inputs += measure_medians(lambda cluster: calibrate_workers(cluster, queue), options)
+    return Calibration(*inputs)
 
 
 def measure(possible: Sequence[ScalingStrategy], options: argparse.Namespace) -> Measurements:

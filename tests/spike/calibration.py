@@ -1,4 +1,4 @@
-"""Measures the simulator's inputs on a cluster of their own, with no pod autoscaler and no spike.
+"""Measures the simulator's inputs on clusters of their own, with no pod autoscaler and no spike.
 
 The comparison with the simulator would prove nothing if these were fitted to the runs that it compares.
 """
@@ -7,14 +7,14 @@ from __future__ import annotations
 
 import contextlib
 import time
-from collections.abc import Iterator, Sequence
-from dataclasses import astuple, dataclass
+from collections.abc import Iterator
+from dataclasses import dataclass
 from statistics import median
 
 from argosy.control_plane.metrics.scrape_window import MetricsPoint, build_scrape
 from argosy.control_plane.metrics.scraper import parse_samples
 from argosy.testing import Cluster
-from tests.spike.chain import SCALE_DOWN_TIMEOUT_S, SpikeRun
+from tests.spike.chain import SpikeRun
 from tests.spike.observer import Observer
 from tests.spike.strategies import CpuScaling, QueueScaling
 
@@ -37,8 +37,8 @@ class Calibration:
     """The boot time in the queue's cluster, where a new node also imports the image of Redis."""
 
 
-def calibrate(cluster: Cluster, rate: float, queue: QueueScaling | None) -> Calibration:
-    """Measure the inputs. With `queue`, which must have checked its prerequisites, include those of the workers."""
+def calibrate_shop(cluster: Cluster, rate: float) -> tuple[float, float, float]:
+    """Return the CPU time of a request, the time that a pod takes to start, and a node's boot time."""
     shop = CpuScaling()
     shop.prepare(cluster)
     cluster.kubectl("delete", "hpa", "shop")
@@ -46,23 +46,10 @@ def calibrate(cluster: Cluster, rate: float, queue: QueueScaling | None) -> Cali
     outcome = SpikeRun(cluster, shop, rate, LOAD_S).send_load().outcome
     assert outcome is not None and not outcome.failed, f"one pod could not serve the load: {outcome}"
     cpu_per_request_s = (_read_cpu(cluster).cpu_s - before.cpu_s) / outcome.sent
-    shop_start_s = _measure_start_s(cluster, "shop")
-    boot_s = _measure_boot_s(cluster, "shop")
-    cluster.kubectl("delete", "deployment", "shop", "--cascade=foreground")
-    workers = () if queue is None else _calibrate_workers(cluster, queue)
-    return Calibration(cpu_per_request_s, shop_start_s, boot_s, *workers)
+    return cpu_per_request_s, _measure_start_s(cluster, "shop"), _measure_boot_s(cluster, "shop")
 
 
-def combine(calibrations: Sequence[Calibration]) -> Calibration:
-    """Return the median of each input.
-
-    Each calibration needs a new cluster, because a node boots more slowly while an earlier one is being removed.
-    """
-    inputs = zip(*map(astuple, calibrations), strict=True)
-    return Calibration(*(None if None in values else median(values) for values in inputs))
-
-
-def _calibrate_workers(cluster: Cluster, queue: QueueScaling) -> tuple[float, float, float]:
+def calibrate_workers(cluster: Cluster, queue: QueueScaling) -> tuple[float, float, float]:
     """Return the time that a worker takes to start, the items that it does per second, and a node's boot time."""
     queue.prepare(cluster)
     cluster.kubectl("delete", "scaledobject", "worker")
@@ -102,18 +89,14 @@ def _measure_one_start_s(cluster: Cluster, app: str, replicas: int) -> float:
 def _measure_boot_s(cluster: Cluster, app: str) -> float:
     """Add a pod to the full node, and return the time from the request for another node until that was ready.
 
-    The pod and the node are gone again when this returns.
+    As in the scenarios, this must be the first node that the cluster adds. Later ones can take a second longer.
     """
     with _observe(cluster, app) as observer:
         cluster.kubectl("scale", f"deployment/{app}", f"--replicas={FITTING_PODS + 1}")
         observer.wait(lambda state: state.nodes == 2, timeout_s=60.0, what="a second node is ready")
-        cluster.kubectl("scale", f"deployment/{app}", f"--replicas={FITTING_PODS}")
-        cluster.eventually(lambda: len(cluster.get("nodes")["items"]), equals=1, timeout_s=SCALE_DOWN_TIMEOUT_S)
-        observer.wait(lambda state: state.ready == FITTING_PODS, timeout_s=60.0, what="the first node is full")
     states = observer.timeline.states
-    # The observer also counts the requests for earlier boots.
-    ready = next(state for state in states if state.nodes == 2)
-    return ready.at_s - next(state.at_s for state in states if state.asked == ready.asked)
+    asked_s = next(state.at_s for state in states if state.asked)
+    return next(state.at_s for state in states if state.nodes == 2) - asked_s
 
 
 @contextlib.contextmanager

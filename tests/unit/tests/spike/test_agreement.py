@@ -50,9 +50,9 @@ def test_each_simulated_scenario_waits_for_a_second_node(strategy: str, replicas
 
 
 @pytest.mark.soak
-@pytest.mark.parametrize(("strategy", "time"), [("hpa", "yes"), ("ahead", "yes"), ("queue", "MISS")])
-def test_the_saved_real_runs_compare_as_the_benchmarks_page_says(strategy: str, time: str) -> None:
+@pytest.mark.parametrize("strategy", ["hpa", "ahead", "queue"])
+def test_the_saved_real_runs_compare_as_the_benchmarks_page_says(strategy: str) -> None:
     real = msgspec.json.decode((ROOT / "tests/spike/measured.json").read_bytes(), type=Measurements)
     simulated = [simulate(strategy, real.rate, real.load_s, real.calibration, seed) for seed in SEEDS]
     rows = compare(strategy, real.timelines[strategy], simulated).rows[:3]
-    assert [row[-1].partition(":")[0] for row in rows] == ["yes", "yes", time]
+    assert [row[-1].partition(":")[0] for row in rows] == ["yes"] * 3
