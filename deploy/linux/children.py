@@ -15,15 +15,17 @@ from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base import portable_processes, syscalls
+from argosy.base import syscalls
 from argosy.base.errors import UserError
+from argosy.base.processes import STATE_FIELD
+from argosy.base.processes import read_start_ticks as read_start_ticks
 from argosy.base.well_known import SAFE_PATH_ENV
 from argosy.deploy.linux.polling import wait_until
 from argosy.files.log_rotation import open_process_log
 
 _PR_SET_CHILD_SUBREAPER: Final = 36
-_STATE_FIELD, _PARENT_FIELD, _START_FIELD = 0, 1, 19
-"""Field indexes in /proc/PID/stat, counted after the command's closing parenthesis."""
+_PARENT_FIELD: Final = 1
+"""The index of the parent's PID in /proc/PID/stat, counted after the command's closing parenthesis."""
 
 
 LOW_OVERHEAD_ENV: Final = {
@@ -83,23 +85,11 @@ def reap_orphans(pids: Iterable[int]) -> None:
     wait_until(gone, REAP_TIMEOUT_S)
 
 
-def read_start_ticks(pid: int) -> int:
-    """Return a process's start time in clock ticks since boot, or 0 if it is not running. This detects PID reuse."""
-    if not syscalls.IS_LINUX:
-        return portable_processes.read_start_ticks(pid)
-    try:
-        with open(f"/proc/{pid}/stat", "rb") as file:
-            fields = file.read().rpartition(b")")[2].split()
-    except OSError:
-        return 0
-    return 0 if fields[_STATE_FIELD] in (b"Z", b"X") else int(fields[_START_FIELD])
-
-
 def is_stopped(pid: int) -> bool:
     """Return whether a signal such as SIGSTOP has stopped a process."""
     try:
         with open(f"/proc/{pid}/stat", "rb") as file:
-            return file.read().rpartition(b")")[2].split()[_STATE_FIELD] == b"T"
+            return file.read().rpartition(b")")[2].split()[STATE_FIELD] == b"T"
     except OSError:
         return False
 

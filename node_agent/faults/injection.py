@@ -29,6 +29,13 @@ class Injection(Struct, frozen=True):
     memory_bytes: int = 0
     memory_limit_bytes: int = 0
     """The container's memory limit, or 0 if it has none."""
+    pod_uid: str = ""
+    netns: str = ""
+    """The path of the pod's network namespace, for network, DNS and HTTP effects."""
+    volume_directory: str = ""
+    """The volume's directory on the node, for volume effects."""
+    mount_path: str = ""
+    """Where the container has mounted the volume."""
 
 
 class Injector(Protocol):

@@ -1,0 +1,23 @@
+"""Identifies a process by its PID and start time, so that a reused PID is not mistaken for it."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.base import portable_processes, syscalls
+
+STATE_FIELD: Final = 0
+START_FIELD: Final = 19
+"""Field indexes in /proc/PID/stat, counted after the command's closing parenthesis."""
+
+
+def read_start_ticks(pid: int) -> int:
+    """Return a process's start time in clock ticks since boot, or 0 if it is not running. This detects PID reuse."""
+    if not syscalls.IS_LINUX:
+        return portable_processes.read_start_ticks(pid)
+    try:
+        with open(f"/proc/{pid}/stat", "rb") as file:
+            fields = file.read().rpartition(b")")[2].split()
+    except OSError:
+        return 0
+    return 0 if fields[STATE_FIELD] in (b"Z", b"X") else int(fields[START_FIELD])
