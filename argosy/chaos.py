@@ -15,7 +15,8 @@ if TYPE_CHECKING:
     from argosy.deploy.chaos.api import Chaos, Injected
     from argosy.deploy.chaos.fault import Fault, FaultError
     from argosy.deploy.chaos.injected_api_fault import FaultNeverFired, InjectedApiFault
-    from argosy.deploy.chaos.pods.api import InjectedPodFault, PodChaos
+    from argosy.deploy.chaos.pods.api import PodChaos
+    from argosy.deploy.chaos.pods.injected import InjectedPodFault
     from argosy.deploy.chaos.pods.probe import ProbeReport, TrafficProbe
     from argosy.deploy.chaos.schedule import Step
 
@@ -42,7 +43,7 @@ _lazy_names.install_lazy_attributes(
         "FaultError": "argosy.deploy.chaos.fault",
         "FaultNeverFired": "argosy.deploy.chaos.injected_api_fault",
         "InjectedApiFault": "argosy.deploy.chaos.injected_api_fault",
-        "InjectedPodFault": "argosy.deploy.chaos.pods.api",
+        "InjectedPodFault": "argosy.deploy.chaos.pods.injected",
         "PodChaos": "argosy.deploy.chaos.pods.api",
         "ProbeReport": "argosy.deploy.chaos.pods.probe",
         "TrafficProbe": "argosy.deploy.chaos.pods.probe",

@@ -35,6 +35,16 @@ def number(description: str) -> JsonObject:
     return {"description": description, "format": "double", "type": "number"}
 
 
+def boolean(description: str) -> JsonObject:
+    """Return the OpenAPI schema of a Boolean field."""
+    return {"description": description, "type": "boolean"}
+
+
+def string_map(description: str) -> JsonObject:
+    """Return the OpenAPI schema of a map from strings to strings."""
+    return {"additionalProperties": {"type": "string"}, "description": description, "type": "object"}
+
+
 def strings(description: str) -> JsonObject:
     """Return the OpenAPI schema of a list of strings."""
     return array({"type": "string"}, description)

@@ -1,6 +1,8 @@
-"""The PodFault kind, which kills, pauses or stresses pods, or disturbs their network."""
+"""The PodFault kind, which kills, pauses or stresses pods, or disturbs their network or volumes."""
 
 from __future__ import annotations
+
+from pathlib import PurePosixPath
 
 from argosy.kinds import columns
 from argosy.kinds.chaos.api_fault import validate_update
@@ -15,6 +17,9 @@ _DEFAULTS: dict[str, JsonObject] = {
     "kill": {"gracePeriodSeconds": 0},
     "dnsError": {"action": "Error"},
     "cpuStress": {"workers": 1, "load": 100},
+    "ioDelay": {"percent": 100},
+    "ioError": {"percent": 100, "errno": 5},
+    **{name: {"percent": 100, "direction": "Ingress"} for name in pod_faults.HTTP},
 }
 
 
@@ -23,12 +28,30 @@ def default(obj: JsonObject) -> None:
     spec, effects = meta.spec(obj), pod_faults.effects(obj)
     for name, options in effects.items():
         options.update({key: value for key, value in _DEFAULTS.get(name, {}).items() if options.get(key) is None})
+        if name in pod_faults.HTTP:
+            _default_http(options)
+        elif name in pod_faults.ON_VOLUMES:
+            _default_volume(options)
     network = spec.get("network") or {}
     if pod_faults.effect_name(obj) in pod_faults.NETWORK and not network.get("direction"):
         is_two_way = effects.keys() <= {"partition", "bandwidth"}
         spec["network"] = {**network, "direction": "Both" if is_two_way else "Egress"}
     for selector in filter(None, (spec.get("target"), *(network.get("peers") or ()))):
         selector["namespaces"] = selector.get("namespaces") or ["default"]
+
+
+def _default_http(options: JsonObject) -> None:
+    if not options.get("stage"):
+        options["stage"] = "Response" if options.get("code") or options.get("responseHeaders") else "Request"
+    for field in filter(options.get, ("method", "newMethod")):
+        options[field] = options[field].upper()
+
+
+def _default_volume(options: JsonObject) -> None:
+    if options.get("volumePath"):
+        options["volumePath"] = str(PurePosixPath(options["volumePath"]))
+    if options.get("methods"):
+        options["methods"] = [(method or "").lower() for method in options["methods"]]
 
 
 def prepare_create(obj: JsonObject) -> None:

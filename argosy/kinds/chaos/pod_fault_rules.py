@@ -8,23 +8,30 @@ from collections.abc import Callable
 from typing import Final
 
 from argosy.kinds.chaos.api_fault_rules import validate_duration
+from argosy.kinds.chaos.pod_fault_io_rules import validate_http_options, validate_volume_options
 from argosy.kinds.label_rules import validate_selector
 from argosy.objects import durations, meta, names, quantity
 from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required, too_many
 from argosy.objects.types import JsonObject
 
-DIRECTIONS: Final = ("Egress", "Ingress", "Both")
 DNS_ACTIONS: Final = ("Error", "Random")
 MAX_DELAY_S: Final = 60.0
+MAX_IO_DELAY_S: Final = 86_400.0
 MAX_PEERS: Final = 64
 MIN_BITS_PER_S: Final = 1000
 _RANGES: Final = {
+    "burstBytes": (1, 2**32 - 1),
+    "code": (100, 999),
     "correlation": (0, 100),
+    "errno": (1, 511),
     "gap": (0, 1_000_000),
     "gracePeriodSeconds": (0, 86_400),
+    "limitBytes": (1, 2**32 - 1),
     "load": (1, 100),
     "oomScoreAdj": (-1000, 1000),
+    "port": (1, 65_535),
+    "status": (200, 999),
     "workers": (1, 64),
 }
 _PATTERN: Final = re.compile(r"[a-z0-9_.*?-]{1,253}", re.IGNORECASE | re.ASCII)
@@ -36,9 +43,10 @@ def validate(obj: JsonObject) -> list[FieldError]:
     target = spec.get("target") or {}
     errors = _validate_selector(target, "spec.target") + validate_duration(spec.get("duration"), "spec.duration")
     errors += _validate_items(target, "containers", "spec.target", names.check_dns_label)
+    errors += _validate_items(target, "containerIDs", "spec.target", _check_id)
     if not effects:
         return [*errors, required("spec.effect", f"set one of {', '.join(pod_faults.EFFECTS)}")]
-    if len(effects) > 1 and not effects.keys() <= set(pod_faults.SHAPING):
+    if len(effects) > 1 and not any(effects.keys() <= set(group) for group in (pod_faults.SHAPING, pod_faults.HTTP)):
         detail = f"{' and '.join(effects)} cannot be combined; create one fault for each"
         return [*errors, forbidden_field("spec.effect", detail)]
     name = pod_faults.effect_name(obj)
@@ -47,6 +55,8 @@ def validate(obj: JsonObject) -> list[FieldError]:
         errors.append(forbidden_field("spec.duration", detail))
     if target.get("containers") and name not in pod_faults.ON_CONTAINERS:
         errors.append(forbidden_field("spec.target.containers", f"{name} applies to whole pods"))
+    if target.get("containerIDs") and name not in (*pod_faults.STRESS, *pod_faults.ON_VOLUMES):
+        errors.append(forbidden_field("spec.target.containerIDs", "applies only to stress and volume effects"))
     if spec.get("network") and name not in pod_faults.NETWORK:
         errors.append(forbidden_field("spec.network", f"applies only to {', '.join(pod_faults.NETWORK)}"))
     if "reorder" in effects and "delay" not in effects:
@@ -65,6 +75,7 @@ def _validate_selector(selector: JsonObject, path: str) -> list[FieldError]:
     )
     errors += _validate_items(selector, "names", path, _check_pod_name)
     errors += _validate_items(selector, "nodes", path, names.check_dns_subdomain)
+    errors += _validate_items(selector, "uids", path, _check_id)
     if service := selector.get("service"):
         errors += [invalid_value(f"{path}.service", service, text) for text in names.check_dns_label(service)]
     if selector.get("count") is not None and selector.get("percent") is not None:
@@ -75,8 +86,9 @@ def _validate_selector(selector: JsonObject, path: str) -> list[FieldError]:
 
 def _validate_network(network: JsonObject) -> list[FieldError]:
     errors = _validate_items(network, "cidrs", "spec.network", _check_cidr)
-    if network.get("direction") not in (None, *DIRECTIONS):
-        errors.append(not_supported("spec.network.direction", network["direction"], DIRECTIONS))
+    if network.get("direction") not in (None, *pod_faults.DIRECTIONS):
+        errors.append(not_supported("spec.network.direction", network["direction"], pod_faults.DIRECTIONS))
+    errors += _validate_items(network, "ports", "spec.network", _check_port)
     peers = network.get("peers") or []
     if len(peers) > MAX_PEERS:
         return [*errors, too_many("spec.network.peers", len(peers), MAX_PEERS)]
@@ -92,6 +104,12 @@ def _validate_options(effect: str, options: JsonObject) -> list[FieldError]:
         if options.get("action") not in DNS_ACTIONS:
             errors.append(not_supported(f"{path}.action", options.get("action"), DNS_ACTIONS))
         return errors + _validate_items(options, "patterns", path, _check_pattern)
+    if effect in pod_faults.ON_VOLUMES:
+        errors += validate_volume_options(options, path)
+    if effect in pod_faults.HTTP:
+        errors += validate_http_options(effect, options, path)
+    if effect not in pod_faults.SHAPING and not _passes(_is_percentage, options.get("percent", 100)):
+        errors.append(invalid_value(f"{path}.percent", options["percent"], _PERCENTAGE))
     if effect not in _AMOUNTS:
         return errors
     field, is_valid, expected = _AMOUNTS[effect]
@@ -123,9 +141,16 @@ def _is_size(text: str) -> bool:
     return _is_percentage(text[:-1]) if text.endswith("%") else quantity.parse_milli(text) >= 1000
 
 
-_CHANCE: Final = ("percent", _is_percentage, "must be more than 0 and at most 100")
+_PERCENTAGE: Final = "must be more than 0 and at most 100"
+_CHANCE: Final = ("percent", _is_percentage, _PERCENTAGE)
+_IO_DELAY: Final = (
+    "latency",
+    lambda text: 0 <= durations.parse_go_duration(text) <= MAX_IO_DELAY_S,
+    "must be a duration of at most 24h, such as 100ms",
+)
 _AMOUNTS: Final[dict[str, tuple[str, Callable[[str], bool], str]]] = {
     **dict.fromkeys(("loss", "duplicate", "corrupt", "reorder"), _CHANCE),
+    **dict.fromkeys(("ioDelay", "httpDelay"), _IO_DELAY),
     "delay": ("latency", _is_delay, "must be a duration of at most 1m, such as 100ms"),
     "memoryStress": ("size", _is_size, "must be a quantity such as 256Mi or a percentage such as 50%"),
     "bandwidth": (
@@ -157,6 +182,14 @@ def _validate_items(holder: JsonObject, field: str, path: str, check: Callable[[
 def _check_pod_name(text: str) -> list[str]:
     namespace, slash, name = text.rpartition("/")
     return (names.check_dns_label(namespace) if slash else []) + names.check_dns_subdomain(name)
+
+
+def _check_id(text: str) -> list[str]:
+    return [] if 0 < len(text) <= 253 else ["must have between 1 and 253 characters"]
+
+
+def _check_port(port: object) -> list[str]:
+    return [] if isinstance(port, int) and 1 <= port <= 65_535 else ["must be between 1 and 65535"]
 
 
 def _check_cidr(text: str) -> list[str]:

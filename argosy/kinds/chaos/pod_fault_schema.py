@@ -7,6 +7,7 @@ from typing import Final
 from argosy.kinds.chaos.group import (
     META,
     array,
+    boolean,
     integer,
     kind_definitions,
     number,
@@ -15,10 +16,13 @@ from argosy.kinds.chaos.group import (
     strings,
     struct,
 )
+from argosy.kinds.chaos.pod_fault_io_schema import IO_EFFECTS, IO_OPTIONS
+from argosy.kinds.chaos.pod_fault_status_schema import STATUS
 
 _SELECTOR: Final = {
     "namespaces": strings("The namespaces to select from, or `*` for all. The default is `default`."),
     "names": strings("Pod names, each as NAME or NAMESPACE/NAME."),
+    "uids": strings("Select only pods with these UIDs, which leaves out their replacements."),
     "labelSelector": reference(META + "LabelSelector", "Pod labels. An empty selector matches every pod."),
     "service": string("The name of a Service, which stands for its pods whether or not they are ready."),
     "nodes": strings("Select only pods on these nodes."),
@@ -28,8 +32,9 @@ _SELECTOR: Final = {
 _CORRELATION: Final = number("How much each packet's fate depends on that of the previous one, from 0 to 100.")
 _CHANCE: Final = {"percent": number("The percentage of packets to affect."), "correlation": _CORRELATION}
 _EFFECT: Final = struct(
-    "PodFaultEffect says what happens to the pods. Set one field, or any combination of delay, loss, duplicate, "
-    "corrupt, reorder and bandwidth.",
+    "PodFaultEffect says what happens to the pods. Set one field, any combination of delay, loss, duplicate, "
+    "corrupt, reorder and bandwidth, or any of httpAbort, httpDelay, httpReplace and httpPatch, which act in that "
+    "order.",
     {
         "kill": reference("PodFaultKill", "Delete the pods, once."),
         "containerKill": reference("PodFaultNoOptions", "Kill the containers with SIGKILL, once."),
@@ -45,6 +50,7 @@ _EFFECT: Final = struct(
         "dnsError": reference("PodFaultDnsError", "Replace the DNS responses that the pods receive over UDP."),
         "cpuStress": reference("PodFaultCpuStress", "Use CPU time in the containers' cgroups."),
         "memoryStress": reference("PodFaultMemoryStress", "Use memory in the containers' cgroups."),
+        **IO_EFFECTS,
     },
 )
 _OPTIONS: Final = {
@@ -54,10 +60,11 @@ _OPTIONS: Final = {
         {"gracePeriodSeconds": integer("How long the pods may take to stop. The default is 0.")},
     ),
     "PodFaultDelay": struct(
-        "PodFaultDelay is added latency. Packets stay in order.",
+        "PodFaultDelay is added latency.",
         {
             "latency": string("The delay, such as 100ms. It is at most 1m."),
             "jitter": string("How much the delay varies either way, such as 10ms."),
+            "unordered": boolean("Let jitter reorder packets. By default they stay in order."),
             "correlation": _CORRELATION,
         },
         ["latency"],
@@ -69,14 +76,20 @@ _OPTIONS: Final = {
         ["percent"],
     ),
     "PodFaultBandwidth": struct(
-        "PodFaultBandwidth is a rate limit.", {"rate": string("The limit, such as 512kbit or 10mbit.")}, ["rate"]
+        "PodFaultBandwidth is a rate limit.",
+        {
+            "rate": string("The limit, such as 512kbit or 10mbit."),
+            "burstBytes": integer("How many bytes may pass at once after an idle period."),
+            "limitBytes": integer("How many bytes may wait in the queue before packets are dropped."),
+        },
+        ["rate"],
     ),
     "PodFaultDnsError": struct(
         "PodFaultDnsError says which lookups fail, and how.",
         {
             "patterns": strings(
                 "Host names, with or without the cluster's search domains. `*` matches any text and `?` one "
-                "character. The default is all names."
+                "character. A name with a final dot is absolute. The default is all names."
             ),
             "action": string("Error (the default) responds with SERVFAIL, and Random with a random address."),
         },
@@ -116,8 +129,11 @@ _SPEC: Final = {
         {
             **_SELECTOR,
             "containers": strings(
-                "The containers to kill, fail, pause or stress. The default is the first container for stress, and "
-                "otherwise all."
+                "The containers to kill, fail, pause or stress, or whose volume is affected. The default is the "
+                "first container for stress, and otherwise all."
+            ),
+            "containerIDs": strings(
+                "Limit stress and volume effects to the containers with these IDs, so that a restart ends them."
             ),
         },
     ),
@@ -131,50 +147,10 @@ _SPEC: Final = {
             ),
             "peers": array(reference("PodFaultPeer"), "The pods at the other end, directly or through a Service."),
             "cidrs": strings("The addresses or CIDRs at the other end. A ClusterIP stands for its endpoints."),
-        },
-    ),
-}
-_STATUS: Final = {
-    "PodFaultStatus": struct(
-        "PodFaultStatus reports which pods a fault affects.",
-        {
-            "phase": string(
-                "Pending, Active once it is applied to every running pod that it selects, NoPods if it selects "
-                "none, Failed if it cannot be applied to one, or Finished."
+            "ports": array(
+                {"format": "int64", "type": "integer"}, "Select only TCP packets with these destination ports."
             ),
-            "message": string("Why the fault is not active."),
-            "startedAt": reference(META + "MicroTime", "When the duration began."),
-            "pods": array(reference("PodFaultPod"), "The selected pods."),
-            "peerAddresses": strings("The current addresses of spec.network's peers and cidrs."),
-            "nodes": {
-                "additionalProperties": array(reference("PodFaultResult"), "The results for one node's pods."),
-                "description": "What each kubelet reports, by node name. A kubelet removes its entry after healing.",
-                "type": "object",
-            },
-            "conditions": array(
-                reference(META + "Condition"), "Ready is true once the fault has taken effect, and stays true."
-            ),
-        },
-    ),
-    "PodFaultResult": struct(
-        "PodFaultResult is a kubelet's report on one pod.",
-        {
-            "uid": string("The pod's UID."),
-            "state": string("Waiting (for the pod to run), Applied or Failed."),
-            "message": string("Why the fault is not applied."),
-        },
-    ),
-    "PodFaultPod": struct(
-        "PodFaultPod is a selected pod.",
-        {
-            "namespace": string("The pod's namespace."),
-            "name": string("The pod's name."),
-            "uid": string("The pod's UID."),
-            "node": string("The pod's node."),
-            "state": string(
-                "Pending until the kubelet reports, then Waiting (for the pod to run), Applied or Failed."
-            ),
-            "message": string("Why the fault is not applied."),
+            "exclusive": boolean("Of a pod's exclusive faults that select a packet, only one shapes it."),
         },
     ),
 }
@@ -182,5 +158,5 @@ _STATUS: Final = {
 DEFINITIONS: Final = kind_definitions(
     "PodFault",
     "PodFault injects a fault into pods until it expires or is deleted. Its deletion completes once it is healed.",
-    {"PodFaultEffect": _EFFECT, **_SPEC, **_OPTIONS, **_STATUS},
+    {"PodFaultEffect": _EFFECT, **_SPEC, **_OPTIONS, **IO_OPTIONS, **STATUS},
 )

@@ -21,11 +21,23 @@ WAITING, APPLIED = "Waiting", "Applied"
 
 ONE_SHOT: Final = ("kill", "containerKill")
 SHAPING: Final = ("delay", "loss", "duplicate", "corrupt", "reorder", "bandwidth")
-"""The effects that one fault can combine."""
+"""The effects on packets that one fault can combine."""
 NETWORK: Final = ("partition", *SHAPING)
 STRESS: Final = ("cpuStress", "memoryStress")
-ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS)
-EFFECTS: Final = ("kill", *ON_CONTAINERS, *NETWORK, "dnsError")
+ON_VOLUMES: Final = ("ioDelay", "ioError", "diskFull")
+ON_CONTAINERS: Final = ("containerKill", "failure", "pause", *STRESS, *ON_VOLUMES)
+HTTP: Final = ("httpAbort", "httpDelay", "httpReplace", "httpPatch")
+"""The effects on HTTP traffic, in the order in which they act. One fault can combine them."""
+EFFECTS: Final = ("kill", *ON_CONTAINERS, *NETWORK, "dnsError", *HTTP)
+
+DIRECTIONS: Final = ("Egress", "Ingress", "Both")
+HTTP_STAGES: Final = ("Request", "Response")
+IO_METHODS: Final = (
+    *("lookup", "forget", "getattr", "setattr", "readlink", "mknod", "mkdir", "unlink", "rmdir", "symlink", "rename"),
+    *("link", "open", "read", "write", "flush", "release", "fsync", "opendir", "readdir", "releasedir", "fsyncdir"),
+    *("statfs", "setxattr", "getxattr", "listxattr", "removexattr", "access", "create", "getlk", "setlk", "bmap"),
+)
+"""The file operations that a volume effect can select, by their names in FUSE."""
 
 _RATE: Final = re.compile(r"([0-9]{1,15}(?:\.[0-9]{1,9})?)([kmg]?)bit", re.IGNORECASE)
 _FACTORS: Final = {"": 1, "k": 10**3, "m": 10**6, "g": 10**9}
@@ -46,6 +58,14 @@ def has_peers(fault: JsonObject) -> bool:
     """Return whether a network fault is limited to the traffic with certain pods or addresses."""
     network = meta.spec(fault).get("network") or {}
     return bool(network.get("peers") or network.get("cidrs"))
+
+
+def http_pairs(options: JsonObject, field: str) -> list[tuple[str, str]]:
+    """Return the names and values of an HTTP effect's headers or query parameters, which are a map or a list."""
+    given = options.get(field) or {}
+    if isinstance(given, dict):
+        return [(name, value or "") for name, value in given.items()]
+    return [(pair.get("name") or "", pair.get("value") or "") for pair in given if pair]
 
 
 def duration_s(fault: JsonObject) -> float | None:
@@ -104,6 +124,13 @@ def describe_effect(fault: JsonObject) -> str:
 
 
 def _amount(name: str, options: JsonObject) -> str:
+    if name in (*ON_VOLUMES, *HTTP):
+        amount = (
+            f"errno {options['errno']}" if "errno" in options else options.get("latency") or options.get("status")
+        )
+        subject = _describe_messages(options) if name in HTTP else _describe_operations(options)
+        percent = options.get("percent", 100)
+        return _join(amount, subject, percent < 100 and f"({percent:g}%)")
     if name == "delay":
         return " ± ".join(filter(None, (options.get("latency"), options.get("jitter"))))
     if name == "cpuStress":
@@ -112,6 +139,21 @@ def _amount(name: str, options: JsonObject) -> str:
         action = "(random addresses)" if options.get("action") == "Random" else ""
         return f"{list_briefly(options.get('patterns') or [])} {action}".strip()
     return f"{options['percent']:g}%" if "percent" in options else options.get("rate") or options.get("size") or ""
+
+
+def _describe_operations(options: JsonObject) -> str:
+    methods = list_briefly(options.get("methods") or [])
+    return _join(methods and f"for {methods}", "on", options.get("path") or options.get("volumePath"))
+
+
+def _describe_messages(options: JsonObject) -> str:
+    way = {"Ingress": "incoming", "Egress": "outgoing"}.get(options.get("direction", ""))
+    requests = _join(way, options.get("method"), options.get("path"), "requests on port", options.get("port"))
+    return _join("for", options.get("code"), options.get("stage") == "Response" and "responses to", requests)
+
+
+def _join(*words: object) -> str:
+    return " ".join(str(word) for word in words if word)
 
 
 def describe(fault: JsonObject) -> str:
@@ -125,4 +167,6 @@ def describe(fault: JsonObject) -> str:
     way = {"Egress": "to", "Ingress": "from"}.get(network.get("direction", ""), "to and from")
     if peers or way != "to and from":
         text += f", {way} {list_briefly(peers) or 'any address'}"
+    if network.get("ports"):
+        text += f", TCP port {list_briefly([str(port) for port in network['ports']])}"
     return text

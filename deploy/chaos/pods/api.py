@@ -8,6 +8,7 @@ from typing import Final, TypedDict, Unpack
 
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.chaos.pods.injected import InjectedPodFault
 from argosy.deploy.chaos.pods.selectors import parse_peers, parse_target
 from argosy.deploy.chaos.pods.waiting import wait_for
 from argosy.kinds.chaos.group import API_VERSION
@@ -29,39 +30,6 @@ class Options(TypedDict, total=False):
     peers: Sequence[str]
     direction: str
     for_s: float
-
-
-class InjectedPodFault:
-    """A fault on pods. Use it as a context manager to heal it on exit, or call `heal`."""
-
-    def __init__(self, objects: FaultObjects, fault: JsonObject) -> None:
-        self._objects = objects
-        self.fault = fault
-
-    @property
-    def name(self) -> str:
-        """The name of the PodFault object."""
-        return meta.name(self.fault)
-
-    @property
-    def pods(self) -> list[str]:
-        """The names of the pods that were affected when the fault took effect."""
-        pods = meta.status(self.fault).get("pods") or ()
-        return [pod["name"] for pod in pods if pod["state"] == pod_faults.APPLIED]
-
-    def heal(self) -> None:
-        """Undo the fault and wait until that is done. This does nothing if it is already healed."""
-        if deleted := self._objects.delete(self.fault):
-            self._objects.wait_until_healed(deleted)
-
-    def __enter__(self) -> InjectedPodFault:
-        return self
-
-    def __exit__(self, *_: object) -> None:
-        self.heal()
-
-    def __repr__(self) -> str:
-        return f"<{pod_faults.describe(self.fault)}>"
 
 
 class PodChaos:
