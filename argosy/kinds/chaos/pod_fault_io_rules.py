@@ -3,11 +3,10 @@
 from __future__ import annotations
 
 import base64
+import json
 import re
 from collections.abc import Iterator
 from typing import Final
-
-import orjson
 
 from argosy.objects.chaos import pod_faults
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
@@ -90,6 +89,6 @@ def _validate_body(effect: str, options: JsonObject, path: str) -> Iterator[Fiel
         yield invalid_value(f"{path}.bodyBase64", options["bodyBase64"], "must be Base64")
     if effect == "httpPatch" and options.get("body"):
         try:
-            orjson.loads(options["body"])
+            json.loads(options["body"])
         except ValueError:
             yield invalid_value(f"{path}.body", options["body"], "must be a JSON merge patch")
