@@ -18,22 +18,25 @@ class Progress:
         self._terminal = sys.stdout.isatty()
 
     @contextmanager
-    def step(self, what: str) -> Iterator[None]:
-        """Run the block as one step of a CLI command, described by `what`, and print whether it succeeded or
-        failed.
+    def step(self, what: str, *, to: str = "finish this step") -> Iterator[None]:
+        """Run the block as one step of a CLI command, and print whether it succeeded.
+
+        `what` states the result, and is printed only once it is true. `to` is the goal, such as "load the images",
+        which is shown while the step runs and if it fails.
         """
         begun_s = self._clock.monotonic()
         spinner = None
         if self._terminal:
             from rich.console import Console
+            from rich.markup import escape
 
-            spinner = Console().status(f"{what} …")
+            spinner = Console().status(f"{escape(to)} …")
             spinner.start()
         try:
             yield
         except BaseException:
             self._stop(spinner)
-            print(f" ✗ {what}", flush=True)
+            print(f" ✗ failed to {to}", flush=True)
             raise
         self._stop(spinner)
         print(f" ✓ {what:<44} {self._clock.monotonic() - begun_s:5.1f} s", flush=True)

@@ -49,7 +49,7 @@ def backup(
     with transitions.begin_change(layout):
         config = launch.require_config(layout)
         create.check_can_back_up(config, with_disks=with_disks)
-        with Progress().step(f"cluster {name!r} is saved"):
+        with Progress().step(f"cluster {name!r} is saved", to=f"save cluster {name!r}"):
             size_bytes = create.create_backup(layout, config, file, with_disks=with_disks)
     again = f"`{program_name()} restore {file} --name NEW`"
     print(f"Wrote {file} ({size_bytes / (1 << 20):.1f} MiB). Run {again} to create a cluster from it.")

@@ -52,7 +52,10 @@ def down(
             _leave_etcd_cluster(layout, force=force)
             systemd.remove_unit(layout)
         if cleanup.has_any_remains(layout):
-            with launch.lock_cluster(layout), Progress().step(f"cluster {name!r} is removed"):
+            with (
+                launch.lock_cluster(layout),
+                Progress().step(f"cluster {name!r} is removed", to=f"remove cluster {name!r}"),
+            ):
                 launch.delete_cluster(layout)
             print(f"Its logs are in {layout.log_dir}.")
         else:

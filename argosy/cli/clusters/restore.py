@@ -40,7 +40,7 @@ def restore(
     layout = Layout(name)
     with (
         launch.lock_cluster(layout),
-        Progress().step("the cluster's files are restored"),
+        Progress().step("the cluster's files are restored", to="restore the cluster's files"),
         restore.open_backup(file, layout) as backup,
     ):
         ports = restore.restore_files(backup, layout).port_mappings
@@ -52,7 +52,7 @@ def restore(
             up(UpOptions(name))
             config = launch.require_config(layout)
             if config.nodes:
-                with Progress().step("every node has reported its status"):
+                with Progress().step("every node has reported its status", to="get every node's status"):
                     asyncio.run(restore.wait_for_node_leases(layout, config, begun))
                 # `up` only warns about a loaded image that a node lacks.
                 image_loading.sync_node_images(

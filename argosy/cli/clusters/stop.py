@@ -36,7 +36,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
         _delete_pod_faults(name)
     if os.geteuid() == 0 and systemd.is_managed_by_systemd(layout):
         # Stop the unit before taking the lock, because the unit holds the lock while it starts.
-        with Progress().step(f"{systemd.unit_name(layout)} is stopped"):
+        with Progress().step(f"{systemd.unit_name(layout)} is stopped", to="stop the systemd unit"):
             systemd.stop_unit(layout)
     with transitions.begin_change(layout, unfinished.COMMANDS_FINISHED_BY_UP):
         config = launch.require_config(layout)
@@ -44,7 +44,7 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
             # The supervisor was killed, and its children live on. A new one adopts them and stops them in order.
             transitions.start_supervisor(layout)
         if launch.is_running(layout):
-            with Progress().step(f"cluster {name!r} is stopped"):
+            with Progress().step(f"cluster {name!r} is stopped", to=f"stop cluster {name!r}"):
                 launch.stop_cluster(layout)
         elif not was_running:
             print(f"Cluster {name!r} is not running.")

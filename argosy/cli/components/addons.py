@@ -62,7 +62,7 @@ def add_addons(names: AddonNamesArgument, name: NameOption = DEFAULT_NAME, wait:
     wanted, layout, progress = resolve_addons(names), Layout(name), Progress()
     with (
         transitions.begin_change(layout, unfinished.ADDON_COMMANDS) as change,
-        progress.step(f"{', '.join(item.name for item in wanted)} added"),
+        progress.step(f"{', '.join(item.name for item in wanted)} added", to="enable the add-ons"),
     ):
         config = addons.add_addons(layout, wanted, change)
     if INGRESS_ADDON in wanted or REGISTRY_ADDON in wanted:
@@ -85,7 +85,7 @@ def remove_addons(names: AddonNamesArgument, name: NameOption = DEFAULT_NAME, wa
     unwanted, layout, progress = resolve_addons(names), Layout(name), Progress()
     with (
         transitions.begin_change(layout, unfinished.ADDON_COMMANDS) as change,
-        progress.step(f"{', '.join(item.name for item in unwanted)} removed"),
+        progress.step(f"{', '.join(item.name for item in unwanted)} removed", to="disable the add-ons"),
     ):
         stays = addons.remove_addons(layout, unwanted, change)
         user_kubeconfigs.clear_discovery_cache(os.environ, api_url(launch.require_config(layout)))

@@ -51,7 +51,7 @@ def load_images(
 
     layout, progress = Layout(name), Progress()
     _check_nodes(name)
-    with progress.step(f"{len(sources)} archive(s) loaded"):
+    with progress.step(f"{len(sources)} archive(s) loaded", to="load the images"):
         for source in sources:
             _load(layout, source, source, node or ())
 
@@ -69,7 +69,7 @@ def remove_images(
     from argosy.deploy.spec.layout import Layout
 
     _check_nodes(name)
-    with Progress().step(f"{len(images)} image(s) removed"):
+    with Progress().step(f"{len(images)} image(s) removed", to="remove the images"):
         changes.remove_images(Layout(name), images, node or ())
 
 
@@ -159,12 +159,12 @@ def build_from_packages(
         image, packages, shlex.split(command), user, expose or (), env or (), writable or (), without or ()
     )
     progress = Progress()
-    with progress.step(f"{package_image.normalize_image_name(image)} built"):
+    with progress.step(f"{package_image.normalize_image_name(image)} built", to=f"build {image}"):
         archive = package_image.build_image(spec)
     if output is not None:
-        with progress.step(f"{output} written"):
+        with progress.step(f"{output} written", to=f"write {output}"):
             shutil.copyfile(archive, output)
     if load:
         layout = Layout(name)
-        with progress.step("loaded"):
+        with progress.step("loaded", to="load the image"):
             _load(layout, str(archive), image)

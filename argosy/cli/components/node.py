@@ -124,9 +124,9 @@ def remove(
     with unfinished.ChangeTracker(layout) as change:
         change.begin("node remove", node, flags=["--force"] if force else ["--timeout", timeout])
         if not force and (own.should_run if own else not config.is_on_lan):
-            with progress.step(f"node {node} is drained"):
+            with progress.step(f"node {node} is drained", to=f"drain node {node}"):
                 _drain(layout, node, timeout_s)
-        with progress.step(f"node {node} is removed"):
+        with progress.step(f"node {node} is removed", to=f"remove node {node}"):
             if config.is_on_lan:
                 with launch.lock_cluster(layout):
                     cluster_nodes.remove_node(layout, node)
@@ -152,7 +152,10 @@ def crash(node: NodeArgument, name: NameOption = DEFAULT_NAME) -> None:
     from argosy.deploy.lifecycle import cluster_nodes
 
     layout = enter_cluster(name)
-    with _changing_power_state(layout, "node crash", node), Progress().step(f"node {node} crashed"):
+    with (
+        _changing_power_state(layout, "node crash", node),
+        Progress().step(f"node {node} crashed", to=f"crash node {node}"),
+    ):
         cluster_nodes.crash_node(layout, node)
 
 
@@ -245,7 +248,7 @@ def _wait_ready(layout: Layout, node: str) -> None:
         await node_boots.wait_for_nodes_ready(api, layout, launch.require_config(layout), [node], READY_TIMEOUT_S)
         await processes.wait_pods(api, layout, [node])
 
-    with Progress().step(f"node {node} is {_target_state(layout)}"):
+    with Progress().step(f"node {node} is {_target_state(layout)}", to=f"start node {node}"):
         image_loading.sync_node_images(layout, [node])
         _with_api(layout, wait)
 

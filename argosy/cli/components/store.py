@@ -64,8 +64,9 @@ def _change_membership(name: str, command: str, member: str, step: str) -> tuple
     from argosy.deploy.spec.layout import etcd_member_name
 
     layout = enter_cluster(name)
+    goal = f"{command.removeprefix('store ')} the etcd member"
     finishes = [command] if command == "store add" else unfinished.ETCD_MEMBER_COMMANDS
-    with transitions.begin_change(layout, finishes) as change, Progress().step(step):
+    with transitions.begin_change(layout, finishes) as change, Progress().step(step, to=goal):
         config = launch.require_config(layout)
         if config.endpoint is not None and command == "store remove":
             control_planes.remove_dead_plane(layout, config, member)  # This is a single write to etcd.

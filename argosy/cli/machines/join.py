@@ -88,7 +88,7 @@ def join(
         preflight.check_file_system(local_config)
         ips = host_addresses.resolve_host_addresses(node_ip, "--node-ip", towards=address[0])
         preflight.check_node_network(ips[0])
-        with progress.step(f"{server} admits node {own.name}"):
+        with progress.step(f"{server} admits node {own.name}", to=f"join {server}"):
             identity = _request_identity(address, parsed, own.name, ips[0])
         config = _member_config(local_config, identity.info)
         config = host_addresses.apply_host_addresses(config, ips, "--node-ip", are_given=bool(node_ip))
@@ -192,7 +192,7 @@ def _resume_or_rejoin(
     change.begin("join")
     config = replace(existing, api_servers=info.grpc_servers)
     if has_moved and launch.is_running(layout):
-        with progress.step(f"node {node} stops"):
+        with progress.step(f"node {node} stops", to=f"stop node {node}"):
             launch.stop_cluster(layout)
     processes.start_processes(layout, config, progress)
     processes.wait_for_cluster(layout, config, progress)

@@ -152,7 +152,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
 
     def stop() -> None:
         if existing is not None and launch.is_running(layout):
-            with progress.step("the control plane stops for the change"):
+            with progress.step("the control plane stops for the change", to="stop the control plane"):
                 launch.stop_cluster(layout)
 
     plan = resume.record_start(layout, change, "server", resume.StartPlan(asdict(files)))

@@ -147,7 +147,7 @@ def install_unit(name: NameOption = DEFAULT_NAME) -> None:
     layout = Layout(name)
     launch.require_config(layout)
     unfinished.check_not_interrupted(layout, unfinished.COMMANDS_FINISHED_BY_UP)  # The unit runs `up`.
-    with Progress().step(f"systemd manages cluster {name!r}"):
+    with Progress().step(f"systemd manages cluster {name!r}", to="install the systemd unit"):
         path = systemd.install_unit(layout, well_known.kubeconfig_write_path(os.environ))
     print(f"Its unit is {path}.")
 

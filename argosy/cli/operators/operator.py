@@ -108,12 +108,12 @@ def image(
         raise ValueError("no destination for the image: pass --load or --output FILE")
     found, progress = targets.load(target), Progress()
     full_name = normalize_image_name(tag or default_image(found.operator.name))
-    with progress.step(f"{full_name} built"):
+    with progress.step(f"{full_name} built", to=f"build {full_name}"):
         archive = python_image.build_image(
             full_name, found.sources, [*found.requirements, *(package or ())], found.python_arguments, USER_ID
         )
     if output is not None:
-        with progress.step(f"{output} written"):
+        with progress.step(f"{output} written", to=f"write {output}"):
             output.write_bytes(archive)
     if load:
         from argosy.cli.components.image import load_images

@@ -75,16 +75,16 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
     progress = Progress()
     starting = PendingControlPlane(layout)
     try:
-        with progress.step("certificates and configuration"):
+        with progress.step("certificates and configuration", to="write the cluster's files"):
             if new is not None:
                 config = audit.install_policy(new.audit_policy, layout, config)
                 config = launch.reserve_port(config, layout, new.port, default_port)
             starting.prepare(config)
             user_kubeconfigs.add_cluster_context(os.environ, layout, f"https://127.0.0.1:{config.port}")
-        with progress.step("the API server is ready"):
+        with progress.step("the API server is ready", to="start the API server"):
             starting.start_and_wait()
         if config.hollow_nodes:
-            with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
+            with progress.step(f"{config.hollow_nodes} hollow nodes are Ready", to="start the hollow nodes"):
                 _await_ready(layout, config)
     except BaseException:
         starting.cancel()

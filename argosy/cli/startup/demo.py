@@ -36,7 +36,7 @@ def run(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
         try:
             for obj in _objects():
                 await _ensure(api, obj)
-            with progress.step("the demo's 3 pods are Ready"):
+            with progress.step("the demo's 3 pods are Ready", to="start the demo"):
                 await bring_up.retry_until_done(lambda: _ready(api), "the demo's pods are not Ready", READY_TIMEOUT_S)
         finally:
             await api.close()

@@ -81,7 +81,9 @@ def _new_plane(layout: Layout, options: JoinOptions, progress: Progress) -> Clus
     preflight.check_can_run_control_plane()
     addresses = host_addresses.resolve_host_addresses(options.address, "--advertise-address", towards=host)
     cleanup.remove_leftovers(layout, progress.step)
-    with progress.step(f"the cluster's keys are fetched from {join_host_port(host, port)}"):
+    with progress.step(
+        f"the cluster's keys are fetched from {join_host_port(host, port)}", to="fetch the cluster's keys"
+    ):
         bundle = asyncio.run(bootstrap.fetch_control_plane_bundle(StreamHttpClient(), options.server, options.token))
     try:
         return _configuration(layout, bundle, addresses, options)
@@ -118,7 +120,10 @@ def _start(layout: Layout, config: ClusterConfig, progress: Progress) -> None:
     """
     try:
         launch.write_cluster_files(config, layout)
-        with progress.step(f"{build_topology(layout, config).etcd_members[0].name} is registered with etcd"):
+        with progress.step(
+            f"{build_topology(layout, config).etcd_members[0].name} is registered with etcd",
+            to="register the etcd member",
+        ):
             control_planes.add_as_learner(layout, config)
         processes.start_processes(layout, config, progress, is_changed=True)
         processes.wait_for_cluster(layout, config, progress)

@@ -52,5 +52,5 @@ def apply_manifests(layout: Layout, config: ClusterConfig, found: Sequence[Manif
         finally:
             await api.close()
 
-    with progress.step(f"{len(found)} objects from manifests are applied"):
+    with progress.step(f"{len(found)} objects from manifests are applied", to="apply the manifests"):
         asyncio.run(run())

@@ -52,7 +52,7 @@ def start_processes(
     from argosy.deploy.spec import external_etcd
 
     running = not upgrade.kill_legacy_supervisor(layout) and launch.is_running(layout)
-    with progress.step("certificates and configuration"):
+    with progress.step("certificates and configuration", to="write the cluster's files"):
         launch.write_cluster_files(config, layout)
         if files is not None:
             external_etcd.install_tls_files(layout, files)
@@ -60,12 +60,12 @@ def start_processes(
             user_kubeconfigs.add_cluster_context(os.environ, layout, api_url(config))
     if not running:
         published_ports.check_ports_before_start(layout, config)
-        with progress.step(f"{_describe_components(config)} start"):
+        with progress.step(f"{_describe_components(config)} start", to="start the components"):
             transitions.start_supervisor(layout, prestarted)
     elif is_changed:
         from argosy.deploy.lifecycle import registry_update
 
-        with progress.step("the changes are applied"):
+        with progress.step("the changes are applied", to="apply the changes"):
             launch.apply_config(config, layout)
             registry_update.update_node_registries(layout, config)
     if config.nodes or config.node_groups:
@@ -111,7 +111,11 @@ def wait_for_cluster(
         from argosy.deploy.lifecycle.store import control_planes
 
         is_new = not config.etcd_members[0].serves
-        with progress.step("its etcd member has caught up") if is_new else contextlib.nullcontext():
+        with (
+            progress.step("its etcd member has caught up", to="sync the new etcd member")
+            if is_new
+            else contextlib.nullcontext()
+        ):
             control_planes.finish_member_setup(layout, config)
     failed = threading.Event()
     with ThreadPoolExecutor(max_workers=1) as pool:
@@ -126,7 +130,7 @@ def wait_for_cluster(
         except image_loading.LoadedImagesFailed as error:
             # One image that does not fit must not keep a cluster from starting.
             print(f"Warning: {error}.", file=sys.stderr)
-    with progress.step("every process runs"):
+    with progress.step("every process runs", to="start all processes"):
         launch.wait_until_healthy(layout)
         local_registry.wait_until_ready(layout, config)
     reachability.print_access_info(layout, config)
@@ -147,7 +151,7 @@ def _await_endpoint(layout: Layout, endpoint: ControlPlaneEndpoint, progress: Pr
         return all(netns.is_port_open("", endpoint.host, port) for port in (endpoint.port, endpoint.port + 1))
 
     if endpoint.is_virtual:
-        with progress.step(f"{endpoint} is reachable"):
+        with progress.step(f"{endpoint} is reachable", to=f"reach {endpoint}"):
             if not wait_until(answers, time_limits.step_timeout_s(launch.HEALTHY_TIMEOUT_S), launch.SLOW_POLL_S):
                 logs = f"`argosy logs failover-1{cluster_name_flag(layout.name)}`"
                 raise launch.LaunchError(f"{endpoint} is not reachable; see {logs} for the reason")
@@ -197,21 +201,21 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
     api = bring_up.create_client(layout, config)
     try:
         if config.has_control_plane:
-            with progress.step("the API server is ready"):
+            with progress.step("the API server is ready", to="start the API server"):
                 await bring_up.wait_for_api_server(api, layout.api_sockets(config.apiservers), ready_s)
             await bring_up.ensure_builtin_objects(api, layout, config)
         if names:
             what = f"{len(names)} nodes are" if len(names) > 1 else f"node {names[0]} is"
-            with progress.step(f"{what} {other_cni.target_node_state(config)}"):
+            with progress.step(f"{what} {other_cni.target_node_state(config)}", to="start the nodes"):
                 await node_boots.wait_for_nodes_ready(api, layout, config, names, ready_s)
             if config.has_control_plane:
                 await bring_up.ensure_node_labels(api, config)
             await wait_pods(api, layout, names)
         if config.hollow_nodes:
-            with progress.step(f"{config.hollow_nodes} hollow nodes are Ready"):
+            with progress.step(f"{config.hollow_nodes} hollow nodes are Ready", to="start the hollow nodes"):
                 await bring_up.wait_hollow_nodes(api, config.hollow_nodes, max(HOLLOW_NODES_TIMEOUT_S, ready_s))
         if config.has_gateway_api:
-            with progress.step("Gateways are served"):
+            with progress.step("Gateways are served", to="start the Gateway controller"):
                 await addons.await_gateway_class(api, layout)
     finally:
         await api.close()

@@ -78,7 +78,10 @@ def finish_member_changes(layout: Layout, config: ClusterConfig, progress: Progr
     for record in unfinished.list_interrupted(layout, unfinished.ETCD_MEMBER_COMMANDS):
         from argosy.deploy.lifecycle.store import store_members
 
-        with progress.step(f"the interrupted `{record}` is finished"), unfinished.ChangeTracker(layout) as change:
+        with (
+            progress.step(f"the interrupted `{record}` is finished", to=f"finish the interrupted `{record}`"),
+            unfinished.ChangeTracker(layout) as change,
+        ):
             change.begin(record.command, record.subject)
             store_members.run_member_command(layout, record.command, record.subject)
         config = launch.require_config(layout)
