@@ -111,11 +111,7 @@ class Client(BuiltinResources[Resource]):
         self._current = 0
         self._metadata: dict[str, str] = {}
         self.namespace = ""
-        """The namespace for calls that name none: the kubeconfig context's, or the pod's own."""
-        self.implied_namespace = ""
-        """The namespace for logs, exec, `wait` and `delete_collection`. Only `connect` sets it, because these calls
-        already had other defaults in 0.3.0.
-        """
+        """The namespace for calls that name none: the kubeconfig context's, the pod's own, or `default`."""
         self.reports_warnings = False
         """Whether the server's warnings are issued as `ApiWarning`. The cluster's own components leave it off."""
         self._field_manager = field_manager
@@ -153,9 +149,7 @@ class Client(BuiltinResources[Resource]):
 
         path = os.path.expanduser(kubeconfig or "")
         config = connecting.server_config(path, context, namespace, as_user, as_groups)
-        client = Client._for_server(config, transport, user_agent, field_manager, patience_s)
-        client.implied_namespace = config.namespace
-        return client
+        return Client._for_server(config, transport, user_agent, field_manager, patience_s)
 
     @staticmethod
     def _for_server(
@@ -195,8 +189,7 @@ class Client(BuiltinResources[Resource]):
     ) -> Client:
         """Connect to the cluster of a kubeconfig context, as `connect` does, but never with a service account.
 
-        An Argosy cluster on this machine is reached through its Unix sockets if this user may open them. Without a
-        `namespace`, logs and exec use `default`, and `wait` and `delete_collection` cover all namespaces.
+        An Argosy cluster on this machine is reached through its Unix sockets if this user may open them.
         """
         from argosy.sdk import connection as connecting
         from argosy.sdk.config.search import find_server
@@ -212,6 +205,15 @@ class Client(BuiltinResources[Resource]):
     def transport(self) -> str:
         """The transport in use: `grpc` or `rest`, or `auto` until the first request has chosen one."""
         return self._cluster.transport if self._cluster is not None and self._cluster in self._channels else "grpc"
+
+    @property
+    def implied_namespace(self) -> str:
+        """An alias of `namespace`."""
+        return self.namespace
+
+    @implied_namespace.setter
+    def implied_namespace(self, namespace: str) -> None:
+        self.namespace = namespace
 
     @property
     def is_reachable(self) -> bool:
@@ -338,7 +340,7 @@ class Client(BuiltinResources[Resource]):
         from argosy.sdk.scopes import ResourceScopes
 
         self._scopes = ResourceScopes(self.get_raw)
-        self.namespace = self.implied_namespace = namespace
+        self.namespace = namespace
 
     async def default_namespace(self, group: str, version: str, plural: str) -> str:
         """Return the client's namespace if a resource is namespaced, and otherwise an empty string."""
@@ -489,4 +491,5 @@ def _connect(access: ClusterAccess, field_manager: str, patience_s: float) -> Cl
         network, addresses, access.tls, token=access.token, field_manager=field_manager, patience_s=patience_s
     )
     client.reports_warnings, client._local_cluster = True, access.cluster_name
+    client.use_namespace("default")
     return client

@@ -71,6 +71,11 @@ def escape_value(value: str) -> str:
     return value.replace("\\", "\\\\").replace(",", "\\,").replace("=", "\\=")
 
 
+def for_name(name: str) -> str:
+    """Return the selector for exactly this object name, which may contain `,` or `=`."""
+    return f"metadata.name={escape_value(name)}"
+
+
 def _unescape(value: str) -> str:
     result: list[str] = []
     escaped = False

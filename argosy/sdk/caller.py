@@ -29,7 +29,6 @@ class RequestSender(Protocol):
     traffic: WriteTracker
     parse_json: Callable[[bytes], JsonObject]
     namespace: str
-    implied_namespace: str
 
     async def call(self, method: str, request: bytes, *, read: bool) -> Response:
         """Make a unary API call. `read` says that it changes nothing, so it may be retried while no server

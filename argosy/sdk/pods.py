@@ -46,7 +46,7 @@ class Pods(Resource):
     """The type of `client.pods`: a `Resource` that can also read logs, run commands and copy files."""
 
     def _pod_target(self, name: str, namespace: str) -> pb.Target:
-        return self.target(name, namespace or self.client.implied_namespace or "default")
+        return self._checked_target(name, namespace or self.client.namespace or "default")
 
     async def log_chunks(
         self,

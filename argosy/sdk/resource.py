@@ -14,7 +14,9 @@ import orjson
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.sdk import targets
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
+from argosy.sdk.targets import checked_name as checked_name
 
 if TYPE_CHECKING:
     from argosy.sdk.port_forward import PortForward
@@ -74,7 +76,8 @@ class Resource:
     """A handle for one API resource, such as `client.deployments`. Its methods raise `ApiError` on failure.
 
     Objects are plain dictionaries. Without a `namespace`, calls use the client's, except that lists and watches cover
-    all namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`.
+    all namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`. A name that is
+    empty, `.` or `..`, or contains `/` or `%`, is rejected before anything is sent.
     """
 
     def __init__(
@@ -136,17 +139,19 @@ class Resource:
         return given or await self._client.default_namespace(self.group, self.version, self.plural)
 
     async def _object_target(self, name: str, namespace: str, subresource: str = "") -> pb.Target:
-        if self._client.implied_namespace:
-            checked_name(name)  # REST rejects such names, and a client from `connect` acts alike on both transports.
-        return self.target(name, namespace or await self._namespace(""), subresource)
+        return self._checked_target(name, namespace or await self._namespace(""), subresource)
 
-    async def _implied_namespace(self, given: str) -> str:
-        """Return the namespace for a call whose namespace is optional, such as `delete_collection`.
-
-        If `given` is empty, a client from `Client.connect` uses its default namespace. Other clients get an empty
-        string, which means all namespaces.
-        """
-        return await self._namespace(given) if self._client.implied_namespace else given
+    def _checked_target(self, name: str, namespace: str, subresource: str = "") -> pb.Target:
+        """Return the target of a call that names one object. Raises ApiError if it could reach anything else."""
+        try:
+            targets.check_object_target(self.group, self.plural, name, namespace, subresource)
+        except errors.ApiError as error:
+            if self._client.namespace:
+                raise
+            # Only components' clients have no namespace. They follow references in users' objects, and must treat
+            # one that cannot exist as missing instead of retrying it forever.
+            raise errors.status_error(404, "NotFound", error.message) from None
+        return self.target(name, namespace, subresource)
 
     def _object(self, response: Response) -> JsonObject:
         if not isinstance(response, bytes):
@@ -349,8 +354,10 @@ class Resource:
         from argosy.sdk import watch as following
 
         checks = following.build_wait_target(condition, until, deleted)
-        namespace = await self._implied_namespace(namespace)
-        return await following.wait_for_object(self, name, namespace, checks, timeout_s)
+        if not self._client.namespace:
+            namespace = namespace or "default"  # A watch without a namespace would cover all of them.
+        target = await self._object_target(name, namespace)
+        return await following.wait_for_object(self, name, target.namespace, checks, timeout_s)
 
     def port_forward(
         self, name: str, port: int | str, *, namespace: str = "", local_port: int = 0, address: str = "127.0.0.1"
@@ -386,8 +393,9 @@ class Resource:
         from argosy.sdk import raw_response
         from argosy.sdk.transport.rest_requests import resource_path
 
-        name = f"{scheme}:{name}:{port}" if scheme else f"{name}:{port}" if port else name
-        target = self.target(name, namespace or self._client.namespace or "default", "proxy")
+        targets.check_proxy_path(path)
+        name = targets.proxy_name(name, scheme, port)
+        target = self._checked_target(name, namespace or self._client.namespace or "default", "proxy")
         prefix = resource_path(target, is_namespaced=self.plural != "nodes")
         path = raw_response.encode_path(f"{prefix}/{path.removeprefix('/')}", params)
         return await raw_response.send(self._client, method, path, headers, body, json, timeout_s)
@@ -412,8 +420,10 @@ class Resource:
         Pass `name` only with a `subresource` such as `binding`, `eviction` or `token`. As in other writes, unknown
         fields are an error only with `field_validation="Strict"`.
         """
+        namespace = await self._namespace(namespace or meta.namespace(obj))
+        build_target = self._checked_target if name or subresource else self.target
         request = pb.CreateRequest(
-            target=self.target(name, await self._namespace(namespace or meta.namespace(obj)), subresource),
+            target=build_target(name, namespace, subresource),
             json=orjson.dumps(obj),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
@@ -430,7 +440,7 @@ class Resource:
     ) -> JsonObject:
         """Replace an object and return the result. Raises ApiError 409 if its resourceVersion is outdated."""
         request = pb.UpdateRequest(
-            target=self.target(obj["metadata"]["name"], await self._namespace(meta.namespace(obj)), subresource),
+            target=await self._object_target(meta.metadata(obj).get("name", ""), meta.namespace(obj), subresource),
             json=orjson.dumps(obj),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
@@ -478,7 +488,7 @@ class Resource:
         owns a field with a different value, unless `force` is set.
         """
         return await self.patch(
-            obj["metadata"]["name"],
+            meta.metadata(obj).get("name", ""),
             obj,
             namespace=meta.namespace(obj),
             type=PatchType.APPLY,
@@ -523,14 +533,14 @@ class Resource:
     ) -> JsonObject:
         """Delete all matching objects and return them as a list object.
 
-        Without `namespace`, a client from `Client.connect` uses its own, and any other deletes in all namespaces.
+        Without `namespace`, the client's namespace is used. No call deletes in all namespaces.
 
         A request has 30 seconds, enough for a few thousand objects. For more, set `limit` and pass the result's
         `metadata.continue` as `continue_` to the next call.
         """
         options = _delete_options(grace_period_s, propagation, "", "")
         request = pb.DeleteRequest(
-            target=self.target(namespace=await self._implied_namespace(namespace)),
+            target=self.target(namespace=await self._namespace(namespace)),
             options_json=orjson.dumps(options),
             label_selector=labels,
             field_selector=fields,
@@ -552,13 +562,3 @@ def _delete_options(grace_period_s: int | None, propagation: str, uid: str, reso
     if preconditions:
         options["preconditions"] = preconditions
     return options
-
-
-def checked_name(name: str, description: str = "name") -> str:
-    """Return an object name unchanged if it is safe as a URL path segment, and otherwise raise ApiError 400.
-
-    `description` is what the error message calls the value.
-    """
-    if name in ("", ".", "..") or "/" in name or "%" in name:
-        raise errors.bad_request(f"invalid {description} {name!r}: it may not be empty, . or .., or contain / or %")
-    return name

@@ -11,7 +11,7 @@ from collections.abc import AsyncGenerator, Callable, Iterator
 from dataclasses import dataclass
 from typing import TYPE_CHECKING, Final
 
-from argosy.objects import errors, meta
+from argosy.objects import errors, field_selectors, meta
 from argosy.objects.types import JsonObject
 from argosy.sdk.resource import Event, EventType
 
@@ -231,7 +231,7 @@ async def wait_for_object(
         resource,
         namespace=namespace,
         labels="",
-        fields=f"metadata.name={name}",
+        fields=field_selectors.for_name(name),
         bookmarks=True,
         retry_period_s=timeout_s,
     )

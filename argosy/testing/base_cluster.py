@@ -144,6 +144,8 @@ class BaseCluster(ABC):
         from argosy.testing import kubectl_wait
 
         wait = kubectl_wait.parse_wait_args([target, *([condition] if condition else ()), *flags], timeout_s)
+        if flags and not condition and kubectl_wait.lacks_selection(wait):
+            raise CommandFailed(f"{target}: resource name may not be empty; pass --all to wait for every object")
         if wait.query is None:
             self._run_kubectl("wait", *wait.kubectl_args, timeout_s=wait.timeout_s + COMMAND_TIMEOUT_S)
             return

@@ -16,8 +16,9 @@ from typing import TYPE_CHECKING, Final
 
 from argosy import discovery
 from argosy.client import EventType
-from argosy.objects import durations, errors, meta
+from argosy.objects import durations, errors, field_selectors, meta
 from argosy.objects.types import JsonObject
+from argosy.testing.failures import CommandFailed
 
 if TYPE_CHECKING:
     from argosy.client import Client, Resource
@@ -98,7 +99,8 @@ class ObjectNotFound(errors.ApiError):
 def parse_get_args(arguments: Sequence[str]) -> GetQuery | None:
     """Parse the arguments of `kubectl get`, or return None if kubectl must handle them.
 
-    This accepts `TYPE[,TYPE…] [NAME…]` and `TYPE/NAME…`, with -n, -A, -l and --field-selector.
+    This accepts `TYPE[,TYPE…] [NAME…]` and `TYPE/NAME…`, with -n, -A, -l and --field-selector. Raises CommandFailed
+    for an empty name, which must not stand for all objects.
     """
     words: list[str] = []
     given: dict[str, str] = {}
@@ -115,6 +117,8 @@ def parse_get_args(arguments: Sequence[str]) -> GetQuery | None:
             return None
         else:
             words.append(word)
+    if "" in words[1:]:
+        raise CommandFailed(f"{words[0]}: resource name may not be empty")
     targets = _targets(words)
     some_named = any(target.name for target in targets)
     if not targets or (some_named and (given.keys() & {"labels", "fields"} or given.get("namespace") == "")):
@@ -217,7 +221,7 @@ async def _watch_until_change(watch_point: WatchPoint) -> bool:
     events = watch_point.resource.watch(
         namespace=watch_point.namespace,
         labels=watch_point.labels,
-        fields=f"metadata.name={watch_point.name}" if watch_point.name else watch_point.fields,
+        fields=field_selectors.for_name(watch_point.name) if watch_point.name else watch_point.fields,
         resource_version="" if watch_point.name else watch_point.version,
     )
     try:

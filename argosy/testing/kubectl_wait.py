@@ -73,6 +73,14 @@ def parse_wait_args(arguments: Sequence[str], timeout_s: float) -> WaitCommand:
     return WaitCommand(query, tuple(conditions), timeout_s, tuple(targets))
 
 
+def lacks_selection(wait: WaitCommand) -> bool:
+    """Return whether a wait gives only a type, without a name, a selector or `--all`."""
+    query = wait.query
+    if query is None or "--all" in wait.kubectl_args:
+        return False
+    return not (query.labels or query.fields or query.targets[0].name)
+
+
 def build_condition_check(
     query: kubectl_get.GetQuery, conditions: Sequence[str], read: QueryReader
 ) -> ConditionCheck:

@@ -11,8 +11,8 @@ from urllib.parse import quote, urlencode
 import orjson
 
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.resource import checked_name
 from argosy.sdk.scopes import group_version_path
+from argosy.sdk.targets import checked_name
 
 JSON: Final = "application/json"
 _METADATA_ONLY: Final = f"{JSON};as=PartialObjectMetadata{{}};g=meta.k8s.io;v=v1,{JSON}"
@@ -67,7 +67,8 @@ def path_segment(text: str, description: str) -> str:
 
 def resource_path(target: pb.Target, *, is_namespaced: bool, needs_name: bool = False) -> str:
     """Return the REST path of a collection, an object or a subresource."""
-    path = group_version_path(quote(target.group, safe=""), path_segment(target.version, "version"))
+    group = path_segment(target.group, "group") if target.group else ""
+    path = group_version_path(group, path_segment(target.version, "version"))
     if is_namespaced and target.namespace:
         path += f"/namespaces/{path_segment(target.namespace, 'namespace')}"
     path += f"/{path_segment(target.resource, 'resource')}"

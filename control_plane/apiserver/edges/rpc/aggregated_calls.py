@@ -22,6 +22,7 @@ from argosy.control_plane.apiserver.access.flow.control import FlowControl
 from argosy.control_plane.apiserver.background.aggregation.api_services import AggregatedApi
 from argosy.control_plane.apiserver.background.aggregation.connector import error_from_response
 from argosy.control_plane.apiserver.background.aggregation.manager import AggregationLayer
+from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
 from argosy.control_plane.apiserver.pipeline.pipeline import method_not_allowed_error, validate_request_name
 from argosy.control_plane.apiserver.state import api_paths, query_values
 from argosy.control_plane.apiserver.state.request import ListOptions, PatchType, User, WriteOptions
@@ -154,9 +155,7 @@ class GrpcToRestProxy:
                 response.close()
 
     def _authorize(self, verb: str, target: Any, user: User, record: AuditRecord | None) -> AuthzAttributes:
-        if any("/" in part for part in (target.namespace, target.resource, target.name, target.subresource)):
-            # A slash, even as %2F, would start a new path segment and so reach something that was not authorized.
-            raise errors.bad_request("a target's namespace, resource, name and subresource must not contain '/'")
+        validate_target(target)
         action = target_attributes(user, verb, target)
         self._authorization.require_allowed(action, record)
         validate_request_name(verb, (target.group, target.resource), target.name, target.subresource)

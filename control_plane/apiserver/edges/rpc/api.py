@@ -33,6 +33,7 @@ from argosy.control_plane.apiserver.edges.rpc.audit import (
 from argosy.control_plane.apiserver.edges.rpc.callers import Callers
 from argosy.control_plane.apiserver.edges.rpc.raw import ConnectToRest, RawRequests
 from argosy.control_plane.apiserver.edges.rpc.status import ErrorWithWarnings, parse_request, to_rpc_error
+from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
@@ -203,6 +204,7 @@ class GrpcApi:
         return guarded
 
     async def _request(self, verb: str, target: pb.Target, user: User, **rest: Any) -> ApiRequest:
+        validate_target(target)
         resources = self._pipeline.context.resources
         served = resources.get(target.group, target.version, target.resource)
         if served is None:

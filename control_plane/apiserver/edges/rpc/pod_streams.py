@@ -15,6 +15,7 @@ import orjson
 from argosy.base import component_pods
 from argosy.control_plane.apiserver.access.audit.record import AuditRecord
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
+from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
 from argosy.control_plane.apiserver.edges.streaming import connect_admission, pods
 from argosy.control_plane.apiserver.edges.streaming import kubelet_client as nodes
 from argosy.control_plane.apiserver.edges.streaming.component_logs import ComponentLogs
@@ -47,6 +48,7 @@ class GrpcPodStreams:
 
         Raises ApiError 403 if it is forbidden, and 404 if there is no such pod.
         """
+        validate_target(target)
         context = self._pipeline.context
         served = context.resources.require("", "pods")
         action = AuthzAttributes(user, verb, "", "pods", subresource, target.namespace, target.name)

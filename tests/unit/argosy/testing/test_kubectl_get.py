@@ -9,6 +9,7 @@ from argosy.client import Client
 from argosy.host import SeededRng
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import virtual
+from argosy.testing.failures import CommandFailed
 from argosy.testing.kubectl_get import GetResult, ObjectNotFound, parse_get_args, run_query, wait_for_change
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
@@ -87,3 +88,8 @@ def test_a_change_is_noticed_at_once(asked: str, change: Callable[[MemoryApi, Me
 )
 def test_unrelated_change_is_ignored(asked: str, change: Callable[[MemoryApi, MemoryNetwork], object]) -> None:
     assert seconds_until_noticed(asked, change) == MAX_WAIT_S
+
+
+def test_empty_name_does_not_stand_for_all_objects() -> None:
+    with pytest.raises(CommandFailed, match="resource name may not be empty"):
+        parse_get_args(["pods", "", "-l", "app"])

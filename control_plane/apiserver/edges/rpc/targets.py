@@ -1,0 +1,13 @@
+"""Rejects gRPC targets that no REST path could express, since storage keys and proxied URLs are built from them."""
+
+from __future__ import annotations
+
+from argosy.objects import errors, names
+from argosy.pb import api_pb2 as pb
+
+
+def validate_target(target: pb.Target) -> None:
+    """Raise ApiError 400 if a part of the target could lead to something other than what is authorized."""
+    for part in ("namespace", "resource", "name", "subresource"):
+        if (value := getattr(target, part)) and (problems := names.check_path_segment(value)):
+            raise errors.bad_request(f"invalid {part} {value!r}: it {problems[0]}")
