@@ -172,8 +172,7 @@ class Controller(Generic[C]):
 
     async def run(self) -> None:
         """Wait for the caches to sync, then run the workers and `loops` until cancelled."""
-        for informer in self._informers.values():
-            await informer.wait_synced()
+        await self._wait_for_caches()
         workers = run_workers(
             self.queue, self.reconcile, count=self.workers, name=self.name, report=self._report_access
         )
@@ -185,6 +184,10 @@ class Controller(Generic[C]):
             for task in tasks:
                 task.cancel()
             await asyncio.gather(*tasks, return_exceptions=True)
+
+    async def _wait_for_caches(self) -> None:
+        for informer in self._informers.values():
+            await informer.wait_synced()
 
     def _report_access(self, error: ApiError) -> bool:
         """Warn once if `error` is an API access problem, such as a missing permission, and return whether it is one.

@@ -12,6 +12,7 @@ corresponds to the Reflector and SharedIndexInformer of client-go `tools/cache`.
 from __future__ import annotations
 
 import asyncio
+from collections import Counter
 from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
@@ -29,6 +30,8 @@ log = logs.get("argosy.informer")
 
 BACKOFF_MIN_S: Final = 0.1
 BACKOFF_MAX_S: Final = 10.0
+REMOVED_BACKOFF_MAX_S: Final = 2.0
+"""The longest backoff for a resource whose CRD was deleted, so that a recreated one is noticed soon."""
 PAGE_ITEMS: Final = 1000
 YIELD_EVERY_ITEMS: Final = 500
 """While processing a long list, yield to the event loop after this many items."""
@@ -341,6 +344,8 @@ class Informer:
                     self._forbidden.set()
                 if self._access.failed(error, "list" if relist else "watch") and error.code == 403 and not relist:
                     self._backoff_s = BACKOFF_MAX_S / 2  # Each list succeeds and would reset the backoff.
+                if error.code == 404 and self.has_synced:
+                    self._backoff_s = min(self._backoff_s, REMOVED_BACKOFF_MAX_S)
                 expired = error.code == 410 or error.reason in ("Expired", "Gone")
                 consistent = consistent or expired or "ResourceVersionTooLarge" in str(error.status)
                 # A server that was briefly unavailable still has the changes, so resume the watch.
@@ -488,6 +493,7 @@ class InformerFactory:
         self._host = host
         self._informers: dict[tuple[str, ...], Informer] = {}
         self._tasks: dict[tuple[str, ...], asyncio.Task[None]] = {}
+        self._users: Counter[Informer] = Counter()
         self._started = False
 
     def informer(
@@ -509,6 +515,7 @@ class InformerFactory:
             found = self._informers[key] = self._create(source, group, namespace, labels, fields)
             if self._started:
                 self._start(key)
+        self._users[found] += 1
         return found
 
     def _create(self, source: Source, group: str, namespace: str, labels: str, fields: str) -> Informer:
@@ -526,6 +533,7 @@ class InformerFactory:
         """
         whole = self._informers.get((group, version, plural, "", "", ""))
         if whole is not None:
+            self._users[whole] += 1
             return whole
         key = (group, version, plural, "", "", "", "metadata")
         found = self._informers.get(key)
@@ -534,6 +542,7 @@ class InformerFactory:
             found = self._informers[key] = Informer(source, self._host, transform=meta.outline)
             if self._started:
                 self._start(key)
+        self._users[found] += 1
         return found
 
     async def run(self) -> None:
@@ -560,8 +569,15 @@ class InformerFactory:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
 
+    async def release(self, informer: Informer) -> None:
+        """Undo one request for a shared informer, and stop it if nobody else has requested it."""
+        self._users[informer] -= 1
+        if self._users[informer] <= 0:
+            await self.forget(informer)
+
     async def forget(self, informer: Informer) -> None:
-        """Stop and remove an informer, for example because its resource is no longer served."""
+        """Stop and remove an informer for all of its users. Use `release` if it may be shared."""
+        del self._users[informer]
         for key, held in list(self._informers.items()):
             if held is informer:
                 del self._informers[key]

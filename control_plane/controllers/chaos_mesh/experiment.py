@@ -11,16 +11,15 @@ from typing import Final
 
 from argosy.chaos_mesh import api, records, translation
 from argosy.chaos_mesh.records import INJECTED, NOT_INJECTED, RUN, STOP
-from argosy.control_plane.controllers.base import LABEL_INDEX, Context, Controller, by_labels
-from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, POD_FAULTS
+from argosy.control_plane.controllers.base import LABEL_INDEX, Context, by_labels
+from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
+from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, POD_FAULTS, RETRY_S
 from argosy.control_plane.controllers.chaos_mesh.targets import TargetError, resolve_external_targets, select_records
 from argosy.lookup.resource_names import NODES, PODS, SERVICES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
-RETRY_S: Final = 10.0
-"""How long to wait before trying again to create a PodFault or to resolve a host name."""
 _EXPERIMENT_INDEX: Final = "chaos-mesh experiment"
 _PHASE_MESSAGES: Final = {
     "Started": "Experiment has started",
@@ -35,11 +34,10 @@ def _experiment_keys(fault: JsonObject) -> list[str]:
     return [key] if key.partition("/")[0] in EXPERIMENTS else []
 
 
-class ExperimentController(Controller):
+class ExperimentController(ChaosMeshController):
     """The controller that runs Chaos Mesh experiments by translating them into Argosy's PodFault objects."""
 
     name = "chaos-mesh-experiment-controller"
-    event_source = "chaos-mesh"
     watches = (*EXPERIMENTS.values(), *CRDS.values(), POD_FAULTS, PODS, NODES, SERVICES)
     writes = (*EXPERIMENTS.values(), POD_FAULTS)
 
@@ -50,6 +48,8 @@ class ExperimentController(Controller):
         self._faults.add_index(_EXPERIMENT_INDEX, _experiment_keys)
         for resource in (*EXPERIMENTS.values(), POD_FAULTS):
             self.enqueue_changes(self.informer(resource))
+        for kind, resource in EXPERIMENTS.items():
+            self.enqueue_on_crd_changes(kind, resource)
 
     @property
     def workers(self) -> int:
@@ -63,11 +63,10 @@ class ExperimentController(Controller):
 
     async def reconcile(self, key: str) -> float | None:
         """Sync a Chaos Mesh experiment with its PodFaults, and delete any that were left by a deleted experiment."""
-        if self.is_behind(key):
-            return CACHE_LAG_S
         kind, _, name = key.partition("/")
-        is_ours = api.is_addon_crd(self.informer(CRDS[kind]).get(api.crd_name(kind)))
-        experiment = self.informer(EXPERIMENTS[kind]).get(name) if is_ours else None
+        if self.is_behind(key) or self.is_loading(kind):
+            return CACHE_LAG_S
+        experiment = self.informer(EXPERIMENTS[kind]).get(name) if self.is_ours(kind) else None
         faults = self._faults.by_index(_EXPERIMENT_INDEX, key)
         own = [
             each

@@ -20,3 +20,5 @@ CRDS: Final = {
 """Each kind's CRD. Objects of a CRD that is not the add-on's own were never authorized, so they are ignored."""
 CACHE_LAG_S: Final = 0.1
 """How long to wait for a cache to show the controller's own write."""
+RETRY_S: Final = 10.0
+"""How long to wait before trying again to create an object or to resolve a host name."""

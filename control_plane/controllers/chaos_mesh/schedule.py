@@ -9,8 +9,9 @@ import hashlib
 from collections.abc import Sequence
 
 from argosy.chaos_mesh import api, records
-from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, Controller, by_controller
-from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, SCHEDULES
+from argosy.control_plane.controllers.base import CONTROLLER_INDEX, Context, by_controller
+from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
+from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, RETRY_S, SCHEDULES
 from argosy.controller import controlled_by
 from argosy.objects import cron, meta
 from argosy.objects.errors import ApiError
@@ -18,12 +19,11 @@ from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 
-class ScheduleController(Controller):
+class ScheduleController(ChaosMeshController):
     """The controller that creates Chaos Mesh experiments at the times that a Schedule object specifies."""
 
     name = "chaos-mesh-schedule-controller"
-    event_source = "chaos-mesh"
-    watches = (SCHEDULES, CRDS[api.SCHEDULE], *EXPERIMENTS.values())
+    watches = (SCHEDULES, *CRDS.values(), *EXPERIMENTS.values())
     writes = (SCHEDULES, *EXPERIMENTS.values())
 
     def __init__(self, context: Context) -> None:
@@ -32,6 +32,7 @@ class ScheduleController(Controller):
             self.informer(resource).add_index(CONTROLLER_INDEX, by_controller)
         for resource in self.writes:
             self.enqueue_changes(self.informer(resource))
+        self.enqueue_on_crd_changes(api.SCHEDULE, SCHEDULES)
 
     def enqueue(self, obj: JsonObject) -> None:
         """Enqueue a Chaos Mesh Schedule or, if `obj` is an experiment, the Schedule that controls it."""
@@ -45,20 +46,18 @@ class ScheduleController(Controller):
         """Start a Chaos Mesh Schedule's experiment if one is due. Return the seconds until the next reconcile, or
         None.
         """
-        if self.is_behind(key):
+        if self.is_behind(key) or any(map(self.is_loading, EXPERIMENTS)):
             return CACHE_LAG_S
-        schedule, crd = (
-            self.informer(SCHEDULES).get(key),
-            self.informer(CRDS[api.SCHEDULE]).get(api.crd_name(api.SCHEDULE)),
-        )
-        if schedule is None or meta.is_deleting(schedule) or not api.is_addon_crd(crd):
+        schedule = self.informer(SCHEDULES).get(key)
+        if schedule is None or meta.is_deleting(schedule) or not self.is_ours(api.SCHEDULE):
             return None
         try:
             return await self._sync(key, schedule)
         except ApiError as error:
-            if error.code not in (404, 409):  # The newer version is on its way to the cache.
+            if error.code not in (404, 409):
                 raise
-            return None
+            # The newer version is on its way to the cache, unless the experiment's CRD is missing.
+            return RETRY_S if error.code == 404 else None
 
     async def _sync(self, key: str, schedule: JsonObject) -> float | None:
         now_s, last_run = self.host.clock.now(), meta.status(schedule).get("time")

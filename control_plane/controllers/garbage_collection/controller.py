@@ -26,7 +26,7 @@ from argosy.control_plane.controllers.garbage_collection.graph import (
     blocks_owner_deletion,
 )
 from argosy.discovery import NEWCOMERS, ApiResource, discover
-from argosy.informer import Informer
+from argosy.informer import Handler, Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
@@ -66,6 +66,7 @@ class GarbageCollector(Controller):
         self._kinds: dict[tuple[str, str], ApiResource] = {}
         """All served resources, by group and kind."""
         self._sources: dict[ApiResource, Informer] = {}
+        self._handlers: dict[ApiResource, Handler] = {}
         self._changed = asyncio.Event()
         self._discovery_incomplete = False
         """Whether discovery failed for some API group."""
@@ -137,7 +138,7 @@ class GarbageCollector(Controller):
         return True
 
     async def _stop_watching(self, resource: ApiResource) -> None:
-        """Stop the informer of an API resource that is no longer served, and remove its objects from the ownership
+        """Stop watching an API resource that is no longer served, and remove its objects from the ownership
         graph.
 
         The objects stay in the graph if another version of the same resource is still watched.
@@ -146,7 +147,8 @@ class GarbageCollector(Controller):
         if all(other.plural != resource.plural or other.group != resource.group for other in self._sources):
             for obj in informer.list():
                 self._add(self.graph.remove(meta.uid(obj)))
-        await self._informer_factory.forget(informer)
+        informer.remove_handler(self._handlers.pop(resource))
+        await self._informer_factory.release(informer)
 
     def _watch(self, kind: ApiResource, informer: Informer) -> None:
         def put(obj: JsonObject) -> None:
@@ -165,7 +167,7 @@ class GarbageCollector(Controller):
                 self._deleted_uids.popitem(last=False)
             self._gone(meta.uid(obj))
 
-        informer.add_handler(added=put, updated=updated, deleted=removed)
+        self._handlers[kind] = informer.add_handler(added=put, updated=updated, deleted=removed)
 
     def _report_cross_namespace_owners(self, identity: ObjectIdentity, obj: JsonObject) -> None:
         """Record a warning Event for each owner reference of `obj` that points to an object in another namespace.

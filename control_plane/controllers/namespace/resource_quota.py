@@ -14,7 +14,7 @@ from typing import Final
 from argosy import logs
 from argosy.control_plane.controllers.base import Context, Controller, Loop
 from argosy.discovery import NEWCOMERS, ApiResource, discover
-from argosy.informer import Informer
+from argosy.informer import Handler, Informer
 from argosy.lookup.resource_names import (
     DEVICE_CLASSES,
     PERSISTENT_VOLUME_CLAIMS,
@@ -59,6 +59,7 @@ class ResourceQuotaController(Controller):
         self._informer_factory = context.informers
         self._resources: dict[tuple[str, str], ApiResource] = {}
         self._counted: dict[tuple[str, str], Informer] = {}
+        self._handlers: dict[Informer, Handler] = {}
         self._charged_at: dict[str, float] = {}
         self._waits_since: dict[str, float] = {}
         self._undiscovered = asyncio.Event()
@@ -107,7 +108,7 @@ class ResourceQuotaController(Controller):
             except TimeoutError:
                 delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)
             self._undiscovered.clear()
-            if self._object_count_names():
+            if self._counted or self._object_count_names():
                 await self._discover()
             if not self._has_unserved_crd():
                 delay_s = DISCOVERY_INTERVAL_S
@@ -142,15 +143,19 @@ class ResourceQuotaController(Controller):
         except ApiError as error:
             log.warning("API discovery failed", error=error.message)
             return
-        before = set(self._resources)
+        before = self._resources
         self._resources = {
             (each.group, each.plural): each
             for each in found.resources
             if each.namespaced and {"list", "watch"} <= each.verbs
         }
-        for key in [key for key in self._counted if key not in self._resources]:
-            del self._counted[key]
-        if set(self._resources) != before:
+        # A recreated CRD may serve another version, which needs another informer.
+        stale = [self._counted.pop(key) for key in list(self._counted) if self._resources.get(key) != before.get(key)]
+        for informer in stale:
+            informer.remove_handler(self._handlers.pop(informer))
+        for informer in stale:
+            await self._informer_factory.release(informer)
+        if self._resources != before:
             for obj in self.informer(RESOURCE_QUOTAS).list():
                 self.enqueue(obj)
 
@@ -270,7 +275,7 @@ class ResourceQuotaController(Controller):
         if informer is None:
             version = self._resources[group, plural].version
             informer = self._informer_factory.metadata_informer(group, version, plural)
-            informer.add_handler(deleted=self._enqueue_namespace_quotas)
+            self._handlers[informer] = informer.add_handler(deleted=self._enqueue_namespace_quotas)
             self._counted[group, plural] = informer
         await asyncio.wait_for(informer.wait_synced(), CACHE_SYNC_TIMEOUT_S)
         return informer.list(namespace)

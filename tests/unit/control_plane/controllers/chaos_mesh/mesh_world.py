@@ -17,8 +17,8 @@ class MeshWorld:
     def __init__(self, node: World) -> None:
         self.node, self.cluster = node, node.cluster
 
-    def start_controllers(self) -> ControllerManager:
-        names = ("chaos-mesh-experiment-controller", "chaos-mesh-schedule-controller")
+    def start_controllers(self, *others: str) -> ControllerManager:
+        names = ("chaos-mesh-experiment-controller", "chaos-mesh-schedule-controller", *others)
         self.manager = self.cluster.start_controllers(*names, chaos_mesh=True)
         return self.manager
 

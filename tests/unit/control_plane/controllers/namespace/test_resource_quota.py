@@ -199,3 +199,19 @@ async def test_downsized_pod_releases_quota_once_the_resize_is_actuated(cluster:
     await cluster.resource("pods").update_status({**made, "status": {**made["status"], "containerStatuses": [told]}})
     await cluster.settle(3)
     assert await get_quota_usage(cluster) == {"requests.cpu": "100m"}
+
+
+@scene(run)
+async def test_custom_resources_are_counted_after_their_crd_is_recreated(cluster: Cluster) -> None:
+    cluster.start_controllers(NAME, "garbage-collector-controller")
+    await install_crd(cluster)
+    await cluster.create("resourcequotas", quota(count__widgets_example_com="1"))
+    await cluster.settle(2)
+    await cluster.client.customresourcedefinitions.delete("widgets.example.com")
+    await cluster.settle(5)
+    await install_crd(cluster)
+    await cluster.create(WIDGETS, widget("a"))
+    await cluster.settle(5)
+    await cluster.delete(WIDGETS, "default/a")
+    await cluster.settle(5)
+    assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}

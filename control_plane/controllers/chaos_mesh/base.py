@@ -1,0 +1,36 @@
+"""The base class of the add-on's controllers, which keep working while its CRDs are deleted and recreated."""
+
+from __future__ import annotations
+
+from argosy.chaos_mesh import api
+from argosy.control_plane.controllers.base import Controller, ResourceName
+from argosy.control_plane.controllers.chaos_mesh.resources import CRDS, EXPERIMENTS
+from argosy.objects.types import JsonObject
+
+
+class ChaosMeshController(Controller):
+    """A controller that watches every kind of experiment, and starts even if the CRDs of some are missing."""
+
+    event_source = "chaos-mesh"
+
+    async def _wait_for_caches(self) -> None:
+        for resource in self.watches:
+            if resource not in EXPERIMENTS.values():
+                await self.informer(resource).wait_synced()
+
+    def is_ours(self, kind: str) -> bool:
+        """Return whether a kind's CRD exists and is the add-on's own."""
+        return api.is_addon_crd(self.informer(CRDS[kind]).get(api.crd_name(kind)))
+
+    def is_loading(self, kind: str) -> bool:
+        """Return whether experiments of a kind may exist that have not been listed yet."""
+        return self.is_ours(kind) and not self.informer(EXPERIMENTS[kind]).has_synced
+
+    def enqueue_on_crd_changes(self, kind: str, resource: ResourceName) -> None:
+        """Enqueue a kind's objects when its CRD changes, because they can reach the cache before the CRD does."""
+
+        def enqueue_all(*_crds: JsonObject) -> None:
+            for obj in self.informer(resource).list():
+                self.enqueue(obj)
+
+        self.informer(CRDS[kind]).add_handler(added=enqueue_all, updated=enqueue_all)
