@@ -6,6 +6,8 @@ from typing import Any, Final, Protocol
 
 from msgspec import Struct
 
+from argosy.node_agent.faults.volume.rules import Rule
+
 JOURNAL: Final = "frozen.json"
 """The file that lists the frozen cgroups. It exists until an injector has undone everything."""
 
@@ -32,10 +34,9 @@ class Injection(Struct, frozen=True):
     pod_uid: str = ""
     netns: str = ""
     """The path of the pod's network namespace, for network, DNS and HTTP effects."""
-    volume_directory: str = ""
-    """The volume's directory on the node, for volume effects."""
-    mount_path: str = ""
-    """Where the container has mounted the volume."""
+    shim_pid: int = 0
+    """The PID of the pod's containerd shim, for volume effects."""
+    volume_rule: Rule | None = None
 
 
 class Injector(Protocol):

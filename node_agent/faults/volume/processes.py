@@ -1,0 +1,75 @@
+"""Finds a pod's processes, which all descend from its containerd shim, and the container that each belongs to."""
+
+from __future__ import annotations
+
+import contextlib
+import json
+import os
+import re
+from collections import defaultdict
+from pathlib import Path
+from typing import Final
+
+from argosy.node_agent.faults.volume.paths import MountNamespace
+from argosy.node_agent.faults.volume.rules import Container
+
+NAME_ANNOTATION: Final = "io.kubernetes.cri.container-name"
+_CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
+
+
+def read_status(tid: int) -> dict[str, str]:
+    """Return the fields of a thread's /proc/TID/status. Raises OSError if the thread is gone."""
+    return dict(re.findall(r"^(\w+):\t(.*)", _read(tid, "status"), re.MULTILINE))
+
+
+def list_family(ancestor: int) -> list[int]:
+    """Return the PIDs of a process and all its descendants, parents first."""
+    children = defaultdict(list)
+    for pid in map(int, filter(str.isdigit, os.listdir("/proc"))):
+        with contextlib.suppress(OSError, ValueError):
+            _, parent, *_ = _read(pid, "stat").rpartition(")")[2].split()
+            children[int(parent)].append(pid)
+    family = [ancestor]
+    for pid in family:
+        family.extend(children.pop(pid, ()))
+    return family
+
+
+def list_threads(pid: int) -> list[int]:
+    """Return the IDs of a process's threads, or none if it is gone."""
+    with contextlib.suppress(OSError):
+        return [int(name) for name in os.listdir(f"/proc/{pid}/task")]
+    return []
+
+
+def list_mapped_files(tid: int) -> set[str]:
+    """Return the paths of the files that a thread has mapped into memory, or none if it is gone."""
+    with contextlib.suppress(OSError):
+        return set(re.findall(r" (/.*)", _read(tid, "maps")))
+    return set()
+
+
+def find_container(shim_pid: int, tid: int) -> Container | None:
+    """Return the container that a thread runs in, or None if it belongs to the container runtime or is gone."""
+    with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+        if os.readlink(f"/proc/{tid}/ns/mnt") == os.readlink(f"/proc/{shim_pid}/ns/mnt"):
+            return None
+        for container_id in _CONTAINER_ID.findall(_read(tid, "cgroup")):
+            # A shim runs in its sandbox's bundle, which is beside those of the containers.
+            path = Path(f"/proc/{shim_pid}/cwd/../{container_id}/config.json")
+            if path.exists():
+                config = json.loads(path.read_bytes())
+                files = MountNamespace(tid)
+                mounts = [clean_path(mount["destination"]) for mount in config["mounts"]]
+                name = config["annotations"].get(NAME_ANNOTATION, "")
+                return Container(container_id, name, {files.resolve(mount): mount for mount in mounts})
+    return None
+
+
+def clean_path(path: str) -> str:
+    """Return a mount's path in absolute form, without repeated or trailing slashes."""
+    return os.path.normpath("/" + path.lstrip("/"))
+
+
+def _read(tid: int, name: str) -> str:
+    return os.fsdecode(Path(f"/proc/{tid}/{name}").read_bytes())

@@ -1,0 +1,133 @@
+"""Wraps the requests of ptrace(2) that the tracer needs. All raise OSError, also if the thread has been killed."""
+
+from __future__ import annotations
+
+import ctypes
+import os
+import struct
+from typing import Final, NamedTuple
+
+from argosy.base.syscalls import check_libc_result, libc
+
+CONT: Final = 7
+DETACH: Final = 17
+SYSCALL: Final = 24
+LISTEN: Final = 0x4208
+_POKEUSER: Final = 6
+_GETEVENTMSG: Final = 0x4201
+_GETSIGINFO: Final = 0x4202
+_SETREGSET: Final = 0x4205
+_SEIZE: Final = 0x4206
+_INTERRUPT: Final = 0x4207
+_GET_SYSCALL_INFO: Final = 0x420E
+
+EVENT_EXEC: Final = 4
+EVENT_STOP: Final = 128
+SYSCALL_STOP: Final = 0x85
+WAIT_ALL: Final = 0x40000000
+_OPTIONS: Final = 0x1F
+"""TRACESYSGOOD, TRACEFORK, TRACEVFORK, TRACECLONE and TRACEEXEC. Without EXITKILL, threads outlive their tracer."""
+
+MACHINE: Final = os.uname().machine
+AUDIT_ARCH_BY_MACHINE: Final = {"x86_64": 0xC000003E, "aarch64": 0xC00000B7}
+MIN_KERNEL: Final = (5, 3)
+_RAX_OFFSET: Final = 80
+_ORIG_RAX_OFFSET: Final = 120
+_NT_PRSTATUS: Final = 1
+_NT_ARM_SYSTEM_CALL: Final = 0x404
+
+_ptrace: Final = ctypes.CFUNCTYPE(ctypes.c_long, *[ctypes.c_long] * 4, use_errno=True)(("ptrace", libc))
+_buffer: Final = ctypes.create_string_buffer(128)
+_ADDRESS: Final = ctypes.addressof(_buffer)
+_SYSCALL_INFO: Final = struct.Struct("B3xI16xq6Q")
+_INFO_ENTRY: Final = 1
+_Iovec = ctypes.c_ulong * 2
+
+
+class Call(NamedTuple):
+    """A system call that a thread is about to make."""
+
+    audit_arch: int
+    number: int
+    arguments: list[int]
+
+
+def seize(tid: int) -> None:
+    """Trace a thread and all that it starts. The thread stops before its next system call."""
+    check_libc_result(_ptrace(_SEIZE, tid, 0, _OPTIONS))
+    check_libc_result(_ptrace(_INTERRUPT, tid, 0, 0))
+
+
+def resume(tid: int, request: int, signal_number: int = 0) -> None:
+    """End a thread's stop with CONT, DETACH, SYSCALL or LISTEN, and deliver a signal if one is given."""
+    check_libc_result(_ptrace(request, tid, 0, signal_number))
+
+
+def read_call(tid: int) -> Call | None:
+    """Return the system call that a stopped thread is entering, or None if it is leaving one."""
+    check_libc_result(_ptrace(_GET_SYSCALL_INFO, tid, _SYSCALL_INFO.size, _ADDRESS))
+    operation, audit_arch, number, *arguments = _SYSCALL_INFO.unpack_from(_buffer)
+    return Call(audit_arch, number, arguments) if operation == _INFO_ENTRY else None
+
+
+def read_result(tid: int) -> int:
+    """Return the result of the system call that a stopped thread is leaving."""
+    check_libc_result(_ptrace(_GET_SYSCALL_INFO, tid, _SYSCALL_INFO.size, _ADDRESS))
+    _, _, result, *_ = _SYSCALL_INFO.unpack_from(_buffer)
+    return int(result)
+
+
+def read_event_tid(tid: int) -> int:
+    """Return the ID of the thread that a stopped thread has started, or the ID that it had before execve."""
+    check_libc_result(_ptrace(_GETEVENTMSG, tid, 0, _ADDRESS))
+    return ctypes.c_ulong.from_buffer(_buffer).value
+
+
+def is_signal_from_kernel(tid: int) -> bool:
+    """Return whether the kernel, and not a process, sent the signal at which a thread has stopped."""
+    check_libc_result(_ptrace(_GETSIGINFO, tid, 0, _ADDRESS))
+    _, _, code = struct.unpack_from("3i", _buffer)
+    return bool(code > 0)
+
+
+def set_errno(tid: int, number: int) -> None:
+    """Replace the result of a stopped thread's system call with an error."""
+    if MACHINE == "x86_64":
+        check_libc_result(_ptrace(_POKEUSER, tid, _RAX_OFFSET, -number))
+    else:
+        _set_first_register(tid, _NT_PRSTATUS, struct.pack("q", -number))
+
+
+def fail_call(tid: int, number: int) -> None:
+    """Make the kernel skip the system call that a thread is entering, and return an error from it."""
+    # In this order, a skipped call cannot appear successful, whenever the tracer is killed.
+    set_errno(tid, number)
+    if MACHINE == "x86_64":
+        check_libc_result(_ptrace(_POKEUSER, tid, _ORIG_RAX_OFFSET, -1))
+    else:
+        _set_first_register(tid, _NT_ARM_SYSTEM_CALL, struct.pack("i", -1))
+
+
+def _set_first_register(tid: int, register_set: int, value: bytes) -> None:
+    _buffer.raw = value
+    vector = _Iovec(_ADDRESS, len(value))
+    check_libc_result(_ptrace(_SETREGSET, tid, register_set, ctypes.addressof(vector)))
+
+
+def read_memory(tid: int, address: int, size_bytes: int) -> bytes:
+    """Return a thread's memory at an address. The result is shorter if the mapping ends earlier."""
+    data = ctypes.create_string_buffer(size_bytes)
+    count = _transfer("process_vm_readv", tid, address, data)
+    return data.raw[:count]
+
+
+def clear_memory(tid: int, address: int, size_bytes: int) -> None:
+    """Overwrite a thread's memory with zeros."""
+    _transfer("process_vm_writev", tid, address, ctypes.create_string_buffer(size_bytes))
+
+
+def _transfer(function: str, tid: int, address: int, data: ctypes.Array[ctypes.c_char]) -> int:
+    local = _Iovec(ctypes.addressof(data), len(data))
+    one = ctypes.c_ulong(1)
+    remote = _Iovec(address, len(data))
+    return check_libc_result(getattr(libc, function)(tid, local, one, remote, one, ctypes.c_ulong(0)))

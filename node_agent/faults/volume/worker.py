@@ -1,0 +1,109 @@
+"""The process that holds all volume faults of one pod. Its exit heals them, because the kernel then detaches it."""
+
+from __future__ import annotations
+
+import contextlib
+import fcntl
+import math
+import os
+import signal
+import socket
+from collections.abc import Callable
+from typing import Final
+
+import msgspec
+
+from argosy.host import Host
+from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.faults.volume.interceptor import Interceptor
+from argosy.node_agent.faults.volume.rules import Container
+from argosy.node_agent.faults.volume.tracer import Tracer
+
+MAX_MESSAGE_BYTES: Final = 1 << 18
+BUSY_POLL_S: Final = 0.02
+"""How often the worker looks for requests and deadlines while threads keep it busy."""
+IDLE_POLL_S: Final = 1.0
+LINGER_S: Final = 0.001
+"""How long no thread must stop for the worker to count as idle."""
+REQUEST_TIMEOUT_S: Final = 5.0
+DRAIN_S: Final = 0.5
+"""How long the worker waits at its end for failed calls to return. Those of a paused container do not."""
+_WAKING_SIGNALS: Final = (signal.SIGCHLD, signal.SIGIO, signal.SIGTERM)
+
+
+class Worker:
+    """Runs a pod's tracer. Each connection to `listener` brings the pod's injections and receives their outcomes."""
+
+    def __init__(
+        self, host: Host, listener: socket.socket, shim_pid: int, find_container: Callable[[int], Container | None]
+    ) -> None:
+        self._clock = host.clock
+        self._listener = listener
+        self._interceptor = Interceptor(host)
+        self._tracer = Tracer(shim_pid, self._interceptor, find_container)
+        self._injections: list[Injection] = []
+
+    def run(self, injections: list[Injection]) -> None:
+        """Hold the injections until all have expired, the pod has ended, or SIGTERM arrives."""
+        signal.signal(signal.SIGCHLD, signal.SIG_DFL)
+        signal.pthread_sigmask(signal.SIG_BLOCK, _WAKING_SIGNALS)
+        fcntl.fcntl(self._listener, fcntl.F_SETOWN, os.getpid())
+        fcntl.fcntl(self._listener, fcntl.F_SETFL, os.O_ASYNC | os.O_NONBLOCK)
+        self._update(injections)
+        while self._injections and not self._tracer.has_ended:
+            is_busy = self._trace()
+            self._respond()
+            self._update([] if self._wait(is_busy) == signal.SIGTERM else self._injections)
+        end_s = self._clock.monotonic() + DRAIN_S
+        while not self._interceptor.is_idle and self._clock.monotonic() < end_s:
+            self._trace()
+            signal.sigtimedwait([signal.SIGCHLD], BUSY_POLL_S)
+
+    def _trace(self) -> bool:
+        """Handle stopped threads for up to `BUSY_POLL_S`, and return whether there may be more."""
+        end_s = self._clock.monotonic() + BUSY_POLL_S
+        while (now_s := self._clock.monotonic()) < end_s:
+            self._interceptor.release_due()
+            if not self._tracer.handle_stops():
+                timeout_s = min([end_s, *self._interceptor.list_due_times()]) - now_s
+                if timeout_s > 0 and not signal.sigtimedwait([signal.SIGCHLD], min(timeout_s, LINGER_S)):
+                    return False
+        return True
+
+    def _wait(self, is_busy: bool) -> int:
+        """Wait until there is something to do, and return the number of the signal that arrived, or 0."""
+        now_s = self._clock.monotonic()
+        due_s = min([now_s + IDLE_POLL_S, *self._interceptor.list_due_times(), *map(deadline_of, self._injections)])
+        timeout_s = 0.0 if is_busy or self._tracer.needs_scan else max(0.0, due_s - now_s)
+        arrived = signal.sigtimedwait(_WAKING_SIGNALS, timeout_s)
+        return arrived.si_signo if arrived else 0
+
+    def _update(self, injections: list[Injection]) -> None:
+        now_s = self._clock.monotonic()
+        self._injections = [each for each in injections if deadline_of(each) > now_s]
+        rules = {each.id: each.volume_rule for each in self._injections if each.volume_rule}
+        if rules != self._interceptor.rules or self._tracer.needs_scan:
+            self._interceptor.set_rules(rules)
+            if rules:
+                self._tracer.scan()
+
+    def _respond(self) -> None:
+        """Serve the waiting requests. An injector that dies in the middle of one changes nothing."""
+        with contextlib.suppress(OSError, msgspec.DecodeError):
+            while True:
+                with self._listener.accept()[0] as connection:
+                    connection.settimeout(REQUEST_TIMEOUT_S)
+                    injections = msgspec.json.decode(connection.recv(MAX_MESSAGE_BYTES), type=list[Injection])
+                    self._tracer.needs_scan |= bool(self._tracer.error)
+                    self._update(injections)
+                    outcomes = {
+                        key: Outcome(self._tracer.error, "; ".join(warnings.values()))
+                        for key, warnings in self._interceptor.warnings.items()
+                    }
+                    connection.send(msgspec.json.encode(outcomes))
+
+
+def deadline_of(injection: Injection) -> float:
+    """Return when an injection ends on the monotonic clock, which may be never."""
+    return math.inf if injection.deadline_s is None else injection.deadline_s

@@ -1,0 +1,27 @@
+"""Which files a volume fault selects."""
+
+from __future__ import annotations
+
+import pytest
+
+from argosy.node_agent.faults.volume.rules import Container, Rule
+
+
+@pytest.mark.parametrize(
+    ("glob", "path", "is_covered"),
+    [
+        ("", "/run/db", True),
+        ("", "/run/db2", False),
+        ("/var/run/db/**/*", "/run/db/.file", True),
+        ("/var/run/db/**/*", "/run/db/a/b/c", True),
+        ("/var/run/db/**", "/run/db", False),
+        ("/var/run/db/*", "/run/db/a/b", False),
+        ("/run/db/[!a]?", "/run/db/bc", True),
+        ("**/*.wal", "/run/db/a/0.wal", True),
+        ("**/*.wal", "/run/db/a/0.WAL", False),
+        ("/**/*", "/etc/passwd", False),
+    ],
+)
+def test_a_glob_matches_whole_paths_on_the_volume(glob: str, path: str, is_covered: bool) -> None:
+    container = Container("id", "main", {"/run/db": "/var/run/db"})
+    assert Rule("/var/run/db", ("main",), glob).covers(container, path) == is_covered
