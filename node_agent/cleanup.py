@@ -14,7 +14,7 @@ from typing import Final
 
 from argosy.base.errors import describe_error
 from argosy.base.well_known import POD_BRIDGE
-from argosy.node_agent.faults import packet_rules
+from argosy.node_agent.faults.network import effect as network_faults
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network.host_ports import HOSTPORT_DNAT_CHAIN, SHARED_CHAINS
 from argosy.node_agent.network_policy.policy_table import PolicyTable
@@ -38,7 +38,7 @@ async def clean_up_network() -> list[str]:
         delete_proxy_rules(),
         delete_port_mappings(),
         delete_accept_chains(),
-        asyncio.to_thread(packet_rules.remove_rules),
+        asyncio.to_thread(network_faults.remove_from_kernel),
     ):
         try:
             await step

@@ -25,6 +25,10 @@ class Injection(Struct, frozen=True):
     direction: str = "Ingress"
     peers: tuple[str, ...] | None = None
     """The addresses and CIDRs at the other end, or None for all."""
+    ports: tuple[int, ...] = ()
+    """If there are any, only TCP packets to these ports are affected."""
+    is_exclusive: bool = False
+    """Of a pod's exclusive injections that select a packet, only the one with the lowest ID shapes it."""
     search_domains: tuple[str, ...] = ()
     cgroups: tuple[str, ...] = ()
     """The container's cgroup directory in each hierarchy, for pause and stress."""

@@ -17,11 +17,11 @@ import sys
 from pathlib import Path
 
 import msgspec
+from argosy.node_agent.faults.packet_relay import PacketRelay
 
 from argosy.base.errors import describe_error
 from argosy.host import Host, real_host
 from argosy.node_agent.faults.injection import JOURNAL, Injection
-from argosy.node_agent.faults.packet_relay import PacketRelay
 from argosy.node_agent.faults.stress import StressWorkers
 from argosy.node_agent.volumes.local import freezer
 

@@ -1,0 +1,1 @@
+"""Network and DNS faults on pods."""

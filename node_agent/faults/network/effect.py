@@ -1,0 +1,169 @@
+"""Applies network and DNS faults with kernel rules and a relay process, which both hold without the injector."""
+
+from __future__ import annotations
+
+import contextlib
+import ipaddress
+import re
+from pathlib import Path
+from typing import Final
+
+import msgspec
+
+from argosy.base.errors import describe_error
+from argosy.host import Host
+from argosy.node_agent.faults.effect import Outcome
+from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.faults.network import netem_links, queue_rules, rules, shapes
+from argosy.node_agent.faults.workers import Workers
+from argosy.pod_network.kernel import KernelError, run_command
+from argosy.shaping import netem
+from argosy.shaping.ceiling import OVERFLOWED
+from argosy.shaping.relay import RelayFiles, replace_file
+
+RELAY: Final = "relay"
+RELAY_MODULE: Final = "argosy.node_agent.faults.network.relay"
+STOP_GRACE_S: Final = 2.0
+RETRY_S: Final = 5.0
+RULES_REMOVED: Final = "another program removed or changed its packet rules"
+RELAY_DIED: Final = "the process that shapes its packets died"
+
+
+class _Applied(msgspec.Struct):
+    """The checkpoint of what is in effect. Its file exists for as long as there may be something to undo."""
+
+    injections: list[Injection] = []
+    devices: dict[str, str] = {}
+    """The injection ID of each netem device."""
+    listing: str = ""
+    """The rules as nft prints them. It is empty while they are being replaced."""
+
+
+class NetworkEffect:
+    """The `Effect` of partitions, packet shaping and DNS errors. It runs in the node's network namespace."""
+
+    def __init__(self, host: Host, directory: Path) -> None:
+        self._clock = host.clock
+        self._workers = Workers(directory)
+        self._files = RelayFiles(str(directory / RELAY))
+        self._checkpoint = directory / "applied.json"
+        self._applied = _Applied()
+        with contextlib.suppress(FileNotFoundError, msgspec.DecodeError):
+            self._applied = msgspec.json.decode(self._checkpoint.read_bytes(), type=_Applied)
+        self._wanted: list[Injection] = []
+        self._errors: dict[str, str] = {}
+        self._retry_s = 0.0
+        self._overflowed: set[str] = set()
+
+    def apply(self, injections: list[Injection]) -> dict[str, Outcome]:
+        injections = sorted(injections, key=lambda each: each.id)
+        try:
+            if not injections:
+                self._undo()
+                return {}
+            lapses = self._inspect()
+            if lapses or injections != self._wanted or (self._errors and self._clock.monotonic() >= self._retry_s):
+                self._errors = self._install(injections)
+                self._wanted = injections
+                self._retry_s = self._clock.monotonic() + RETRY_S
+        except KernelError as error:
+            raise OSError(describe_error(error)) from None
+        self._overflowed &= {each.id for each in injections}
+        warnings = dict.fromkeys(self._overflowed, OVERFLOWED) | self._files.read_warnings()
+        outcomes = {
+            each.id: Outcome(self._errors.get(each.id, ""), warnings.get(each.id, ""), lapses.get(each.id, ""))
+            for each in injections
+        }
+        return {key: outcome for key, outcome in outcomes.items() if any(outcome)}
+
+    def _inspect(self) -> dict[str, str]:
+        """Record netem's overflows, and return why each applied injection that has lapsed did so, by ID."""
+        applied = self._applied
+        listing = _list_rules(has_netem=bool(applied.devices))
+        if not listing or applied.listing not in ("", listing):
+            return {each.id: RULES_REMOVED for each in applied.injections}
+        shaped = {each.id: each for each in applied.injections if not shapes.only_drops(each)}
+        if not self._workers.pid(RELAY):
+            return dict.fromkeys(shaped, RELAY_DIED)
+        if not all(map(queue_rules.are_installed, _ip_versions(list(shaped.values())))):
+            return dict.fromkeys(shaped, RULES_REMOVED)
+        qdiscs = netem_links.read_qdiscs() if applied.devices else {}
+        self._overflowed |= {key for name, key in applied.devices.items() if netem.has_overflowed(qdiscs.get(name))}
+        return {key: RULES_REMOVED for name, key in applied.devices.items() if name not in qdiscs}
+
+    def _install(self, injections: list[Injection]) -> dict[str, str]:
+        """Switch to these injections without a gap, and return the errors by ID."""
+        previous = self._applied
+        self._save(_Applied(previous.injections, previous.devices))
+        shaped = [each for each in injections if not shapes.only_drops(each)]
+        errors = {}
+        links = rules.NetemLinks()
+        try:
+            self._update_relay(shaped)
+            links = netem_links.create(shaped)
+        except (OSError, KernelError) as error:
+            self._workers.stop(RELAY)
+            message = f"cannot intercept the pod's packets, which needs iptables and NFQUEUE: {describe_error(error)}"
+            errors = {each.id: message for each in shaped}
+        working = [each for each in injections if each.id not in errors]
+        old_sets = re.findall(r"set (peers\S+) \{", _list_rules(has_netem=False))
+        try:
+            run_command(["nft", "-f", "-"], rules.build_script(working, links, old_sets, self._clock.monotonic()))
+        except KernelError as error:
+            self._undo()  # The old rules may include faults that have been healed.
+            return {each.id: f"cannot install the packet rules: {describe_error(error)}" for each in injections}
+        devices = {name: key for (key, _), name in links.shapers.items()}
+        self._save(_Applied(working, devices, _list_rules(has_netem=bool(devices))))
+        if previous.devices.keys() - devices.keys():
+            netem_links.remove(kept=devices)
+        return errors
+
+    def _update_relay(self, shaped: list[Injection]) -> None:
+        # A relay whose faults have all expired is about to exit by itself.
+        ends_s = [shapes.expiry_s(each) for each in self._applied.injections if not shapes.only_drops(each)]
+        if not shaped or max(ends_s, default=0.0) - shapes.EXPIRY_GRACE_S <= self._clock.monotonic():
+            self._workers.stop(RELAY, STOP_GRACE_S)
+            self._files.remove()
+        if not shaped:
+            return
+        for version in _ip_versions(shaped):
+            queue_rules.install(version)
+        if not self._workers.pid(RELAY):
+            self._workers.start(RELAY, RELAY_MODULE, self._files.prefix)
+        self._files.send_plan(msgspec.json.encode(shaped), lambda: self._workers.pid(RELAY))
+
+    def _undo(self) -> None:
+        self._wanted = []
+        if self._checkpoint.exists():
+            self._update_relay([])
+            self._applied = _Applied()
+            remove_from_kernel()
+            self._checkpoint.unlink()
+
+    def _save(self, applied: _Applied) -> None:
+        replace_file(self._checkpoint, msgspec.json.encode(applied))
+        self._applied = applied
+
+
+def remove_from_kernel() -> None:
+    """Remove the rules and devices of all network faults from this network namespace. Raises KernelError."""
+    tables = [
+        line for line in run_command(["nft", "list", "tables"]).splitlines() if line.endswith(f" {rules.TABLE}")
+    ]
+    if tables:
+        run_command(["nft", "-f", "-"], [f"delete {table}" for table in tables])
+    queue_rules.remove()
+    netem_links.remove()
+
+
+def _list_rules(*, has_netem: bool) -> str:
+    """Return the installed rules without the elements of their sets, or "" if a table is missing."""
+    parts = [f"table inet {rules.TABLE}", *([f"chain netdev {rules.TABLE} divert"] if has_netem else [])]
+    with contextlib.suppress(KernelError):
+        listing = "".join(run_command(["nft", "--terse", "list", *part.split()]) for part in parts)
+        return re.sub(r"\s*#.*", "", listing)  # A comment counts the elements, which expire.
+    return ""
+
+
+def _ip_versions(injections: list[Injection]) -> set[int]:
+    return {ipaddress.ip_address(address).version for each in injections for address in each.addresses}

@@ -1,0 +1,165 @@
+"""Generates the nftables rules that select the packets of faulty pods. Does no I/O.
+
+The rules run on the node after a ClusterIP has been translated and before any masquerading. Both ends of a packet are
+therefore real addresses, also between pods of one node. A selected packet goes one of three ways:
+
+- A partition or plain loss drops it at once.
+- If exactly one fault shapes it and netem can, its priority names an ifb device, through which it then leaves.
+- Otherwise its mark sends it to the relay (`queue_rules.py`), which applies all the faults that select it.
+
+Tables are flushed instead of recreated, because removing a hook drops the packets that the relay is holding.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import ipaddress
+import math
+from collections.abc import Collection, Iterator, Mapping, Sequence
+from dataclasses import dataclass, field
+from typing import Final
+
+from argosy.base.well_known import POD_BRIDGE
+from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.faults.network import shapes
+
+TABLE: Final = "argosy-faults"
+MARK_MASK: Final = 0xFF000000
+HEADERS_MARK: Final = 0xA1000000
+CONTENT_MARK: Final = 0xA3000000
+"""Includes the bits of HEADERS_MARK, so that it wins if faults set both."""
+DUPLICATE_MARK: Final = 0x0A000000
+"""The mark of packets that the relay sends itself, which must not be selected again."""
+LOSS_RESOLUTION: Final = 1_000_000
+_CLASS: Final = "a4a4"
+_HAS_CLASS: Final = f"meta priority & ffff:0 == {_CLASS}:0"
+_BRIDGED: Final = f"{_CLASS}:0"
+_TO_RELAY: Final = f"meta mark set meta mark | {HEADERS_MARK:#x}"
+_IS_FOR_RELAY: Final = f"meta mark & {MARK_MASK:#x} == {{ {HEADERS_MARK:#x}, {CONTENT_MARK:#x} }}"
+_ENDS: Final = {"Egress": ("saddr", "daddr"), "Ingress": ("daddr", "saddr")}
+"""The fields that hold the address of the pod and of its peer, by direction."""
+_PROTOCOLS: Final = {4: "ip", 6: "ip6"}
+
+
+@dataclass(frozen=True)
+class NetemLinks:
+    """The network devices that take part in shaping with netem."""
+
+    shapers: Mapping[tuple[str, str], str] = field(default_factory=dict)
+    """The name of an ifb device, by injection ID and direction."""
+    exits: Mapping[int, str] = field(default_factory=dict)
+    """The names of the devices whose outgoing packets can be diverted, by ifindex."""
+
+
+def build_script(
+    injections: Sequence[Injection], links: NetemLinks, old_sets: Collection[str], now_s: float
+) -> list[str]:
+    """Return one transaction that replaces all rules. `old_sets` names the sets of peers that the kernel has."""
+    table = f"inet {TABLE}"
+    peer_lists = {each.peers for each in injections if each.peers is not None}
+    sets = {_set_name(peers, version): (peers, version) for peers in peer_lists for version in _PROTOCOLS}
+    lines = [f"add table {table}", f"flush table {table}"]
+    lines += [f"delete set {table} {name}" for name in old_sets if name not in sets]
+    for name, (peers, version) in sets.items():
+        if name not in old_sets:
+            lines += _add_set(name, f"type ipv{version}_addr; flags interval", _merge(peers, version))
+    live = [f"{number}{_timeout(each, now_s)}" for number, each in enumerate(injections, 1)]
+    lines += _add_set("live", "type mark; flags timeout", live)
+    lines += _add_set("exits", "type iface_index", list(map(str, links.exits)))
+    lines += _add_chain(table, "select", "", list(_select(injections, links)))
+    for hook, cannot_divert in (("input", ""), ("postrouting", "oif != @exits")):
+        before = [
+            "jump select",
+            f"{_HAS_CLASS} {cannot_divert} meta priority != {_BRIDGED} {_TO_RELAY}",
+            f"{_HAS_CLASS} {_IS_FOR_RELAY} meta priority set none",
+        ]
+        lines += _add_chain(table, f"before-{hook}", f"{hook} priority mangle - 1", before)
+        # A tunnel's outer packet inherits the mark, and would be queued again.
+        after = [f"{_IS_FOR_RELAY} meta mark set meta mark & {MARK_MASK ^ 0xFFFFFFFF:#x}"]
+        lines += _add_chain(table, f"after-{hook}", f"{hook} priority mangle + 1", after)
+    return lines + (divert_to_netem(links) if links.exits else [])
+
+
+def divert_to_netem(links: NetemLinks) -> list[str]:
+    """Return the commands that divert outgoing packets to the ifb device that their priority names."""
+    netdev = f"netdev {TABLE}"
+    bridge = f"bridge {TABLE}"
+    lines = [f"{verb} table {table}" for table in (netdev, bridge) for verb in ("add", "flush")]
+    diversions = [
+        f'meta priority {priority} meta priority set none fwd to "{links.shapers[key]}"'
+        for key, priority in _priorities(links).items()
+    ]
+    lines += _add_chain(netdev, "divert", "", diversions)
+    for index, name in links.exits.items():
+        lines += _add_chain(netdev, f"exit-{index}", f'egress device "{name}" priority 0', ["jump divert"])
+    # br_netfilter bridges a request to a Service's endpoint on the same node, so it never leaves through an exit.
+    return lines + _add_chain(
+        bridge, "bridged", "forward priority filter", [f'meta ibrname "{POD_BRIDGE}" meta priority set {_BRIDGED}']
+    )
+
+
+def _select(injections: Sequence[Injection], links: NetemLinks) -> Iterator[str]:
+    yield f"meta mark {DUPLICATE_MARK:#x} return"
+    # Losing neighbor discovery would also cut off traffic that the fault does not select.
+    yield "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } return"
+    priorities = _priorities(links)
+    for number, each in enumerate(injections, 1):
+        # nft cannot look up a constant, so this expression computes one.
+        is_live = f"meta mark & 0 | {number} @live"
+        for direction in shapes.directions(each):
+            actions = _actions(each, priorities.get((each.id, direction), ""))
+            yield from (f"{match} {is_live} {action}" for match in _matches(each, direction) for action in actions)
+
+
+def _matches(injection: Injection, direction: str) -> Iterator[str]:
+    own, other = _ENDS[direction]
+    for address in map(ipaddress.ip_address, injection.addresses):
+        ip = _PROTOCOLS[address.version]
+        words = [f"{ip} {own} {address}"]
+        if injection.peers is not None:
+            words.append(f"{ip} {other} @{_set_name(injection.peers, address.version)}")
+        if injection.ports:
+            words.append(f"tcp dport {{ {', '.join(map(str, sorted(set(injection.ports))))} }}")
+        if "dnsError" in injection.effects:
+            words.append("meta l4proto { tcp, udp } th sport 53")
+        yield " ".join(words)
+
+
+def _actions(injection: Injection, priority: str) -> list[str]:
+    if shapes.only_drops(injection):
+        steps = round(shapes.shape_of(injection).loss.percent * LOSS_RESOLUTION / 100)
+        return ["drop" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} drop"]
+    to_relay = f"meta mark set meta mark | {CONTENT_MARK:#x}" if shapes.needs_content(injection) else _TO_RELAY
+    return [f"{_HAS_CLASS} {to_relay}", f"meta priority set {priority}"] if priority else [to_relay]
+
+
+def _priorities(links: NetemLinks) -> dict[tuple[str, str], str]:
+    return {key: f"{_CLASS}:{number:x}" for number, key in enumerate(links.shapers, 1)}
+
+
+def _timeout(injection: Injection, now_s: float) -> str:
+    if (expiry_s := shapes.expiry_s(injection)) == math.inf:
+        return ""
+    days, rest_ms = divmod(max(10, math.ceil((expiry_s - now_s) * 1000)), 86_400_000)
+    return f" timeout {days}d{rest_ms // 1000}s{rest_ms % 1000}ms"
+
+
+def _set_name(peers: tuple[str, ...], version: int) -> str:
+    return f"peers{version}-{hashlib.sha256(' '.join(peers).encode()).hexdigest()[:16]}"
+
+
+def _merge(peers: tuple[str, ...], version: int) -> list[str]:
+    """Return the peers of one IP version without overlaps, which nftables rejects."""
+    networks = [ipaddress.ip_network(peer, strict=False) for peer in peers]
+    merged = ipaddress.collapse_addresses(each for each in networks if each.version == version)  # type: ignore[type-var]
+    return list(map(str, merged))
+
+
+def _add_set(name: str, definition: str, elements: Sequence[str]) -> list[str]:
+    lines = [f"add set inet {TABLE} {name} {{ {definition}; }}", f"flush set inet {TABLE} {name}"]
+    return [*lines, f"add element inet {TABLE} {name} {{ {', '.join(elements)} }}"] if elements else lines
+
+
+def _add_chain(table: str, name: str, hook: str, rules: Sequence[str]) -> list[str]:
+    definition = f" {{ type filter hook {hook}; }}" if hook else ""
+    return [f"add chain {table} {name}{definition}", *(f"add rule {table} {name} {rule}" for rule in rules)]
