@@ -74,8 +74,8 @@ class Chaos:
         """Disturb the API requests of selected clients. The fault is active on every API server when this returns.
 
         Select with `user`, `service_account` (`NAMESPACE/NAME`), `user_agent`, `verb`, `resource`, `namespace`,
-        `name` and `event`. All but `user_agent` also take a list. Limit it with `nth`, `count`, `probability`, `seed`
-        and `for_s`. `id` names the ApiFault object.
+        `name` and `event`. All but `user_agent` also take a list. Limit it with `nth`, `count`, `percent` (or
+        `probability`), `seed` and `for_s`. `id` names the ApiFault object.
 
         Choose one effect: `status` (a code, optionally with `retry_after_s`), `delay_s`, `watch_lag_s`, or one of the
         switches `lose_response`, `watch_stall` (with `then`), `watch_drop`, `watch_expire`, `stale_read` (with

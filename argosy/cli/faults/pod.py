@@ -9,6 +9,7 @@ from typing import Annotated, Any
 
 import typer
 
+from argosy.cli.faults import pod_io
 from argosy.cli.faults import target as cluster_flags
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
@@ -17,12 +18,15 @@ from argosy.objects.types import JsonObject
 NamespaceOption = Annotated[str, typer.Option("-n", "--namespace", help="Namespace of the pods and Services.")]
 
 FLAG_HEADINGS = {
-    "Effect options": "--for --grace-period --workers --load --size --by --jitter --percent --rate "
-    "--pattern --random",
-    "Network options": "--peer --direction",
+    "Effect options": "--for --grace-period --workers --load --size --delay --jitter --percent --rate "
+    "--pattern --random --errno --status --body --set-header",
+    "Match options": "--volume-path --port --path --method --request-header --code --response-header --stage",
+    "Network options": "--peer --direction --one-way",
     "Target options": "--selector --service --namespace --count --container",
     "General options": "--dry-run --name --kubeconfig --context --help",
 }
+ALIASES = {"bandwidth": "rate", "io-delay": "slow-disk", "disk-full": "fill-disk"}
+"""The names that the same faults have on nodes."""
 
 
 def _common(
@@ -53,7 +57,7 @@ def _on_containers(
         list[str] | None, typer.Option("-c", "--container", help="Container to affect. Can be repeated.")
     ] = None,
 ) -> None:
-    """Declare the flags of faults on processes."""
+    """Declare the flags of faults on processes and volumes."""
 
 
 def _on_network(
@@ -70,6 +74,7 @@ def _on_network(
         str,
         typer.Option(help="egress, ingress or both. The default is both for partition and bandwidth, else egress."),
     ] = "",
+    one_way: Annotated[bool, typer.Option("--one-way", help="Same as --direction egress.")] = False,
 ) -> None:
     """Declare the flags of network faults."""
 
@@ -102,7 +107,7 @@ def partition() -> JsonObject:
 
 
 def delay(
-    by: Annotated[str, typer.Option(help="Delay to add, such as 100ms.")],
+    by: pod_io.ByOption,
     jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 10ms.")] = "",
 ) -> JsonObject:
     """Add network latency to pods."""
@@ -155,11 +160,16 @@ def register(chaos: typer.Typer) -> None:
         ((fail, pause, cpu_stress, memory_stress), (_on_containers, _lasting)),
         ((partition, delay, loss, bandwidth), (_on_network, _lasting)),
         ((dns_error,), (_lasting,)),
+        ((pod_io.io_delay, pod_io.io_error, pod_io.disk_full), (_on_containers, _lasting)),
+        ((pod_io.http_delay, pod_io.http_abort, pod_io.http_status), (pod_io.on_http, _lasting)),
     )
     for builders, flags in effects:
         for build in builders:
             command = _command(build, *flags, _common)
-            group.command(build.__name__.replace("_", "-"), cls=grouped_by(FLAG_HEADINGS))(command)
+            name = build.__name__.replace("_", "-")
+            group.command(name, cls=grouped_by(FLAG_HEADINGS))(command)
+            if name in ALIASES:
+                group.command(ALIASES[name], cls=grouped_by(FLAG_HEADINGS), hidden=True)(command)
     chaos.add_typer(group, name="pod")
     chaos.command("probe")(probe)
 
@@ -173,7 +183,10 @@ def _command(build: Callable[..., JsonObject], *shared: Callable[..., None]) -> 
     own, *others = (inspect.signature(each, eval_str=True).parameters for each in (build, *shared))
 
     def command(**flags: Any) -> None:
-        _inject(build(**{name: flags.pop(name) for name in own}), **flags)
+        effect = build(**{name: flags.pop(name) for name in own})
+        if pod_io.on_http in shared:
+            pod_io.add_http_match(effect, flags)
+        _inject(effect, **flags)
 
     command.__doc__ = build.__doc__
     parameters = [parameter for each in (own, *others) for parameter in each.values()]

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import contextlib
-from collections.abc import Sequence
-from typing import Final, TypedDict, Unpack
+from collections.abc import Mapping, Sequence
+from typing import Any, Final, TypedDict, Unpack
 
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.fault_objects import FaultObjects
+from argosy.deploy.chaos.pods import io_options
 from argosy.deploy.chaos.pods.injected import InjectedPodFault
 from argosy.deploy.chaos.pods.selectors import parse_peers, parse_target
 from argosy.deploy.chaos.pods.waiting import wait_for
@@ -30,6 +31,21 @@ class Options(TypedDict, total=False):
     peers: Sequence[str]
     direction: str
     for_s: float
+    from_: Sequence[str]
+    with_: Sequence[str]
+    one_way: bool
+
+
+class HttpOptions(Options, total=False):
+    """The keyword arguments of the HTTP faults of `PodChaos`."""
+
+    path: str
+    method: str
+    request_headers: Mapping[str, str]
+    code: int
+    response_headers: Mapping[str, str]
+    stage: str
+    percent: float
 
 
 class PodChaos:
@@ -37,8 +53,12 @@ class PodChaos:
 
     A target is a pod's name, `service/NAME` or a label selector such as `app=web`. All methods also take `namespace`
     (`*` for all), `labels`, `service`, `count` (choose that many pods at random) and `for_s` (heal after that long).
-    Faults on processes take `containers`. Network faults take `direction` (`egress`, `ingress` or `both`) and
-    `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs.
+    Faults on processes and volumes take `containers`. Network faults take `direction` (`egress`, `ingress` or
+    `both`) and `peers`, which are targets, `NAMESPACE:TARGET` or CIDRs. As in node faults, `from_` and `with_` also
+    name peers, and `one_way` means `egress`.
+
+    HTTP faults select messages by `path`, `method`, `request_headers`, `code`, `response_headers` and `percent`.
+    Their `direction` is `ingress` (requests to the pods) by default, and their `stage` is `request` or `response`.
 
     Each method returns once the fault has taken effect, and raises `FaultError` if it cannot, or matches no pod.
     """
@@ -78,9 +98,15 @@ class PodChaos:
         """Drop `percent` of the packets that the pods send, at random."""
         return self.inject({"loss": {"percent": percent}}, *targets, **options)
 
-    def bandwidth(self, *targets: str, rate: str, **options: Unpack[Options]) -> InjectedPodFault:
-        """Limit each pod's bandwidth to a rate such as `1mbit`."""
-        return self.inject({"bandwidth": {"rate": rate}}, *targets, **options)
+    def bandwidth(
+        self, *targets: str, rate: str = "", bits_per_s: int = 0, **options: Unpack[Options]
+    ) -> InjectedPodFault:
+        """Limit each pod's bandwidth to a rate such as `1mbit`, or to `bits_per_s`."""
+        if bool(rate) == bool(bits_per_s):
+            raise FaultError("set either rate, such as '1mbit', or bits_per_s")
+        return self.inject({"bandwidth": {"rate": rate or f"{bits_per_s}bit"}}, *targets, **options)
+
+    rate = bandwidth
 
     def dns_error(
         self, *targets: str, patterns: Sequence[str] = (), random: bool = False, **options: Unpack[Options]
@@ -99,10 +125,67 @@ class PodChaos:
         """Use memory in a container's cgroup: a quantity such as `256Mi`, or a share of its limit such as `90%`."""
         return self.inject({"memoryStress": {"size": size}}, *targets, **options)
 
+    def io_delay(
+        self,
+        *targets: str,
+        volume_path: str,
+        delay_ms: float,
+        path: str = "",
+        methods: Sequence[str] = (),
+        percent: float = 100,
+        **options: Unpack[Options],
+    ) -> InjectedPodFault:
+        """Delay operations on the volume mounted at `volume_path`, or only `methods` on files matching `path`."""
+        operations = io_options.select_operations(volume_path, path, methods, percent)
+        return self.inject({"ioDelay": {**operations, "latency": _duration(delay_ms, "ms")}}, *targets, **options)
+
+    def io_error(
+        self,
+        *targets: str,
+        volume_path: str,
+        errno: int | str = "EIO",
+        path: str = "",
+        methods: Sequence[str] = (),
+        percent: float = 100,
+        **options: Unpack[Options],
+    ) -> InjectedPodFault:
+        """Fail operations on the volume mounted at `volume_path`, or only `methods` on files matching `path`."""
+        operations = io_options.select_operations(volume_path, path, methods, percent)
+        return self.inject({"ioError": {**operations, "errno": io_options.parse_errno(errno)}}, *targets, **options)
+
+    def disk_full(self, *targets: str, volume_path: str, **options: Unpack[Options]) -> InjectedPodFault:
+        """Leave no free space on the volume mounted at `volume_path`."""
+        return self.inject({"diskFull": {"volumePath": volume_path}}, *targets, **options)
+
+    slow_disk = io_delay
+    fill_disk = disk_full
+
+    def http_delay(
+        self, *targets: str, port: int, delay_ms: float, **options: Unpack[HttpOptions]
+    ) -> InjectedPodFault:
+        """Delay the HTTP requests or responses on a port."""
+        return self._inject_http("httpDelay", {"port": port, "latency": _duration(delay_ms, "ms")}, targets, options)
+
+    def http_abort(self, *targets: str, port: int, **options: Unpack[HttpOptions]) -> InjectedPodFault:
+        """Close the HTTP connections on a port without a response."""
+        return self._inject_http("httpAbort", {"port": port}, targets, options)
+
+    def http_status(
+        self,
+        *targets: str,
+        port: int,
+        status: int,
+        body: str | None = None,
+        set_headers: Mapping[str, str] | None = None,
+        **options: Unpack[HttpOptions],
+    ) -> InjectedPodFault:
+        """Respond to the HTTP requests on a port with `status`. The server gets them only with `stage="response"`."""
+        fields = {"port": port, **io_options.replace_response(status, body, set_headers)}
+        return self._inject_http("httpReplace", fields, targets, options)
+
     def inject(self, effect: JsonObject, *targets: str, **options: Unpack[Options]) -> InjectedPodFault:
         """Inject any `spec.effect` of a PodFault, such as `{"duplicate": {"percent": 10}}`."""
-        if unknown := sorted(options.keys() - Options.__optional_keys__):
-            raise TypeError(f"unknown option {unknown[0]!r}; choose from {', '.join(Options.__annotations__)}")
+        _reject_unknown(options, Options)
         namespace = options.get("namespace", "default")
         target = parse_target(targets, namespace, options.get("labels", ""), options.get("service", ""))
         if "count" in options:
@@ -110,10 +193,7 @@ class PodChaos:
         if containers := _as_list(options.get("containers", ())):
             target["containers"] = containers
         spec: JsonObject = {"target": target, "effect": effect}
-        network = parse_peers(_as_list(options.get("peers", ())), namespace)
-        if direction := options.get("direction"):
-            network["direction"] = direction.capitalize()
-        if network:
+        if network := _network(options, namespace):
             spec["network"] = network
         if for_s := options.get("for_s"):
             spec["duration"] = _duration(for_s, "s")
@@ -121,6 +201,14 @@ class PodChaos:
         manifest = {"apiVersion": API_VERSION, "kind": "PodFault", "metadata": metadata, "spec": spec}
         fault = self._objects.create(manifest, dry_run=self._dry_run)
         return InjectedPodFault(self._objects, fault if self._dry_run else self._await_effect(fault))
+
+    def _inject_http(
+        self, effect: str, fields: JsonObject, targets: Sequence[str], options: HttpOptions
+    ) -> InjectedPodFault:
+        _reject_unknown(options, HttpOptions)
+        others: dict[str, Any] = dict(options)
+        match = io_options.take_http_match(others)
+        return self.inject({effect: {**fields, **match}}, *targets, **others)
 
     def _await_effect(self, fault: JsonObject) -> JsonObject:
         """Wait until a newly created PodFault has taken effect, and return its latest version.
@@ -143,6 +231,21 @@ class PodChaos:
             if not is_kept:
                 with contextlib.suppress(FaultError):
                     InjectedPodFault(self._objects, fault).heal()
+
+
+def _reject_unknown(options: Options, known: type) -> None:
+    if unknown := sorted(options.keys() - known.__annotations__.keys()):
+        raise TypeError(f"unknown option {unknown[0]!r}; choose from {', '.join(known.__annotations__)}")
+
+
+def _network(options: Options, namespace: str) -> JsonObject:
+    peers = (options.get("peers", ()), options.get("from_", ()), options.get("with_", ()))
+    network = parse_peers([peer for each in peers for peer in _as_list(each)], namespace)
+    if direction := options.get("direction"):
+        network["direction"] = direction.capitalize()
+    if options.get("one_way") and network.setdefault("direction", "Egress") != "Egress":
+        raise FaultError(f"one-way means the direction egress, so it cannot be combined with {direction}")
+    return network
 
 
 def _is_decided(fault: JsonObject) -> bool:

@@ -1,0 +1,82 @@
+"""Tests that `argosy chaos pod` and `PodChaos` build the same valid PodFaults."""
+
+import shlex
+from types import SimpleNamespace
+
+import pytest
+import typer
+from typer.testing import CliRunner
+
+from argosy.chaos import FaultError, PodChaos
+from argosy.cli.faults import pod, target
+from argosy.deploy.chaos.api_fault_options import build_api_fault
+from argosy.kinds.chaos.pod_fault import default, validate
+from argosy.objects.chaos import pod_faults
+
+
+class DryRun:
+    def create(self, manifest, dry_run):
+        default(manifest)
+        assert validate(manifest) == []
+        self.created = manifest
+        return manifest
+
+
+@pytest.mark.parametrize(
+    ("line", "arguments", "described"),
+    [
+        (
+            "io-delay --volume /d --by 5ms --method read,WRITE",
+            {"volume_path": "/d", "delay_ms": 5, "methods": ["read", "write"]},
+            "ioDelay 5ms for read, write on /d",
+        ),
+        ("io-error --volume-path /d --errno enospc", {"volume_path": "/d", "errno": 28}, "ioError errno 28 on /d"),
+        ("fill-disk --volume-path /d -c db", {"volume_path": "/d", "containers": "db"}, "diskFull on /d"),
+        ("http-abort --port 80 --direction egress", {"port": 80, "direction": "EGRESS"}, "outgoing requests"),
+        ("http-delay --port 80 --by 5ms --percent 10", {"port": 80, "delay_ms": 5, "percent": 10}, "port 80 (10%)"),
+        (
+            "http-status --port 80 --status 429 --code 200 --body '' --set-header 'A: b:c' --request-header D:e",
+            {
+                "port": 80,
+                "status": 429,
+                "code": 200,
+                "body": "",
+                "set_headers": {"A": "b:c"},
+                "request_headers": {"D": "e"},
+            },
+            "httpReplace 429 for 200 responses",
+        ),
+        (
+            "rate --to 8000bit --one-way --peer db",
+            {"bits_per_s": 8000, "one_way": True, "with_": "db"},
+            ", to pod db",
+        ),
+    ],
+)
+def test_a_command_and_its_method_agree(line, arguments, described, monkeypatch):
+    objects = DryRun()
+    monkeypatch.setattr(target, "choose_target", lambda *_: SimpleNamespace(objects=objects))
+    app = typer.Typer()
+    pod.register(app)
+    words = shlex.split(line)
+    result = CliRunner().invoke(app, ["pod", *words, "web", "--dry-run"], catch_exceptions=False)
+    assert result.exit_code == 0, result.output
+    assert described in pod_faults.describe(objects.created)
+    method = getattr(PodChaos(DryRun(), dry_run=True), words[0].replace("-", "_"))
+    assert method("web", **arguments).fault == objects.created
+
+
+def test_unknown_and_conflicting_options_are_rejected():
+    chaos = PodChaos(DryRun(), dry_run=True)
+    with pytest.raises(FaultError, match="unknown errno 'EWHAT'"):
+        chaos.io_error("web", volume_path="/d", errno="EWHAT")
+    with pytest.raises(FaultError, match="cannot be combined with ingress"):
+        chaos.partition("web", one_way=True, direction="ingress")
+    with pytest.raises(TypeError, match=r"unknown option 'headers'.*request_headers"):
+        chaos.http_abort("web", port=80, headers={})
+
+
+def test_api_faults_also_take_a_percentage():
+    assert build_api_fault({"status": 500, "percent": 25})["spec"]["trigger"] == {"probability": 0.25}
+    with pytest.raises(FaultError, match="cannot be combined"):
+        build_api_fault({"status": 500, "percent": 25, "probability": 0.5})
