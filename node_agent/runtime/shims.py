@@ -60,6 +60,10 @@ class ShimManager:
         """Return the pid of a container's first process, or 0 if it has exited."""
         return 0
 
+    def shim_pid(self, sandbox_id: str) -> int:
+        """Return the PID of a running sandbox's shim, or 0 if it has none."""
+        return 0
+
     def discard_unread_exec_input(self, container_id: str) -> None:
         """Discard the stdin that a container's finished exec commands left unread.
 
@@ -124,6 +128,12 @@ class ContainerdShims(ShimManager):
         pid = _read(f"{self._bundles}/{container_id}/init.pid").strip()
         # The cgroup shows that the pid has not been reused.
         return int(pid) if pid.isdigit() and container_id in _read(f"/proc/{pid}/cgroup") else 0
+
+    def shim_pid(self, sandbox_id: str) -> int:
+        """Return the PID of the parent of the sandbox's first process if that is its shim, or else 0."""
+        fields = _read(f"/proc/{self.init_pid(sandbox_id)}/stat").rpartition(")")[2].split()
+        parent = int(fields[1]) if fields else 0
+        return parent if self._sandbox_of(parent) == sandbox_id else 0
 
     def discard_unread_exec_input(self, container_id: str) -> None:
         """Empty the stdin FIFO of each exec in the container whose process has exited and whose output has ended."""

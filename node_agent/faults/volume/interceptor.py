@@ -59,7 +59,7 @@ class Interceptor:
     def set_rules(self, rules: dict[str, Rule]) -> None:
         """Replace the rules, given by injection ID. Calls stop waiting for the rules that are gone."""
         self.rules = rules
-        self.warnings = {key: self.warnings.get(key, {}) for key in rules}
+        self.warnings = {key: self.warnings.get(key) or rule.find_warnings() for key, rule in rules.items()}
         for hit in self._held.values():
             hit.rules = {key: rule for key, rule in hit.rules.items() if key in rules}
 

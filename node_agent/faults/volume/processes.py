@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy.node_agent.faults.volume.paths import MountNamespace
-from argosy.node_agent.faults.volume.rules import Container
+from argosy.node_agent.faults.volume.rules import Container, clean_path
 
 NAME_ANNOTATION: Final = "io.kubernetes.cri.container-name"
 _CONTAINER_ID: Final = re.compile(r"[0-9a-f]{64}")
@@ -64,11 +64,6 @@ def find_container(shim_pid: int, tid: int) -> Container | None:
                 name = config["annotations"].get(NAME_ANNOTATION, "")
                 return Container(container_id, name, {files.resolve(mount): mount for mount in mounts})
     return None
-
-
-def clean_path(path: str) -> str:
-    """Return a mount's path in absolute form, without repeated or trailing slashes."""
-    return os.path.normpath("/" + path.lstrip("/"))
 
 
 def _read(tid: int, name: str) -> str:

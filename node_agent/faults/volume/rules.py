@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import functools
+import os
 from fnmatch import fnmatchcase
 from typing import Final, NamedTuple
 
@@ -10,6 +11,7 @@ from msgspec import Struct
 
 ALLOCATE: Final = "allocate"
 """A method in addition to those of FUSE, which every access has that needs free space."""
+_KERNEL_METHODS: Final = frozenset({"forget", "release", "releasedir", "bmap"})
 
 
 class Access(NamedTuple):
@@ -34,17 +36,19 @@ class Rule(Struct, frozen=True):
 
     volume_path: str
     containers: tuple[str, ...]
-    """The names of the affected containers, or their IDs if later instances are to be spared."""
+    """The names of the affected containers."""
     path: str = ""
     methods: frozenset[str] = frozenset()
     """The selected methods. An empty set selects all."""
     percent: float = 100.0
     latency_s: float = 0.0
     errno: int = 0
+    container_ids: tuple[str, ...] = ()
+    """If not empty, the only instances of the containers that are affected."""
 
     def affects(self, container: Container) -> bool:
         """Return whether the rule applies to a container."""
-        return container.name in self.containers or container.id in self.containers
+        return container.name in self.containers and (not self.container_ids or container.id in self.container_ids)
 
     def covers(self, container: Container, path: str) -> bool:
         """Return whether a container's file is on the volume and matches the rule's glob."""
@@ -53,13 +57,28 @@ class Rule(Struct, frozen=True):
             mount = mount.rpartition("/")[0]
         if container.mounts.get(mount) != self.volume_path or not self.affects(container):
             return False
-        # The two spellings differ for a volume under /var/run, which most images link to /run.
-        spellings = (self.volume_path + path.removeprefix(mount), path)
-        return not self.path or any(matches_glob(self.path, each) for each in spellings)
+        # The mount's two paths differ for a volume under /var/run, which most images link to /run.
+        return not self.path or matches_glob(self.path, self.volume_path + path.removeprefix(mount))
+
+    def find_warnings(self) -> dict[str, str]:
+        """Return a warning for each option that selects something that cannot occur, by the option's name."""
+        warnings = {}
+        if methods := sorted(self.methods & _KERNEL_METHODS):
+            warnings["methods"] = f"{', '.join(methods)} cannot be affected, because no system call waits for that"
+        parts = self.path.split("/")
+        prefixes = ["/".join(parts[: count + 1]) for count in range(len(parts))]
+        if self.path and not any(matches_glob(prefix, self.volume_path) for prefix in prefixes):
+            warnings["path"] = f"{self.path} matches no file on the volume; start it with {self.volume_path}/ or **/"
+        return warnings
 
     def selects(self, container: Container, access: Access) -> bool:
         """Return whether the rule applies to an access, regardless of its percentage."""
         return bool(not self.methods or self.methods & access.methods) and self.covers(container, access.path)
+
+
+def clean_path(path: str) -> str:
+    """Return a mount's path in absolute form, without repeated or trailing slashes."""
+    return os.path.normpath("/" + path.lstrip("/"))
 
 
 @functools.lru_cache(maxsize=1024)

@@ -1,0 +1,40 @@
+"""Translates a PodFault with a volume effect into the rule for one pod."""
+
+from __future__ import annotations
+
+import errno
+
+from argosy.node_agent.faults.volume.rules import ALLOCATE, Rule, clean_path
+from argosy.objects import durations, meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.types import JsonObject
+
+
+def build_rule(fault: JsonObject, pod: JsonObject) -> Rule:
+    """Return the rule for the selected containers that mount the volume. Raises ValueError if none does."""
+    effect = pod_faults.effect_name(fault)
+    options = pod_faults.effects(fault)[effect]
+    target = meta.spec(fault)["target"]
+    volume_path = clean_path(options["volumePath"])
+    mounts = {
+        container["name"]: {clean_path(mount["mountPath"]) for mount in container.get("volumeMounts") or ()}
+        for field in ("containers", "initContainers", "ephemeralContainers")
+        for container in meta.spec(pod).get(field) or ()
+        if not target.get("containers") or container["name"] in target["containers"]
+    }
+    names = tuple(name for name, paths in mounts.items() if volume_path in paths)
+    if not names:
+        choices = ", ".join(sorted(set().union(*mounts.values())))
+        remedy = f"choose from {choices}" if choices else "add a volume, such as an emptyDir"
+        raise ValueError(f"no volume is mounted at {volume_path} in container {' or '.join(mounts)}; {remedy}")
+    is_full = effect == "diskFull"
+    return Rule(
+        volume_path,
+        names,
+        path=options.get("path") or "",
+        methods=frozenset([ALLOCATE] if is_full else options.get("methods") or ()),
+        percent=options.get("percent", 100),
+        latency_s=durations.parse_go_duration(options["latency"]) if effect == "ioDelay" else 0.0,
+        errno=errno.ENOSPC if is_full else options.get("errno", 0),
+        container_ids=tuple(each.rpartition("/")[2] for each in target.get("containerIDs") or ()),
+    )
