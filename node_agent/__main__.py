@@ -25,13 +25,13 @@ from argosy.host import Host, real_host
 from argosy.node_agent.agent import NodeAgent
 from argosy.node_agent.config import Config
 from argosy.node_agent.devices import plugins as device_plugins
-from argosy.node_agent.faults.injector_client import InjectorClient
+from argosy.node_agent.faults.injector_client import InjectorClient, NodeAccess
 from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.statistics import KubeletStats, MachineStats, StatsProvider
 from argosy.node_agent.kubelet_api.streams import CriStreams
 from argosy.node_agent.machine.cgroups import NodeCgroups
-from argosy.node_agent.machine.facts import BootIdFile, MachineFacts, node_boot_time
+from argosy.node_agent.machine.facts import BootIdFile, MachineFacts, boot_id, node_boot_time
 from argosy.node_agent.machine.files import NodeFiles
 from argosy.node_agent.machine.log_rotator import LogRotator
 from argosy.node_agent.machine.machine import Machine
@@ -158,7 +158,8 @@ async def main(config: Config) -> None:
     client = Client(calls.instrument_network(network), config.api_servers, tls, field_manager="kubelet")
     machine, runtime, cgroups = build_real_machine(config, host, network)
     managers = _managers(config, host, network, machine, cgroups)
-    injector = InjectorClient(os.path.join(config.root_dir, "pod-faults"))
+    access = NodeAccess(config.node_name, tuple(config.api_servers), config.ca, config.certificate, config.key)
+    injector = InjectorClient(os.path.join(config.root_dir, "pod-faults"), boot_id(), access)
     agent = NodeAgent(config, host, client, replace(machine, assignments=managers), injector=injector)
     pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active_pods)
     jobs = [agent.run(), pod_resources.run(config.root_dir, network)]

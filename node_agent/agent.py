@@ -20,9 +20,11 @@ from argosy.node_agent.config import Config
 from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
 from argosy.node_agent.eviction.storage_limits import StorageLimitEnforcer
+from argosy.node_agent.faults.gate import FaultGate
 from argosy.node_agent.faults.injection import HollowInjector, Injector
 from argosy.node_agent.faults.manager import PodFaultManager
 from argosy.node_agent.faults.planning import Planner
+from argosy.node_agent.faults.reporter import FaultReporter
 from argosy.node_agent.machine.machine import Machine, NodeContext
 from argosy.node_agent.network.stale_pod_cidr import stop_sandboxes_outside_cidrs
 from argosy.node_agent.node.informers import AnyInformer, DedicatedInformers, InformerFactory
@@ -117,6 +119,13 @@ class NodeAgent:
             self._dra = DraManager(
                 name, client, host.clock, plugins, machine.claim_store, machine.metrics, self._wake
             )
+        self._fault_informer = informers.pod_faults()
+        self._fault_reporter = FaultReporter(
+            config.node_name, host.clock, self._fault_informer, client.resource(*pod_faults.RESOURCE)
+        )
+        self._faults = PodFaultManager(
+            host.clock, self._fault_informer, self._fault_reporter, injector or HollowInjector()
+        )
         self.context = self._pod_context()
         self.pods = PodManager(self.context, self._pod_informer, self.registration, config.shutdown_hands_over)
         machine.assignments.set_callbacks(
@@ -125,15 +134,10 @@ class NodeAgent:
             )
         )
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
-        self._fault_informer = informers.pod_faults()
-        self._faults = PodFaultManager(
-            self.context,
-            self.pods.workers,
-            self._fault_informer,
-            client.resource(*pod_faults.RESOURCE),
-            Planner(self.context.settings, machine.pod_cgroup_dirs, bool(config.other_cni), machine.lacks_cgroups),
-            injector or HollowInjector(),
+        planner = Planner(
+            self.context.settings, machine.pod_cgroup_dirs, bool(config.other_cni), machine.lacks_cgroups
         )
+        self._faults.attach(self.context, self.pods.workers, planner)
         self._pod_cidrs: list[str] = []
         self._network_error = ""
         self._pod_cidrs_changed = asyncio.Event()
@@ -158,7 +162,7 @@ class NodeAgent:
             ("shortages", self.evictions.run(self.pods.workers)),
             ("pod fault watch", self._run_after_registration(self._fault_informer)),
             ("pod faults", self._faults.run()),
-            ("pod fault reports", self._faults.run_reporter()),
+            ("pod fault reports", self._fault_reporter.run()),
         ]
         if self.machine.shims is not None:
             jobs.append(("shims", reap_shims(self.machine.runtime, self.machine.shims, self._wanted_containers)))
@@ -255,6 +259,7 @@ class NodeAgent:
             shims=machine.shims or ShimManager(),
             claims=self._dra or ClaimPreparer(),
             metrics=machine.metrics,
+            faults=FaultGate(self._faults, self._service_informer.get),
         )
 
     def _keyrings(self) -> Sequence[Keyring]:

@@ -8,7 +8,7 @@ from typing import Final
 from argosy.kinds.chaos import api_fault
 from argosy.kinds.chaos.group import GROUP
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos import lapses, pod_faults
 from argosy.objects.types import JsonObject
 from argosy.recording.file_format import RecordingLine
 
@@ -43,17 +43,21 @@ def _is_active(fault: JsonObject | None) -> bool:
         return False
     if fault["kind"] != "PodFault":
         return meta.status(fault).get("phase") == pod_faults.ACTIVE
-    return pod_faults.effect_name(fault) not in pod_faults.ONE_SHOT and bool(pod_faults.affected_pods(fault))
+    is_catching_up = meta.status(fault).get("phase") == pod_faults.PENDING and pod_faults.took_effect(fault)
+    is_applied = is_catching_up or bool(pod_faults.affected_pods(fault))
+    return is_applied and pod_faults.effect_name(fault) not in pod_faults.ONE_SHOT
 
 
 def _strikes(old: JsonObject, new: JsonObject) -> Iterator[str]:
-    """Yield a description of each time that a fault fired between versions `old` and `new`, such as an API request
-    that it hit.
-    """
+    """Yield a description of each time that a fault fired or lapsed between versions `old` and `new`."""
     if new["kind"] == "PodFault":
         is_one_shot = pod_faults.effect_name(new) in pod_faults.ONE_SHOT
         if is_one_shot and pod_faults.took_effect(new) and not pod_faults.took_effect(old):
             yield f"{pod_faults.describe_effect(new)}: {pod_faults.list_briefly(pod_faults.affected_pods(new))}"
+        known = {*lapses.describe_lapses(old), *lapses.describe_warnings(old)}
+        yield from (
+            text for text in (*lapses.describe_lapses(new), *lapses.describe_warnings(new)) if text not in known
+        )
     for firing in meta.status(new).get("firings") or ():
         if firing not in (meta.status(old).get("firings") or ()):
             name = "/".join(filter(None, (firing.get("namespace"), firing.get("name"))))

@@ -43,6 +43,8 @@ harmed: set[str] = set()
 """The clusters whose `chaos` was used since the last test ended."""
 api_faults: list[InjectedApiFault] = []
 """The API faults that were injected since the last test ended."""
+lapses: list[str] = []
+"""The lapses of the faults that were healed since the last test ended."""
 used: dict[str, Cluster] = {}
 """The clusters that were used since the last test ended."""
 __tracebackhide__ = should_hide_traceback
@@ -380,7 +382,7 @@ class Cluster(BaseCluster):
 
         used[self.name] = self
         harmed.add(self.name)
-        chaos = Chaos(self.name)
+        chaos = Chaos(self.name, lapses.append)
         chaos.api_faults, chaos.before_component_fault = api_faults, self.need_containers
         return chaos
 

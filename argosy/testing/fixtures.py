@@ -13,11 +13,13 @@ import pytest
 
 from argosy.base import optional_dependencies, well_known
 from argosy.base.errors import UserError
+from argosy.host import RealClock
 from argosy.testing import clusters, leftovers
 from argosy.testing.clusters import Cluster
 from argosy.testing.failures import CommandFailed, should_hide_traceback
+from argosy.testing.lapses import check_lapses
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
-from argosy.testing.reports import add_summary_note
+from argosy.testing.reports import add_summary_note, clusters_of
 
 KEPT_CLUSTER_NAME: Final = "pytest"
 """The cluster name that `--keep-cluster` uses by default."""
@@ -25,11 +27,12 @@ __tracebackhide__ = should_hide_traceback
 
 
 @pytest.fixture(autouse=True)
-def heal_faults() -> Iterator[None]:
+def heal_faults(request: pytest.FixtureRequest) -> Iterator[None]:
     """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test.
 
-    It also stops traffic probes, and warns about API faults that never fired.
+    It also stops traffic probes, warns about API faults that never fired, and fails a test whose faults lapsed.
     """
+    begun_s = RealClock.now()
     yield
     api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
     while clusters.harmed:
@@ -41,13 +44,16 @@ def heal_faults() -> Iterator[None]:
             probe.running.pop().stop()
         name = clusters.harmed.pop()
         if os.path.isdir(Layout(name).run_dir):
-            chaos = Chaos(name)
+            chaos = Chaos(name, clusters.lapses.append)
             chaos.api_faults = api_faults
             chaos.heal()
     for fault in api_faults:
         with contextlib.suppress(UserError):  # The test may have stopped or removed the cluster.
             if problem := fault.finish():
                 warnings.warn(pytest.PytestWarning(problem), stacklevel=1)
+    healed = list(clusters.lapses)
+    clusters.lapses.clear()
+    check_lapses(request.node, clusters_of(request.node), healed, begun_s)
 
 
 @pytest.fixture(autouse=True)

@@ -23,10 +23,9 @@ _NOTES: Final = "argosy_notes"
 
 
 def pytest_configure(config: pytest.Config) -> None:
-    """Read the `--argosy-*` options, declare the `containers` marker, and register the plugins that the options
-    need.
-    """
+    """Read the `--argosy-*` options, declare the markers, and register the plugins that the options need."""
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
+    config.addinivalue_line("markers", "faults_may_lapse: a fault that lapses causes a warning instead of a failure")
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     config.pluginmanager.register(SimulationPlugin(config))
     Cluster.skips = chosen.containers == "skip"
@@ -84,7 +83,7 @@ class FailureReporter:
         try:
             return (yield)
         finally:
-            for cluster in _clusters_of(item):
+            for cluster in clusters_of(item):
                 for spawned in [each for each in cluster.spawned if each.is_stopped]:
                     cluster.spawned.remove(spawned)
                     spawned.discard()
@@ -103,7 +102,7 @@ class FailureReporter:
         is_kept, is_recorded = (
             _is_wanted(choice, report) for choice in (self._options.keep, self._options.recording)
         )
-        found = _clusters_of(item) if report.failed or is_kept or is_recorded else []
+        found = clusters_of(item) if report.failed or is_kept or is_recorded else []
         if not found:
             return report
         recorded = self._save_recording(item, report, call, found) if is_recorded else []
@@ -192,7 +191,7 @@ def _is_wanted(choice: str, report: pytest.TestReport) -> bool:
     return choice != "never" if report.failed else choice == "always" and report.when == "call"
 
 
-def _clusters_of(item: pytest.Item) -> list[Cluster]:
+def clusters_of(item: pytest.Item) -> list[Cluster]:
     """Return the clusters that a test received as fixtures or otherwise used."""
     given = (getattr(item, "funcargs", None) or {}).values()
     return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())

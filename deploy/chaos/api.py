@@ -17,6 +17,7 @@ from argosy.deploy.chaos.healing import heal_all_kinds
 from argosy.deploy.chaos.injected_api_fault import InjectedApiFault
 from argosy.deploy.chaos.kinds import get_fault_kind
 from argosy.deploy.chaos.pods.api import PodChaos
+from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.deploy.chaos.pods.probe import TrafficProbe
 from argosy.deploy.chaos.schedule import ScheduleOptions, Step
 from argosy.deploy.spec.layout import Layout
@@ -62,9 +63,11 @@ class Chaos:
     Methods raise `FaultError` if the fault is not possible, and CommandError or OSError if a system operation fails.
     """
 
-    def __init__(self, cluster: str) -> None:
+    def __init__(self, cluster: str, on_lapse: Callable[[str], None] = warnings.warn) -> None:
+        """Create the injector. When a fault is healed, `on_lapse` gets a description of each of its lapses."""
         self._layout = Layout(cluster)
         self._objects = FaultObjects.of_cluster(cluster)
+        self._objects.on_lapse = on_lapse
         self.api_faults: list[InjectedApiFault] = []
         """The faults that `api` has injected."""
         self.before_component_fault: Callable[[], None] = lambda: None
@@ -191,6 +194,8 @@ class Chaos:
             for final in healed.objects:
                 if meta.uid(final) == fault.uid:
                     fault.note_healed(final)
+        for final in healed.objects:
+            report_healed(self._objects, final)
         if healed.warning:
             warnings.warn(healed.warning, stacklevel=2)
 

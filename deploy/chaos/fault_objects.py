@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import warnings
 from collections.abc import Awaitable, Callable, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from typing import TYPE_CHECKING, Final, TypeVar
@@ -41,6 +42,8 @@ class FaultObjects:
 
     def __init__(self, connect: Callable[[], Client], is_running: Callable[[], bool] = lambda: True) -> None:
         self._connect, self._is_running = connect, is_running
+        self.on_lapse: Callable[[str], None] = warnings.warn
+        """Called with a description of each lapse of a fault that the Python API has healed."""
 
     @staticmethod
     def of_cluster(name: str) -> FaultObjects:
@@ -111,15 +114,16 @@ class FaultObjects:
 
         return self.call(delete)
 
-    def wait_until_healed(self, deleted: JsonObject) -> None:
-        """Wait until the kubelets have undone a deleted PodFault. For any other kind of fault, return at once.
+    def wait_until_healed(self, deleted: JsonObject) -> JsonObject:
+        """Wait until the kubelets have undone a deleted fault, if it is a PodFault, and return its last version.
 
         `deleted` is the object that `delete` returned.
         """
         from argosy.deploy.chaos.pods import waiting
 
-        if pod_faults.FINALIZER in meta.finalizers(deleted):
-            self.call(lambda client: waiting.wait_until_healed(client, deleted), 2 * waiting.HEAL_TIMEOUT_S)
+        if pod_faults.FINALIZER not in meta.finalizers(deleted):
+            return deleted
+        return self.call(lambda client: waiting.wait_until_healed(client, deleted), 2 * waiting.HEAL_TIMEOUT_S)
 
     def call(self, work: Callable[[Client], Awaitable[T]], timeout_s: float = TIMEOUT_S) -> T:
         """Run `work` with a new client, and return its result."""

@@ -50,9 +50,7 @@ def heal_all_kinds(cluster: LocalCluster | None, objects: FaultObjects, ids: Seq
         return Healed(faults, warning=f"faults that are API objects, if there are any, were not healed: {error}")
     chosen = [fault for fault in found if not ids or meta.name(fault) in names]
     deleted = [fault for fault in map(objects.delete, chosen) if fault is not None]
-    for fault in deleted:
-        objects.wait_until_healed(fault)
-    return Healed(faults, deleted, _describe_experiments(deleted))
+    return Healed(faults, list(map(objects.wait_until_healed, deleted)), _describe_experiments(deleted))
 
 
 def _describe_experiments(deleted: Sequence[JsonObject]) -> str:

@@ -8,8 +8,21 @@ from msgspec import Struct
 
 from argosy.node_agent.faults.volume.rules import Rule
 
-JOURNAL: Final = "frozen.json"
-"""The file that lists the frozen cgroups. It exists until an injector has undone everything."""
+STATE_FILE: Final = "injector.json"
+"""The file that lists the active injections. It exists until an injector has undone everything."""
+OLD_JOURNAL: Final = "frozen.json"
+"""The file in which the injector of release 0.4.0 listed the frozen cgroups."""
+SOCKET_FILE: Final = "injector.sock"
+MAX_MESSAGE_BYTES: Final = 64 << 20
+
+
+class Subject(Struct, frozen=True, order=True):
+    """One pod under one fault."""
+
+    fault_uid: str = ""
+    pod_uid: str = ""
+    pod_key: str = ""
+    """The pod's `namespace/name`."""
 
 
 class Injection(Struct, frozen=True):
@@ -41,13 +54,49 @@ class Injection(Struct, frozen=True):
     shim_pid: int = 0
     """The PID of the pod's containerd shim, for volume effects."""
     volume_rule: Rule | None = None
+    fault_uid: str = ""
+    pod_key: str = ""
+
+    @property
+    def subject(self) -> Subject:
+        """The fault and the pod that this injection is for."""
+        return Subject(self.fault_uid, self.pod_uid, self.pod_key)
+
+
+class Lapse(Struct, frozen=True):
+    """A period, in Unix time, in which a pod may have escaped a fault."""
+
+    subject: Subject
+    reason: str
+    started_s: float
+    ended_s: float | None = None
+
+
+class Request(Struct):
+    """A request to the injector."""
+
+    injections: list[Injection] | None
+    """The injections to make active, or None to change nothing."""
+    is_from_kubelet: bool = True
+
+
+class Response(Struct):
+    """The injector's state after a request."""
+
+    active: list[Injection] = []
+    errors: dict[str, str] = {}
+    """Why injections are not in effect, by ID."""
+    warnings: dict[str, str] = {}
+    lapses: list[Lapse] = []
+    unhealed: list[Subject] = []
+    """Whose effects are no longer wanted, but could not be undone yet."""
 
 
 class Injector(Protocol):
     """Applies the effects of PodFaults, such as pauses, stress and network faults, to this node's pods."""
 
-    async def apply(self, injections: list[Injection]) -> dict[str, str]:
-        """Make exactly these injections active, and return an error message for each that failed, by ID.
+    async def apply(self, injections: list[Injection] | None) -> Response:
+        """Make exactly these injections active, or with None keep those that are.
 
         Raises OSError if the outcome is unknown.
         """
@@ -56,7 +105,7 @@ class Injector(Protocol):
 class HollowInjector:
     """Rejects every injection, because a hollow node has no processes or network to apply them to."""
 
-    async def apply(self, injections: list[Injection]) -> dict[str, str]:
-        """Apply nothing, and return a "not supported" error message for every injection, by ID."""
+    async def apply(self, injections: list[Injection] | None) -> Response:
+        """Apply nothing, and return a "not supported" error message for every injection."""
         reason = "is not supported on a hollow node, which runs no containers; use kill, containerKill or failure"
-        return {each.id: f"{next(iter(each.effects))} {reason}" for each in injections}
+        return Response(errors={each.id: f"{next(iter(each.effects))} {reason}" for each in injections or ()})

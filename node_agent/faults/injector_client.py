@@ -1,90 +1,94 @@
-"""Starts the fault injector process when the first fault needs it, and stops it after the last."""
+"""Sends requests to the fault injector process, and starts it when a fault needs it."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
 import os
-import signal
 import socket
 import sys
-from dataclasses import dataclass
 from typing import Final
 
 import msgspec
 
-import argosy
-from argosy.node_agent.faults.injection import JOURNAL, Injection
+from argosy.files.open_files import open_descriptor, proc_fd_path
+from argosy.node_agent.faults.injection import (
+    MAX_MESSAGE_BYTES,
+    OLD_JOURNAL,
+    SOCKET_FILE,
+    STATE_FILE,
+    Injection,
+    Request,
+    Response,
+)
+from argosy.node_agent.faults.workers import python_environment
 
 TIMEOUT_S: Final = 60.0
-MAX_RESPONSE_BYTES: Final = 4 << 20
+MAX_ATTEMPTS: Final = 4
 
 
-@dataclass
-class _Connection:
-    reader: asyncio.StreamReader
-    writer: asyncio.StreamWriter
-    pid: int = 0
+class NodeAccess(msgspec.Struct, frozen=True):
+    """How to reach the API server as a node. The credentials are paths."""
+
+    node: str
+    api_servers: tuple[str, ...]
+    ca: str
+    certificate: str
+    key: str
+
+
+async def send_request(directory: str, request: Request) -> Response:
+    """Return the response of the injector whose state is in `directory`. Raises OSError on failure."""
+    async with asyncio.timeout(TIMEOUT_S):
+        with open_descriptor(directory, os.O_RDONLY) as opened:  # A socket's path must be short.
+            path = f"{proc_fd_path(opened)}/{SOCKET_FILE}"
+            reader, writer = await asyncio.open_unix_connection(path, limit=MAX_MESSAGE_BYTES)
+        with contextlib.closing(writer):
+            writer.write(msgspec.json.encode(request) + b"\n")
+            data = await reader.read()
+    if not data.endswith(b"\n"):
+        raise ConnectionResetError
+    return msgspec.json.decode(data, type=Response)
 
 
 class InjectorClient:
-    """The kubelet's client for the fault injector process, which it starts for the first PodFault and stops after the
-    last.
-    """
+    """The kubelet's client for the fault injector."""
 
-    def __init__(self, directory: str) -> None:
-        """Create the client. The injector keeps its journal in `directory`."""
+    def __init__(self, directory: str, boot_id: str, access: NodeAccess) -> None:
+        """Create the client. The injector keeps its state in `directory`."""
         self._directory = directory
-        self._connection: _Connection | None = None
+        self._arguments = (directory, boot_id, msgspec.json.encode(access).decode())
 
-    async def apply(self, injections: list[Injection]) -> dict[str, str]:
-        """Have the fault injector process make exactly these injections active, and return an error message for each
-        that failed, by ID. Raises OSError if the process exits, does not respond or cannot undo its effects.
+    async def apply(self, injections: list[Injection] | None) -> Response:
+        """Make exactly these injections active, or with None keep those that are.
+
+        Raises OSError if the injector keeps failing or does not respond.
         """
-        # A journal without a process was left by an injector that was killed. A new one undoes its effects.
-        if not injections and self._connection is None and not self._has_journal():
-            return {}
-        if self._connection is None or self._connection.reader.at_eof():
-            self._disconnect()
-            self._connection = await self._start()
-        connection = self._connection
-        try:
-            async with asyncio.timeout(TIMEOUT_S):
-                connection.pid = connection.pid or int(await connection.reader.readline())
-                connection.writer.write(msgspec.json.encode(injections) + b"\n")
-                errors = msgspec.json.decode(await connection.reader.readline(), type=dict[str, str])
-                if not injections:
-                    connection.writer.write_eof()
-                    await connection.reader.read()
-                    self._disconnect()
-        except (OSError, ValueError, msgspec.DecodeError) as error:
-            if isinstance(error, TimeoutError) and connection.pid:
-                with contextlib.suppress(ProcessLookupError):
-                    os.kill(connection.pid, signal.SIGKILL)
-            self._disconnect()
-            raise OSError("the fault injector exited or did not respond; see the kubelet's log") from None
-        if not injections and self._has_journal():
-            raise OSError("the fault injector could not undo its effects; see the kubelet's log")
-        return errors
+        if not injections and not self._may_have_effects():
+            return Response()
+        for _ in range(MAX_ATTEMPTS):
+            try:
+                return await send_request(self._directory, Request(injections))
+            except (FileNotFoundError, ConnectionRefusedError):
+                await self._start()
+            except ConnectionError:
+                continue  # The injector died during the request, which is safe to repeat.
+            except TimeoutError:
+                break
+        raise OSError("the fault injector exited or did not respond; see the kubelet's log")
 
-    def _has_journal(self) -> bool:
-        return os.path.exists(f"{self._directory}/{JOURNAL}")
+    def _may_have_effects(self) -> bool:
+        return any(os.path.exists(f"{self._directory}/{name}") for name in (STATE_FILE, SOCKET_FILE, OLD_JOURNAL))
 
-    def _disconnect(self) -> None:
-        if self._connection is not None:
-            self._connection.writer.close()
-            self._connection = None
-
-    async def _start(self) -> _Connection:
-        # Nodes run Python without its site directories, so this package may be found only through PYTHONPATH.
-        path = os.pathsep.join((os.path.dirname(argosy.__path__[0]), *filter(None, sys.path)))
-        ours, theirs = socket.socketpair()
-        with ours, theirs:
+    async def _start(self) -> None:
+        os.makedirs(self._directory, mode=0o700, exist_ok=True)
+        with contextlib.suppress(FileNotFoundError):
+            os.unlink(f"{self._directory}/{SOCKET_FILE}")
+        with socket.socket(socket.AF_UNIX) as listener, open_descriptor(self._directory, os.O_RDONLY) as opened:
+            listener.bind(f"{proc_fd_path(opened)}/{SOCKET_FILE}")
+            listener.listen()
+            command = (sys.executable, "-P", "-m", "argosy.node_agent.faults.keeper", *self._arguments)
             starter = await asyncio.create_subprocess_exec(
-                *(sys.executable, "-P", "-m", "argosy.node_agent.faults.injector", self._directory),
-                stdin=theirs.fileno(),
-                stdout=theirs.fileno(),
-                env={**os.environ, "PYTHONPATH": path},
+                *command, stdin=listener.fileno(), env=python_environment()
             )
             await starter.wait()
-            return _Connection(*await asyncio.open_unix_connection(sock=ours.dup(), limit=MAX_RESPONSE_BYTES))

@@ -1,4 +1,4 @@
-"""Applies the PodFaults whose `status.pods` name this node's pods, and reports the results in `status.nodes`.
+"""Applies the PodFaults whose `status.pods` name this node's pods.
 
 Each sync recomputes everything from the cached faults and the running containers, so faults follow restarts, and
 neither applying nor expiring needs the API server. It does no work while no fault selects a pod here.
@@ -9,23 +9,28 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from collections.abc import Mapping
+import os
+import signal
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
+from msgspec.structs import asdict, replace
+
 from argosy import logs
 from argosy.base.errors import describe_error
-from argosy.client import Resource
-from argosy.node_agent.faults.injection import Injection, Injector
+from argosy.host import Clock
+from argosy.node_agent.faults.injection import Injection, Injector, Response, Subject
 from argosy.node_agent.faults.planning import NotApplicable, Planner, container_names, running_containers
-from argosy.node_agent.node.informers import PODS_BY_NODE, AnyInformer
+from argosy.node_agent.faults.reporter import NOT_RUNNING, FaultReporter, Result, results_of
+from argosy.node_agent.faults.subjects import carry_over, has_ended, list_subjects
+from argosy.node_agent.node.informers import PEERS_BY_NODE, PODS_BY_NODE, AnyInformer
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
-from argosy.objects.chaos.pod_faults import APPLIED, FAILED, FINISHED, WAITING
-from argosy.objects.errors import ApiError
+from argosy.objects.chaos.pod_faults import APPLIED, FAILED, PEER, WAITING
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.faults")
@@ -33,183 +38,235 @@ log = logs.get("node_agent.faults")
 RESYNC_S: Final = 1.0
 KILL_TIMEOUT_S: Final = 20.0
 
-Key = tuple[str, str]
-"""The UIDs of a fault and of a pod."""
-
 
 @dataclass
 class _Plan:
-    """The PodFault effects that the kubelet has decided to apply on this node, with the state to report for each
-    affected pod.
-    """
+    """What one sync has decided to do on this node."""
 
-    injections: dict[Key, list[Injection]] = field(default_factory=dict)
+    injections: dict[Subject, list[Injection]] = field(default_factory=dict)
+    while_starting: list[Injection] = field(default_factory=list)
+    """The injections that only bridge a container's start, and are not reported."""
+    kills: dict[Subject, list[str]] = field(default_factory=dict)
+    """The IDs of the containers to kill."""
     held: dict[str, set[str]] = field(default_factory=dict)
-    """The names of the containers that must not start, by pod UID."""
-    results: dict[Key, tuple[str, str]] = field(default_factory=dict)
-    """The state and message for each pod."""
+    results: dict[Subject, Result] = field(default_factory=dict)
 
 
 class PodFaultManager:
-    """Applies PodFaults to this node's pods, and reports the results in each PodFault's status."""
+    """Applies PodFaults to this node's pods. Call `attach` before `run`."""
 
-    def __init__(
-        self,
-        context: PodContext,
-        workers: Mapping[str, PodWorker],
-        informer: AnyInformer,
-        faults: Resource,
-        planner: Planner,
-        injector: Injector,
-    ) -> None:
-        self._context = context
-        self._node = context.settings.node_name
-        self._workers = workers
-        self._informer = informer
-        self._faults = faults
-        self._planner = planner
+    def __init__(self, clock: Clock, informer: AnyInformer, reporter: FaultReporter, injector: Injector) -> None:
+        self.clock = clock
+        self.informer = informer
+        self.held: dict[str, set[str]] = {}
+        """The names of the containers that must not start, by pod UID."""
+        self.starting: set[str] = set()
+        """The UIDs of the target pods in which a container is being started."""
+        self.escaped: dict[Subject, Callable[[], str]] = {}
+        """The pods that started before a fault was ready. Each function returns why it still is not, or ""."""
+        self._node = reporter.node
+        self._reporter = reporter
         self._injector = injector
+        self._response = Response()
+        """The injector's latest response."""
         self._deadlines_s: dict[str, float] = {}
         """When each fault with a duration expires on the monotonic clock, by UID."""
-        self._results: dict[Key, tuple[str, str]] = {}
+        self._killed_pauses: set[str] = set()
+        """The IDs of the pause injections whose containers were killed. Under cgroup v1 they die only when thawed."""
+        self._unseen_pods: set[str] = set()
+        """The UIDs of the pods that an earlier kubelet injected faults into, and that have no worker yet."""
         self._is_busy = True
         """Whether effects may be active. At first a previous kubelet may have left some."""
         self._wake = asyncio.Event()
-        self._report = asyncio.Event()
+        self._next_sync = asyncio.Event()
+        """Set when a sync that has not begun yet has ended."""
         informer.add_handler(added=self._seen, updated=self._updated, deleted=self._deleted)
+
+    def attach(self, context: PodContext, workers: Mapping[str, PodWorker], planner: Planner) -> None:
+        """Connect the manager to the pods, whose context is built later because it refers to the manager."""
+        self.workers = workers
+        self._context = context
+        self._planner = planner
 
     def pod_changed(self) -> None:
         """Schedule a sync of the PodFaults because a pod has changed, unless no fault is active on this node."""
         if self._is_busy:
             self._wake.set()
 
+    async def sync_now(self) -> None:
+        """Start a sync and wait until it has ended."""
+        self._wake.set()
+        await self._next_sync.wait()
+
+    def is_over(self, fault: JsonObject) -> bool:
+        """Return whether a fault has been deleted or has expired."""
+        return has_ended(fault) or self._deadlines_s.get(meta.uid(fault), math.inf) <= self.clock.monotonic()
+
+    def targets(self, pod_uid: str) -> bool:
+        """Return whether a pod is the target of a fault that is not over."""
+        faults = self.informer.list()
+        return any(pod_uid in each[PODS_BY_NODE].get(self._node, ()) and not self.is_over(each) for each in faults)
+
+    def is_paused(self, container_id: str) -> bool:
+        """Return whether a fault has frozen a container."""
+        return bool(self._pauses_of(container_id))
+
+    def kill_if_paused(self, pod_uid: str, container_id: str) -> bool:
+        """Kill a frozen container, which the runtime refuses to do, and return whether it was frozen.
+
+        The next sync thaws it.
+        """
+        pauses = self._pauses_of(container_id)
+        self._killed_pauses.update(pauses)
+        for pid in self._context.cgroups.pids(pod_uid, container_id) if pauses else ():
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, signal.SIGKILL)
+        return bool(pauses)
+
+    def _pauses_of(self, container_id: str) -> list[str]:
+        active = self._response.active
+        return [each.id for each in active if "pause" in each.effects and each.id.endswith(f"/{container_id}")]
+
     def _seen(self, fault: JsonObject) -> None:
-        clock = self._context.host.clock
-        left_s = pod_faults.remaining_s(fault, clock.now())
+        left_s = pod_faults.remaining_s(fault, self.clock.now())
         if left_s is not None and meta.status(fault).get("startedAt"):
-            self._deadlines_s.setdefault(meta.uid(fault), clock.monotonic() + left_s)
-        if self._is_busy or self._node in fault[PODS_BY_NODE] or self._reported(fault):
+            self._deadlines_s.setdefault(meta.uid(fault), self.clock.monotonic() + left_s)
+        is_here = self._node in fault[PODS_BY_NODE] or self._node in fault[PEERS_BY_NODE]
+        if self._is_busy or is_here or self._reporter.reported(fault):
             self._wake.set()
 
     def _updated(self, old: JsonObject, new: JsonObject) -> None:
         # A start that is seen as it happens does not depend on the wall clock, which may be skewed.
         is_start = meta.status(new).get("startedAt") and not meta.status(old).get("startedAt")
         if is_start and (duration_s := pod_faults.duration_s(new)):
-            self._deadlines_s[meta.uid(new)] = self._context.host.clock.monotonic() + duration_s
+            self._deadlines_s[meta.uid(new)] = self.clock.monotonic() + duration_s
         self._seen(new)
 
     def _deleted(self, fault: JsonObject) -> None:
         self._deadlines_s.pop(meta.uid(fault), None)
         self.pod_changed()
 
-    def _reported(self, fault: JsonObject) -> list[JsonObject]:
-        return (meta.status(fault).get("nodes") or {}).get(self._node) or []
-
     async def run(self) -> None:
-        """Apply the PodFaults to this node's pods whenever a fault or pod changes, until cancelled.
+        """Sync whenever a fault or pod changes, and every `RESYNC_S` while a fault is in effect, until cancelled."""
+        try:
+            await self._take_over()
+            while True:
+                self._wake.clear()
+                ended, self._next_sync = self._next_sync, asyncio.Event()
+                try:
+                    await self._sync()
+                finally:
+                    ended.set()
+                with contextlib.suppress(TimeoutError):
+                    async with asyncio.timeout(RESYNC_S if self._is_busy else None):
+                        await self._wake.wait()
+        finally:
+            self._next_sync.set()  # A container's start cannot be cancelled, and must not wait forever.
 
-        While any fault is in effect on this node, the faults are also reapplied every `RESYNC_S` seconds.
-        """
+    async def _take_over(self) -> None:
+        """Keep what an earlier kubelet injected until the faults are known, which needs the API server."""
         while True:
-            self._wake.clear()
-            await self._sync()
-            self._report.set()
+            with contextlib.suppress(OSError):
+                self._response = await self._injector.apply(None)
             with contextlib.suppress(TimeoutError):
-                async with asyncio.timeout(RESYNC_S if self._is_busy else None):
-                    await self._wake.wait()
+                async with asyncio.timeout(RESYNC_S if self._response.active else None):
+                    await self.informer.wait_synced()
+                    break
+        self._unseen_pods = {each.pod_uid for each in self._response.active}
+        self._deadlines_s.update(
+            {each.fault_uid: each.deadline_s for each in self._response.active if each.deadline_s}
+        )
 
     async def _sync(self) -> None:
-        plan, now_s = _Plan(), self._context.host.clock.monotonic()
-        kills = []
-        for fault in self._informer.list():
-            effect, is_over = pod_faults.effect_name(fault), meta.status(fault).get("phase") == FINISHED
-            is_over |= meta.is_deleting(fault) or self._deadlines_s.get(meta.uid(fault), math.inf) <= now_s
-            for uid in () if is_over or effect == "kill" else fault[PODS_BY_NODE].get(self._node, ()):
-                if self._plan_pod(plan, fault, uid):
-                    kills.append(self._kill(plan, fault, self._workers[uid]))
-        held = self._context.held_containers
-        released = [uid for uid, names in held.items() if plan.held.get(uid) != names and uid in self._workers]
-        held.clear()
-        held.update(plan.held)
-        for uid in released:
-            self._workers[uid].wake()
+        faults = self.informer.list()
+        plan = self._plan(faults)
+        escaping = {subject: reason for subject, explain in self.escaped.items() if (reason := explain())}
+        self.escaped = {subject: self.escaped[subject] for subject in escaping}
+        for uid, names in self.held.items():
+            if plan.held.get(uid) != names and uid in self.workers:
+                self.workers[uid].wake()
+        self.held = plan.held
+        for subject, container_ids in plan.kills.items():
+            for container_id in container_ids:
+                self.kill_if_paused(subject.pod_uid, container_id)
+        await self._inject(plan)
+        await asyncio.gather(*(self._kill(plan, subject) for subject in plan.kills))
+        self._reporter.report(faults, plan.results, self._response.lapses, escaping)
+
+    async def _inject(self, plan: _Plan) -> None:
+        wanted = [each for items in (*plan.injections.values(), plan.while_starting) for each in items]
+        self._killed_pauses.intersection_update(each.id for each in wanted)
         try:
-            errors = await self._injector.apply([each for items in plan.injections.values() for each in items])
+            self._response = await self._injector.apply(
+                [each for each in wanted if each.id not in self._killed_pauses]
+            )
         except OSError as error:
             log.warning("cannot apply pod faults", error=error)
             # Nothing counts as healed until the injector has confirmed it.
-            plan.results |= dict.fromkeys([*self._results, *plan.injections], (FAILED, describe_error(error)))
+            unknown = [*(each.subject for each in self._response.active), *plan.injections]
+            plan.results |= dict.fromkeys(unknown, Result(FAILED, describe_error(error)))
             self._is_busy = True
         else:
-            for key, injections in plan.injections.items():
-                message = next((errors[each.id] for each in injections if each.id in errors), "")
-                plan.results[key] = FAILED if message else APPLIED, message
-            self._is_busy = bool(plan.results)
-        await asyncio.gather(*kills)
-        self._results = plan.results
+            plan.results |= results_of(plan.injections, self._response)
+            self._is_busy = bool(plan.results or self.escaped)
 
-    def _plan_pod(self, plan: _Plan, fault: JsonObject, uid: str) -> bool:
-        """Record in `plan` what the PodFault `fault` must do to the pod with this UID.
+    def _plan(self, faults: list[JsonObject]) -> _Plan:
+        plan = _Plan()
+        self._unseen_pods = {uid for uid in self._unseen_pods if uid not in self.workers}
+        for fault in faults:
+            if self.is_over(fault) or pod_faults.effect_name(fault) == "kill":
+                continue
+            for subject in list_subjects(fault, self._node, PEERS_BY_NODE):
+                worker = self.workers.get(subject.pod_uid)
+                if worker and _may_run(worker):
+                    plan.results[subject] = Result(PEER)
+            for subject in list_subjects(fault, self._node):
+                plan.results[subject] = NOT_RUNNING
+                try:
+                    self._plan_pod(plan, fault, subject)
+                except NotApplicable as error:
+                    plan.results[subject] = Result(FAILED, str(error))
+        return plan
 
-        Return whether the pod's containers must be killed, which only the effects `failure` and `containerKill`
-        require.
-        """
-        key, effect, worker = (meta.uid(fault), uid), pod_faults.effect_name(fault), self._workers.get(uid)
-        plan.results[key] = WAITING, "it is not running"
+    def _plan_pod(self, plan: _Plan, fault: JsonObject, subject: Subject) -> None:
+        """Record in `plan` what a fault must do to one pod. Raises NotApplicable."""
+        effect = pod_faults.effect_name(fault)
+        worker = self.workers.get(subject.pod_uid)
         if effect == "containerKill":
-            reported = {item["uid"]: (item["state"], item.get("message", "")) for item in self._reported(fault)}
-            earlier = self._results.get(key) or reported.get(uid)
-            if earlier is not None and earlier[0] != WAITING:
-                plan.results[key] = earlier
-                return False
-        if worker is None or not worker.has_object:
-            return False
-        try:
+            earlier = self._reporter.results.get(subject) or self._reporter.reported_result(fault, subject.pod_uid)
+            if earlier is not None and earlier.state != WAITING:
+                plan.results[subject] = earlier
+                return
+        if worker is None or not worker.has_object or not worker.observer.has_observed:
+            # Without the pod's spec or containers nothing can be planned, but what is in effect must stay so.
+            may_run = _may_run(worker) if worker else subject.pod_uid in self._unseen_pods
+            if may_run and (kept := carry_over(self._response.active, fault, subject)):
+                plan.injections[subject] = kept
+        elif effect in ("failure", "containerKill"):
+            running = [container.id for container in running_containers(fault, worker)]
             if effect == "failure":
-                plan.held.setdefault(uid, set()).update(container_names(fault, worker.pod))
-                return True
-            if effect == "containerKill":
-                return bool(running_containers(fault, worker))
-            if injections := self._planner.plan(fault, worker, self._deadlines_s.get(key[0])):
-                plan.injections[key] = injections
-        except NotApplicable as error:
-            plan.results[key] = FAILED, str(error)
-        return False
+                plan.held.setdefault(worker.uid, set()).update(container_names(fault, worker.pod))
+            if running or effect == "failure":
+                plan.kills[subject] = running
+        else:
+            deadline_s = self._deadlines_s.get(subject.fault_uid)
+            if injections := self._planner.plan(fault, worker, deadline_s):
+                plan.injections[subject] = [replace(each, **asdict(subject)) for each in injections]
+            if worker.uid in self.starting:
+                plan.while_starting += self._planner.plan_start(fault, worker, deadline_s)
 
-    async def _kill(self, plan: _Plan, fault: JsonObject, worker: PodWorker) -> None:
-        result = APPLIED, ""
+    async def _kill(self, plan: _Plan, subject: Subject) -> None:
+        result = Result(APPLIED)
         try:
             async with asyncio.timeout(KILL_TIMEOUT_S):
-                for container in running_containers(fault, worker):
-                    await self._context.runtime.stop_container(container.id, 0)
-                    worker.wake()
+                for container_id in plan.kills[subject]:
+                    await self._context.runtime.stop_container(container_id, 0)
+                    if worker := self.workers.get(subject.pod_uid):
+                        worker.wake()
         except (RuntimeFailure, TimeoutError) as error:
-            result = FAILED, f"the runtime did not kill the container: {describe_error(error)}"
-        plan.results[meta.uid(fault), worker.uid] = result
+            result = Result(FAILED, f"the runtime did not kill the container: {describe_error(error)}")
+        plan.results[subject] = result
 
-    async def run_reporter(self) -> None:
-        """Write this node's results to the status of each PodFault after every sync, until cancelled.
 
-        This is a separate task so that faults are still applied while the API server is down.
-        """
-        while True:
-            await self._report.wait()
-            self._report.clear()
-            for fault in self._informer.list():
-                results = [
-                    {"uid": uid, "state": state, **({"message": message} if message else {})}
-                    for (fault_uid, uid), (state, message) in sorted(self._results.items())
-                    if fault_uid == meta.uid(fault)
-                ]
-                if results != self._reported(fault):
-                    await self._write(fault, results)
-
-    async def _write(self, fault: JsonObject, results: list[JsonObject]) -> None:
-        patch = {"metadata": {"uid": meta.uid(fault)}, "status": {"nodes": {self._node: results or None}}}
-        try:
-            await self._faults.patch(meta.name(fault), patch, subresource="status")
-        except ApiError as error:
-            if error.code != 404:
-                log.warning("cannot report on a pod fault", fault=meta.name(fault), error=error)
-                await asyncio.sleep(RESYNC_S)
-                self._report.set()
+def _may_run(worker: PodWorker) -> bool:
+    return not worker.observer.has_observed or worker.observer.last_state.ready_sandbox is not None

@@ -8,11 +8,13 @@ from collections.abc import Callable
 from dataclasses import dataclass
 
 from argosy.node_agent.faults.injection import Injection
+from argosy.node_agent.faults.subjects import peer_addresses
 from argosy.node_agent.machine.cgroups import NEEDS_CGROUPS
 from argosy.node_agent.pod.context import PodSettings
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec.containers import find_container, is_sidecar
 from argosy.node_agent.runtime.interface import ContainerStatus
+from argosy.node_agent.runtime.pod_link import find_network_namespace
 from argosy.objects import meta, quantity
 from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
@@ -36,7 +38,14 @@ def container_names(fault: JsonObject, pod: JsonObject) -> list[str]:
 def running_containers(fault: JsonObject, worker: PodWorker) -> list[ContainerStatus]:
     """Return the running containers that a fault affects. Raises NotApplicable if the pod lacks a named one."""
     names = container_names(fault, worker.pod)
-    return [item for item in worker.observer.last_state.running_containers() if item.name in names]
+    ids = [each.rpartition("/")[2] for each in meta.spec(fault)["target"].get("containerIDs") or ()]
+    running = worker.observer.last_state.running_containers()
+    return [item for item in running if item.name in names and (not ids or item.id in ids)]
+
+
+def _is_stopping_gracefully(worker: PodWorker) -> bool:
+    is_forced = not worker.has_object or meta.metadata(worker.pod).get("deletionGracePeriodSeconds") == 0
+    return worker.is_stopping and not is_forced
 
 
 @dataclass(frozen=True)
@@ -62,7 +71,7 @@ class Planner:
             return self._plan_network(fault, worker, key, deadline_s)
         if self.lacks_cgroups:
             raise NotApplicable(f"{pod_faults.effect_name(fault)} {NEEDS_CGROUPS}")
-        if worker.is_stopping:  # A frozen container could not handle SIGTERM.
+        if "pause" in effects and _is_stopping_gracefully(worker):  # A frozen container could not handle SIGTERM.
             return []
         injections = []
         for container in running_containers(fault, worker):
@@ -82,6 +91,20 @@ class Planner:
             injections.append(injection)
         return injections
 
+    def plan_start(self, fault: JsonObject, worker: PodWorker, deadline_s: float | None) -> list[Injection]:
+        """Return the injections that a fault also needs while one of the pod's containers is being started.
+
+        A process must exist before it can be frozen, so until then a pod that is paused as a whole is cut off.
+        """
+        is_whole = not meta.spec(fault)["target"].get("containers") or len(meta.spec(worker.pod)["containers"]) == 1
+        if pod_faults.effect_name(fault) != "pause" or not is_whole:
+            return []
+        partition = {**fault, "spec": {"effect": {"partition": {}}, "network": {"direction": "Both"}}}
+        try:
+            return self._plan_network(partition, worker, f"{meta.uid(fault)}/{worker.uid}", deadline_s)
+        except NotApplicable:
+            return []
+
     def _plan_network(
         self, fault: JsonObject, worker: PodWorker, key: str, deadline_s: float | None
     ) -> list[Injection]:
@@ -90,13 +113,19 @@ class Planner:
             raise NotApplicable(f"{name} is not supported with hostNetwork, because it would affect the whole node")
         if self.has_other_cni:
             raise NotApplicable(f"{name} needs Argosy's own pod network, but this node uses another CNI plugin")
+        if (sandbox := worker.observer.last_state.ready_sandbox) is None:
+            return []
+        network = meta.spec(fault).get("network") or {}
         injection = Injection(
             key,
             pod_faults.effects(fault),
             deadline_s,
             addresses=tuple(worker.observer.last_state.ips),
-            direction=(meta.spec(fault).get("network") or {}).get("direction", "Ingress"),
-            peers=tuple(meta.status(fault).get("peerAddresses") or ()) if pod_faults.has_peers(fault) else None,
+            direction=network.get("direction", "Ingress"),
+            ports=tuple(network.get("ports") or ()),
+            is_exclusive=bool(network.get("exclusive")),
+            peers=peer_addresses(fault),
+            netns=find_network_namespace(sandbox.id),
             search_domains=(f"{meta.namespace(worker.pod)}.svc.{domain}", f"svc.{domain}", domain),
         )
         return [injection] if injection.addresses else []

@@ -18,7 +18,8 @@ from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
 
 PODS_BY_NODE = "podsByNode"
-"""The field that is added to a cached PodFault, with the UIDs of its pods by node name."""
+"""The field that is added to a cached PodFault, with its target pods, including deleted ones, by node name."""
+PEERS_BY_NODE = "peersByNode"
 
 
 class AnyInformer(Protocol):
@@ -112,21 +113,38 @@ class DedicatedInformers:
         return Informer(source, self._host, namespace=namespace, fields=f"metadata.name={name}")
 
 
+class _PodFaultInformer(OptionalInformer):
+    def on_absent(self) -> None:
+        """Count as synced, because containers wait for that, and there can be no PodFaults."""
+        self.has_synced = True
+        self._synced.set()
+
+
 def build_pod_fault_informer(client: Client, host: Host) -> Informer:
     """Return an informer for PodFaults that groups their pods by node, so that no node has to scan them all."""
 
     def group_pods(fault: JsonObject) -> JsonObject:
-        by_node: dict[str, list[str]] = {}
-        for pod in meta.status(fault).get("pods") or ():
-            by_node.setdefault(pod["node"], []).append(pod["uid"])
-        return {**fault, PODS_BY_NODE: by_node}
+        return {
+            **fault,
+            PODS_BY_NODE: _by_node(fault, "pods", "deletedPods"),
+            PEERS_BY_NODE: _by_node(fault, "peerPods"),
+        }
 
-    return OptionalInformer(client.resource(*pod_faults.RESOURCE).lean(), host, transform=group_pods)
+    return _PodFaultInformer(client.resource(*pod_faults.RESOURCE).lean(), host, transform=group_pods)
+
+
+def _by_node(fault: JsonObject, *fields: str) -> dict[str, dict[str, JsonObject]]:
+    """Return the pods in these lists of a PodFault's status, by node name and UID."""
+    grouped: dict[str, dict[str, JsonObject]] = {}
+    for field in fields:
+        for pod in meta.status(fault).get(field) or ():
+            grouped.setdefault(pod["node"], {})[pod["uid"]] = pod
+    return grouped
 
 
 def strip_service(service: JsonObject) -> JsonObject:
-    """Strip a Service down to the fields that environment variables need."""
+    """Strip a Service down to the fields that environment variables and PodFaults need."""
     spec = meta.spec(service)
     kept = {"name": meta.name(service), "namespace": meta.namespace(service), "uid": meta.uid(service)}
     kept["resourceVersion"] = meta.resource_version(service)
-    return {"metadata": kept, "spec": {"clusterIP": spec.get("clusterIP"), "ports": spec.get("ports")}}
+    return {"metadata": kept, "spec": {field: spec.get(field) for field in ("clusterIP", "ports", "selector")}}

@@ -158,6 +158,7 @@ class ContainerStopper:
         if await self._has_lost_state(status.id):
             await self._terminate_directly(status.id, left_s)
             raise ContainerStateLost(status.id)
+        left_s = await self._context.faults.before_stop(meta.uid(pod), status.id, left_s)
         await self._context.runtime.stop_container(status.id, left_s)
         log.info("container stopped", pod=meta.key(pod), container=status.name, id=status.id[:12], grace_s=left_s)
         if hook is not None and hook.cancel() and "sleep" not in handler:

@@ -14,6 +14,7 @@ from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.node_agent.pod.assignments import ResourceAssigner
 from argosy.node_agent.pod.claim_interface import ClaimPreparer
+from argosy.node_agent.pod.fault_hooks import FaultHooks
 from argosy.node_agent.pod.images.image_manager import ImageManager
 from argosy.node_agent.pod.machine_interfaces import PodCgroups, PodFiles, PodVolumeManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
@@ -78,7 +79,6 @@ class PodContext:
     shims: ShimManager = field(default_factory=ShimManager)
     claims: ClaimPreparer = field(default_factory=ClaimPreparer)
     metrics: KubeletMetrics = field(default_factory=KubeletMetrics)
-    held_containers: dict[str, set[str]] = field(default_factory=dict)
-    """The names of the containers that a PodFault keeps from starting, by pod UID."""
+    faults: FaultHooks = field(default_factory=FaultHooks)
     sandbox_slots: asyncio.Semaphore = field(default_factory=lambda: asyncio.Semaphore(MAX_PARALLEL_SANDBOX_STARTS))
     """Limits how many sandboxes are created concurrently."""

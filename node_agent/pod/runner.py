@@ -16,6 +16,7 @@ from argosy import logs
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.actions import ContainerHealth, ContainerToKill, PodActions, compute_actions
 from argosy.node_agent.pod.claim_interface import ClaimError
+from argosy.node_agent.pod.fault_hooks import HELD_MESSAGE, HELD_REASON
 from argosy.node_agent.pod.local_pod import LocalPod
 from argosy.node_agent.pod.machine_interfaces import VolumeError
 from argosy.node_agent.pod.starter import ContainerStarter, StartError
@@ -307,8 +308,8 @@ class PodRunner:
     ) -> float | None:
         """Start a container unless it is in backoff. Return the seconds to wait, or None if it started."""
         local, name = self._local, container["name"]
-        if name in self._context.held_containers.get(local.uid, ()):
-            local.status.waiting[name] = WaitingState("PodFault", "a PodFault keeps the container from starting")
+        if self._context.faults.is_held(local.uid, name):
+            local.status.waiting[name] = WaitingState(HELD_REASON, HELD_MESSAGE)
             return IDLE_RESYNC_S
         now = self._context.host.clock.now()
         spec = (container.get("image"), container.get("resources"))

@@ -18,6 +18,7 @@ from argosy.node_agent.pod.assignments import AssignmentError
 from argosy.node_agent.pod.claim_interface import ClaimError
 from argosy.node_agent.pod.container_stopper import ContainerStopper
 from argosy.node_agent.pod.context import PodContext
+from argosy.node_agent.pod.fault_hooks import HELD_MESSAGE, HELD_REASON
 from argosy.node_agent.pod.hooks import HookError, run_handler
 from argosy.node_agent.pod.images.image_manager import ImageError
 from argosy.node_agent.pod.local_pod import DEFAULT_GRACE_S
@@ -150,6 +151,9 @@ class ContainerStarter:
             await self._mount_images(pod, container, sandbox)
         except ImageError as error:
             raise StartError(error.reason, error.message, error.retry_s) from None
+        await self._context.faults.before_create(meta.uid(pod))
+        if self._context.faults.is_held(meta.uid(pod), container["name"]):
+            raise StartError(HELD_REASON, HELD_MESSAGE)
         attempt = self._attempt(pod, container, pod_state)
         try:
             await self._context.assignments.prepare_container(pod, container)
@@ -178,7 +182,8 @@ class ContainerStarter:
             container_id = await runtime.create_container(sandbox_id, config, sandbox)
             self._context.recorder.event(pod, "Normal", "Created", "Container created", field_path=path)
             step = "RunContainerError"
-            await runtime.start_container(container_id)
+            async with self._context.faults.starting(meta.uid(pod)):
+                await runtime.start_container(container_id)
         except rt.RuntimeFailure as failure:
             if failure.reason == rt.UNAVAILABLE:
                 raise

@@ -34,6 +34,7 @@ class PodStateReader:
         self._sandboxes: dict[str, Sandbox] = {}
         self.last_state = PodState()
         """The most recently observed state."""
+        self.has_observed = False
 
     async def refresh(self) -> PodState:
         """Return the pod's current state. Raises RuntimeFailure if a runtime call fails."""
@@ -70,6 +71,7 @@ class PodStateReader:
         self._sandboxes = {item.id: item for item in sandboxes}
         self._containers = {item.id: item for item in containers}
         self.last_state = build_pod_state(sandboxes, containers, sandbox_of)
+        self.has_observed = True
         return self.last_state
 
     def _in_order(self, sandbox: Sandbox) -> Sandbox:

@@ -33,17 +33,27 @@ def set_pod_interface_options(sandbox_id: str) -> None:
     A sandbox that was not set up with Argosy's own CNI configuration is left alone. Failures are only logged.
     """
     try:
-        with open(
-            f"{cni_results.RESULT_CACHE_DIR}/{cni_results.NETWORK_NAME}-{sandbox_id}-{POD_INTERFACE}", "rb"
-        ) as file:
-            links = json.load(file)["result"]["interfaces"]
-        path = next(link["sandbox"] for link in links if link.get("sandbox"))
-        with ThreadPoolExecutor(1) as pool:  # A disposable thread, as it enters the namespace.
-            pool.submit(_fix_in_namespace, path).result()
+        if path := find_network_namespace(sandbox_id):
+            with ThreadPoolExecutor(1) as pool:  # A disposable thread, as it enters the namespace.
+                pool.submit(_fix_in_namespace, path).result()
     except FileNotFoundError:
         return
-    except (OSError, ValueError, KeyError, StopIteration) as error:
+    except OSError as error:
         log.warning("cannot adjust the pod's network interface", id=sandbox_id[:12], error=error)
+
+
+def find_network_namespace(sandbox_id: str) -> str:
+    """Return the path of a sandbox's network namespace, or "" unless Argosy's own CNI configuration set it up."""
+    path = f"{cni_results.RESULT_CACHE_DIR}/{cni_results.NETWORK_NAME}-{sandbox_id}-{POD_INTERFACE}"
+    try:
+        with open(path, "rb") as file:
+            links = json.load(file)["result"]["interfaces"]
+        return str(next(link["sandbox"] for link in links if link.get("sandbox")))
+    except FileNotFoundError:
+        return ""
+    except (OSError, ValueError, KeyError, StopIteration) as error:
+        log.warning("cannot find the pod's network namespace", id=sandbox_id[:12], error=error)
+        return ""
 
 
 def _fix_in_namespace(namespace: str) -> None:

@@ -11,7 +11,7 @@ import typer
 
 from argosy.base.well_known import cluster_name_flag
 from argosy.cli.faults import api, pod, target
-from argosy.cli.faults.report import fault_to_json, object_to_json, print_faults
+from argosy.cli.faults.report import fault_to_json, object_to_json, print_faults, print_lapses
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import (
     DEFAULT_NAME,
@@ -331,6 +331,7 @@ def heal(
         print(f"Healed: {get_fault_kind(fault.kind).describe(fault)}.")
     for obj in healed.objects:
         print(f"Healed: {object_to_json(obj)['what']}.")
+    print_lapses(healed.objects)
     if healed.warning:
         print(f"Warning: {healed.warning}.", file=sys.stderr)
     elif not healed.faults and not healed.objects:

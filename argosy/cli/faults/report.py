@@ -54,11 +54,12 @@ def object_to_json(fault: JsonObject) -> dict[str, Any]:
 
 
 def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
-    from argosy.objects.chaos import pod_faults
+    from argosy.objects.chaos import lapses, pod_faults
 
     status, left_s = fault["status"], pod_faults.remaining_s(fault, now_s)
     pods = pod_faults.affected_pods(fault)
-    outcome = status.get("message") or pod_faults.list_briefly(pods)
+    has_held = status.get("phase") in (pod_faults.ACTIVE, pod_faults.FINISHED) and pod_faults.took_effect(fault)
+    outcome = (not has_held and status.get("message")) or pod_faults.list_briefly(pods)
     return {
         "id": fault["metadata"]["name"],
         "kind": "pod",
@@ -67,6 +68,8 @@ def _pod_fault_to_json(fault: JsonObject, now_s: float) -> dict[str, Any]:
         "heals_in_s": None if left_s is None else round(max(0.0, left_s), 1),
         "phase": status.get("phase"),
         "pods": pods,
+        "lapses": [{**each, "duration_s": lapses.lapse_duration_s(each)} for each in lapses.list_lapses(fault)],
+        "warnings": status.get("warnings") or [],
     }
 
 
@@ -85,3 +88,13 @@ def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject
             heals = "finished"
         lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))
     print_table(lines)
+    print_lapses(objects)
+
+
+def print_lapses(objects: Sequence[JsonObject]) -> None:
+    """Print the lapses and warnings of fault objects."""
+    from argosy.objects.chaos import lapses
+
+    for fault in objects:
+        for text in (*lapses.describe_lapses(fault), *lapses.describe_warnings(fault)):
+            print(f"Warning: {text}.")

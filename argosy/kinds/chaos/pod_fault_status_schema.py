@@ -4,8 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.kinds.chaos.group import META, array, reference, string, strings, struct
+from argosy.kinds.chaos.group import META, array, integer, reference, string, strings, struct
 
+_POD: Final = {
+    "namespace": string("The pod's namespace."),
+    "name": string("The pod's name."),
+    "uid": string("The pod's UID."),
+    "node": string("The pod's node."),
+}
 STATUS: Final = {
     "PodFaultStatus": struct(
         "PodFaultStatus reports which pods a fault affects.",
@@ -14,10 +20,16 @@ STATUS: Final = {
                 "Pending, Active once it is applied to every running pod that it selects, NoPods if it selects "
                 "none, Failed if it cannot be applied to one, or Finished."
             ),
-            "message": string("Why the fault is not active."),
+            "message": string("Why the fault is not active, or else its latest lapse or warning."),
             "startedAt": reference(META + "MicroTime", "When the duration began."),
             "pods": array(reference("PodFaultPod"), "The selected pods."),
             "peerAddresses": strings("The current addresses of spec.network's peers and cidrs."),
+            "peerPods": array(reference("PodFaultPod"), "The pods that spec.network's peers select."),
+            "peerRevision": integer("A number that grows whenever peerAddresses gains an address."),
+            "deletedPods": array(reference("PodFaultPod"), "The selected pods that were deleted but still run."),
+            "passedOver": strings("The UIDs of the pending pods that match but were not chosen, and so may start."),
+            "lapses": array(reference("PodFaultLapse"), "When pods escaped the fault. The first 100 are kept."),
+            "warnings": strings("How the effect has differed from the spec, such as a limit that traffic reached."),
             "nodes": {
                 "additionalProperties": array(reference("PodFaultResult"), "The results for one node's pods."),
                 "description": "What each kubelet reports, by node name. A kubelet removes its entry after healing.",
@@ -32,17 +44,27 @@ STATUS: Final = {
         "PodFaultResult is a kubelet's report on one pod.",
         {
             "uid": string("The pod's UID."),
-            "state": string("Waiting (for the pod to run), Applied or Failed."),
+            "state": string("Waiting (for the pod to run), Applied or Failed for a target, or Peer or Unaffected."),
+            "warning": string("How the effect differs from the spec."),
+            "peerRevision": integer("The status.peerRevision that the node has applied."),
+            "lapses": array(reference("PodFaultLapse"), "The lapses that continue or are not in status.lapses yet."),
             "message": string("Why the fault is not applied."),
+        },
+    ),
+    "PodFaultLapse": struct(
+        "PodFaultLapse is a period in which a pod may have escaped a fault that should have held.",
+        {
+            **_POD,
+            "startedAt": reference(META + "MicroTime", "When the fault was last known to hold."),
+            "endedAt": reference(META + "MicroTime", "When it held again or ended. It is absent until then."),
+            "reason": string("Why the fault lapsed."),
         },
     ),
     "PodFaultPod": struct(
         "PodFaultPod is a selected pod.",
         {
-            "namespace": string("The pod's namespace."),
-            "name": string("The pod's name."),
-            "uid": string("The pod's UID."),
-            "node": string("The pod's node."),
+            **_POD,
+            "addresses": strings("The IP addresses of a peer."),
             "state": string(
                 "Pending until the kubelet reports, then Waiting (for the pod to run), Applied or Failed."
             ),

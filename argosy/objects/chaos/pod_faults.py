@@ -18,6 +18,8 @@ MAX_PODS: Final = 1000
 PENDING, ACTIVE, NO_PODS, FAILED, FINISHED = "Pending", "Active", "NoPods", "Failed", "Finished"
 WAITING, APPLIED = "Waiting", "Applied"
 """The states of one pod, besides PENDING and FAILED."""
+PEER, UNAFFECTED = "Peer", "Unaffected"
+"""The states in which a node reports a running peer, and a pod of which only lapses remain to be recorded."""
 
 ONE_SHOT: Final = ("kill", "containerKill")
 SHAPING: Final = ("delay", "loss", "duplicate", "corrupt", "reorder", "bandwidth")
@@ -83,6 +85,12 @@ def remaining_s(fault: JsonObject, now_s: float) -> float | None:
 def took_effect(fault: JsonObject) -> bool:
     """Return whether a PodFault has ever been fully applied."""
     return any(item.get("status") == "True" for item in meta.status(fault).get("conditions") or ())
+
+
+def unhealed_nodes(fault: JsonObject) -> list[str]:
+    """Return the names of the nodes that may still be applying a fault."""
+    nodes = meta.status(fault).get("nodes") or {}
+    return sorted(name for name, results in nodes.items() if {each.get("state") for each in results or ()} - {PEER})
 
 
 def affected_pods(fault: JsonObject) -> list[str]:

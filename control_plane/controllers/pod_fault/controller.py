@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.chaos_mesh.api import EXPERIMENT_ANNOTATION
 from argosy.control_plane.controllers.base import (
     LABEL_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -18,11 +19,18 @@ from argosy.control_plane.controllers.base import (
     by_labels,
 )
 from argosy.control_plane.controllers.pod_fault.selection import Selection
-from argosy.control_plane.controllers.pod_fault.status import entry_of, phase_of, with_reports
+from argosy.control_plane.controllers.pod_fault.status import (
+    describe_history,
+    entry_of,
+    phase_of,
+    record_history,
+    with_reports,
+)
+from argosy.control_plane.controllers.pod_fault.tracking import track_pods
 from argosy.lookup.optional_informer import OptionalInformer
 from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos import lapses, pod_faults
 from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, MAX_PODS, ONE_SHOT, PENDING
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339, rfc3339_micro
@@ -30,7 +38,7 @@ from argosy.objects.types import JsonObject
 
 POD_FAULTS: Final = ResourceName(*pod_faults.RESOURCE)
 HEAL_TIMEOUT_S: Final = 30.0
-"""How long a deletion waits for a kubelet that does not respond. It heals its pods when it is back."""
+"""How long a deletion waits for a node that does not respond. It heals its pods when it is back."""
 
 
 class PodFaultController(Controller):
@@ -77,11 +85,12 @@ class PodFaultController(Controller):
             return None
 
     async def _advance(self, fault: JsonObject) -> float | None:
-        old, now_s = meta.status(fault), self.host.clock.now()
-        if old.get("phase") == FINISHED:
-            return None
+        old = meta.status(fault)
+        now_s = self.host.clock.now()
         left_s = pod_faults.remaining_s(fault, now_s)
-        if left_s is not None and left_s <= 0:
+        if old.get("phase") == FINISHED:
+            status = old
+        elif left_s is not None and left_s <= 0:
             unused = f"it expired before it took effect: {old.get('message', '')}"
             status = {**old, "phase": FINISHED, "message": "" if pod_faults.took_effect(fault) else unused}
         else:
@@ -90,10 +99,25 @@ class PodFaultController(Controller):
             if status["phase"] in (ACTIVE, FINISHED) and not pod_faults.took_effect(fault):
                 ready = {"type": "Ready", "status": "True", "reason": APPLIED, "message": "The fault took effect."}
                 status["conditions"] = [{**ready, "lastTransitionTime": rfc3339(now_s)}]
-        status = {field: value for field, value in status.items() if value}
-        if status != {field: value for field, value in old.items() if value}:
-            await self.writer(POD_FAULTS).update_status({**fault, "status": status})
+        await self._write_status(fault, status)
         return None if status["phase"] == FINISHED else left_s
+
+    async def _write_status(self, fault: JsonObject, status: JsonObject) -> JsonObject:
+        """Store a status, with the lapses and warnings that the nodes report, and return the updated fault."""
+        old = {field: value for field, value in meta.status(fault).items() if value}
+        history = record_history(fault, self.host.clock.now())
+        status = {**status, **history}
+        if status["phase"] == ACTIVE or (status["phase"] == FINISHED and pod_faults.took_effect(fault)):
+            status["message"] = describe_history(history)
+        status = {field: value for field, value in status.items() if value}
+        if status == old:
+            return fault
+        fault = await self.writer(POD_FAULTS).update_status({**fault, "status": status})
+        for lapse in history["lapses"]:
+            if lapse not in old.get("lapses", ()):
+                text = f"fault {meta.name(fault)} {lapses.describe_lapse(lapse)}"
+                self.events.event(fault, "Warning", lapses.EVENT_REASON, text)
+        return fault
 
     async def _observe(self, fault: JsonObject) -> JsonObject:
         """Choose a PodFault's target pods and return its new status.
@@ -114,10 +138,10 @@ class PodFaultController(Controller):
         elif effect == "kill":
             grace_s = pod_faults.effects(fault)["kill"]["gracePeriodSeconds"]
             entries = [await self._kill(entry, grace_s) if entry["state"] == PENDING else entry for entry in entries]
-        entries = with_reports(fault, entries)
-        peers = self._selection.peer_addresses(spec.get("network") or {}, meta.uid(fault))
-        phase, message = phase_of(fault, entries, peers)
-        return {**old, "phase": phase, "message": message, "pods": entries, "peerAddresses": peers}
+        tracked = {} if effect in ONE_SHOT else track_pods(self._selection, fault, entries)
+        entries = with_reports(fault, entries, tracked.get("peerRevision", 0))
+        phase, message = phase_of(fault, entries, tracked.get("peerAddresses", ()))
+        return {**old, **tracked, "phase": phase, "message": message, "pods": entries}
 
     async def _kill(self, entry: JsonObject, grace_s: int) -> JsonObject:
         pod = self._pods.get(f"{entry['namespace']}/{entry['name']}")
@@ -142,8 +166,14 @@ class PodFaultController(Controller):
         if pod_faults.FINALIZER not in meta.finalizers(fault):
             return None
         left_s = parse_rfc3339(meta.metadata(fault)["deletionTimestamp"]) + HEAL_TIMEOUT_S - self.host.clock.now()
-        if meta.status(fault).get("nodes") and left_s > 0:
-            return left_s
+        fault = await self._write_status(fault, meta.status(fault))
+        if unhealed := pod_faults.unhealed_nodes(fault):
+            if left_s > 0:
+                return left_s
+            # An experiment counts as recovered once its faults are gone, so it waits as it does in Chaos Mesh.
+            pods = [entry for entry in meta.status(fault).get("pods") or () if entry["node"] in unhealed]
+            if EXPERIMENT_ANNOTATION in meta.annotations(fault) and any(map(self._selection.exists, pods)):
+                return HEAL_TIMEOUT_S
         kept = [name for name in meta.finalizers(fault) if name != pod_faults.FINALIZER]
         await self.writer(POD_FAULTS).update({**fault, "metadata": {**meta.metadata(fault), "finalizers": kept}})
         return None

@@ -12,6 +12,7 @@ from argosy.base.component_pods import is_component_pod
 from argosy.informer import NAMESPACE_INDEX, Informer
 from argosy.lookup.pod_lookup import select_pods
 from argosy.objects import meta, selectors
+from argosy.objects.chaos.pod_selection import matches
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.types import JsonObject
 
@@ -24,6 +25,18 @@ class Selection:
     services: Informer
     slices: Informer
 
+    def matching(self, selector: JsonObject) -> dict[str, JsonObject]:
+        """Return the unfinished, scheduled pods that match a PodFault's target or one of its peers, by UID."""
+        return {
+            meta.uid(pod): pod
+            for pod in self._candidates(selector)
+            if _can_run(pod) and matches(selector, pod, self.services.get)
+        }
+
+    def exists(self, entry: JsonObject) -> bool:
+        """Return whether the pod of an entry in a PodFault's status still exists."""
+        return meta.uid(self.pods.get(f"{entry['namespace']}/{entry['name']}") or {}) == entry["uid"]
+
     def choose(self, selector: JsonObject, seed: str, chosen: Collection[str] = ()) -> list[JsonObject]:
         """Return the pods that `selector`, a PodFault's target or one of its peers, selects.
 
@@ -31,20 +44,18 @@ class Selection:
         determines which others are picked. A terminating pod in `chosen` stays selected until it is gone, but does
         not count towards the limit, so that its replacement is chosen too.
         """
-        matching = {meta.uid(pod): pod for pod in self._matching(selector) if _can_run(pod, selector)}
+        matching = self.matching(selector)
         leaving = [pod for uid, pod in matching.items() if meta.is_deleting(pod) and uid in chosen]
         living = [uid for uid, pod in matching.items() if not meta.is_deleting(pod)]
         living.sort(key=lambda uid: (uid not in chosen, hashlib.sha256(f"{seed}{uid}".encode()).digest()))
         count = selector.get("count") or math.ceil(len(living) * (selector.get("percent") or 100) / 100)
         return sorted([*leaving, *(matching[uid] for uid in living[:count])], key=meta.key)
 
-    def peer_addresses(self, network: JsonObject, seed: str) -> list[str]:
-        """Return the addresses and CIDRs at the other end of the traffic that `spec.network` selects."""
+    def other_addresses(self, network: JsonObject) -> set[str]:
+        """Return the CIDRs and Service endpoints at the other end of the traffic that `spec.network` selects."""
         cidrs = [ipaddress.ip_network(text, strict=False) for text in network.get("cidrs") or ()]
         found = set(map(str, cidrs))
         for peer in network.get("peers") or ():
-            for pod in self.choose(peer, seed):
-                found.update(item["ip"] for item in meta.status(pod).get("podIPs") or ())
             # A whole Service also stands for endpoints that are not pods, such as the API server and cluster DNS.
             if peer.keys() == {"namespaces", "service"}:
                 found.update(address for service in self._services_of(peer) for address in self._endpoints(service))
@@ -53,7 +64,7 @@ class Selection:
             ips = [ipaddress.ip_address(ip) for ip in meta.spec(service).get("clusterIPs") or () if ip != "None"]
             if any(ip in cidr for ip in ips for cidr in cidrs):
                 found.update(self._endpoints(service))
-        return sorted(found)
+        return found
 
     def _namespaces(self, selector: JsonObject, informer: Informer) -> list[str]:
         given: list[str] = selector["namespaces"]
@@ -63,20 +74,16 @@ class Selection:
         namespaces = self._namespaces(selector, self.services) if selector.get("service") else []
         return list(filter(None, (self.services.get(f"{each}/{selector['service']}") for each in namespaces)))
 
-    def _matching(self, selector: JsonObject) -> Iterator[JsonObject]:
-        labels = selectors.from_label_selector(selector.get("labelSelector") or {})
-        behind = {meta.key(pod): pod for service in self._services_of(selector) for pod in self._pods_of(service)}
+    def _candidates(self, selector: JsonObject) -> list[JsonObject]:
+        """Return a superset of the matching pods, from the index that narrows them most."""
         namespaces = self._namespaces(selector, self.pods)
         if names := selector.get("names"):
             keys = {name if "/" in name else f"{namespace}/{name}" for name in names for namespace in namespaces}
-            found = list(filter(None, map(self.pods.get, keys)))
-        elif selector.get("service"):
-            found = list(behind.values())
-        else:
-            found = [pod for namespace in namespaces for pod in select_pods(self.pods, namespace, labels)]
-        for pod in found:
-            if labels.matches(meta.labels(pod)) and (not selector.get("service") or meta.key(pod) in behind):
-                yield pod
+            return list(filter(None, map(self.pods.get, keys)))
+        if selector.get("service"):
+            return [pod for service in self._services_of(selector) for pod in self._pods_of(service)]
+        labels = selectors.from_label_selector(selector.get("labelSelector") or {})
+        return [pod for namespace in namespaces for pod in select_pods(self.pods, namespace, labels)]
 
     def _pods_of(self, service: JsonObject) -> list[JsonObject]:
         labels = meta.spec(service).get("selector")
@@ -89,10 +96,10 @@ class Selection:
                     yield from endpoint.get("addresses") or ()
 
 
-def _can_run(pod: JsonObject, selector: JsonObject) -> bool:
-    """Return whether a pod is unfinished and bound to a node that the selector allows."""
+def _can_run(pod: JsonObject) -> bool:
+    """Return whether a pod is unfinished and bound to a node."""
     if is_component_pod(pod):
         return False  # No kubelet would apply the fault.
     node = meta.spec(pod).get("nodeName")
     is_over = meta.status(pod).get("phase") in ("Succeeded", "Failed")
-    return bool(node) and not is_over and node in (selector.get("nodes") or [node])
+    return bool(node) and not is_over

@@ -3,11 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
-from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, NO_PODS, PENDING
+from argosy.objects.chaos import lapses, pod_faults
+from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, NO_PODS, PENDING, WAITING
+from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
+
+MAX_WARNINGS: Final = 10
 
 
 def entry_of(pod: JsonObject) -> JsonObject:
@@ -16,13 +20,48 @@ def entry_of(pod: JsonObject) -> JsonObject:
     return {**place, "uid": meta.uid(pod), "state": PENDING}
 
 
-def with_reports(fault: JsonObject, entries: Sequence[JsonObject]) -> list[JsonObject]:
-    """Return `entries`, the items of a PodFault's `status.pods`, each merged with its node's report in
-    `status.nodes`.
-    """
+def reports_of(fault: JsonObject) -> dict[tuple[str, str], JsonObject]:
+    """Return the results in `status.nodes`, by node name and pod UID."""
     nodes = meta.status(fault).get("nodes") or {}
-    reports = {(node, item.get("uid")): item for node, items in nodes.items() for item in items or ()}
-    return [{**entry, **reports.get((entry["node"], entry["uid"]), {})} for entry in entries]
+    return {(node, item.get("uid")): item for node, items in nodes.items() for item in items or ()}
+
+
+def with_reports(fault: JsonObject, entries: Sequence[JsonObject], peer_revision: int) -> list[JsonObject]:
+    """Return these items of `status.pods`, each with the state that its node reports for the current peers."""
+    reports = reports_of(fault)
+    merged = []
+    for entry in entries:
+        report = reports.get((entry["node"], entry["uid"]), {})
+        if (
+            report.get("state") in (WAITING, APPLIED, FAILED)
+            and report.get("peerRevision", peer_revision) >= peer_revision
+        ):
+            entry = {**entry, **{field: report[field] for field in ("state", "message") if field in report}}
+        merged.append(entry)
+    return merged
+
+
+def record_history(fault: JsonObject, now_s: float) -> JsonObject:
+    """Return the status fields `lapses` and `warnings`, which keep what the nodes have reported so far."""
+    current = set(map(lapses.lapse_key, lapses.reported_lapses(fault)))
+    # A kubelet that restarts forgets a lapse that has not ended, and starts a new one if it continues.
+    recorded = [
+        each
+        if each.get("endedAt") or lapses.lapse_key(each) in current
+        else {**each, "endedAt": rfc3339_micro(now_s)}
+        for each in lapses.list_lapses(fault)
+    ]
+    new = [report["warning"] for report in reports_of(fault).values() if report.get("warning")]
+    warnings = dict.fromkeys([*(meta.status(fault).get("warnings") or ()), *new])
+    return {"lapses": recorded, "warnings": list(warnings)[:MAX_WARNINGS]}
+
+
+def describe_history(history: JsonObject) -> str:
+    """Return the status message about the latest lapse or warning, or an empty string."""
+    if found := history["lapses"]:
+        others = f" (and {len(found) - 1} more in status.lapses)" if len(found) > 1 else ""
+        return f"it {lapses.describe_lapse(found[-1])}{others}"
+    return next(reversed(history["warnings"]), "")
 
 
 def phase_of(fault: JsonObject, entries: Sequence[JsonObject], peer_addresses: Sequence[str]) -> tuple[str, str]:

@@ -2,10 +2,21 @@
 
 from __future__ import annotations
 
+import warnings
+
 from argosy.deploy.chaos.fault_objects import FaultObjects
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos.lapses import describe_lapses, describe_warnings, list_lapses
 from argosy.objects.types import JsonObject
+
+
+def report_healed(objects: FaultObjects, fault: JsonObject) -> None:
+    """Tell the caller about a healed fault's lapses and warnings."""
+    for text in describe_lapses(fault):
+        objects.on_lapse(text)
+    for text in describe_warnings(fault):
+        warnings.warn(text, stacklevel=3)
 
 
 class InjectedPodFault:
@@ -13,6 +24,7 @@ class InjectedPodFault:
 
     def __init__(self, objects: FaultObjects, fault: JsonObject) -> None:
         self._objects = objects
+        self._final: JsonObject | None = None
         self.fault = fault
 
     @property
@@ -26,10 +38,19 @@ class InjectedPodFault:
         pods = meta.status(self.fault).get("pods") or ()
         return [pod["name"] for pod in pods if pod["state"] == pod_faults.APPLIED]
 
+    @property
+    def lapses(self) -> list[JsonObject]:
+        """The periods in which a pod escaped the fault so far, as in the PodFault's `status.lapses`."""
+        return list_lapses(self._final or self._objects.get(self.fault) or self.fault)
+
     def heal(self) -> None:
-        """Undo the fault and wait until that is done. This does nothing if it is already healed."""
+        """Undo the fault and wait until that is done. This does nothing if it is already healed.
+
+        If the fault had lapsed, the running pytest test fails at its end. Outside pytest, a warning is issued.
+        """
         if deleted := self._objects.delete(self.fault):
-            self._objects.wait_until_healed(deleted)
+            self._final = self._objects.wait_until_healed(deleted)
+            report_healed(self._objects, self._final)
 
     def __enter__(self) -> InjectedPodFault:
         return self

@@ -19,14 +19,24 @@ HEAL_TIMEOUT_S: Final = 25.0
 RETRY_S: Final = 0.5
 
 
-async def wait_until_healed(client: Client, fault: JsonObject) -> None:
-    """Wait until a deleted PodFault is gone. Raises FaultError if a kubelet does not confirm that it has healed."""
-    latest = await wait_for(client, fault, lambda _fault: False, HEAL_TIMEOUT_S)
-    if latest is not None and (nodes := sorted(meta.status(latest).get("nodes") or ())):
+async def wait_until_healed(client: Client, fault: JsonObject) -> JsonObject:
+    """Wait until a deleted PodFault is gone, and return its last version.
+
+    Raises FaultError if a node does not confirm that it has healed.
+    """
+
+    def remember(version: JsonObject) -> bool:
+        nonlocal fault
+        fault = version
+        return False
+
+    latest = await wait_for(client, fault, remember, HEAL_TIMEOUT_S)
+    if latest is not None and (nodes := pod_faults.unhealed_nodes(latest)):
         raise FaultError(
             f"{meta.name(fault)} is deleted, but the kubelet of {pod_faults.list_briefly(nodes)} has not confirmed "
             "that it is healed; it will heal the pods as soon as it reaches the API server"
         )
+    return fault
 
 
 async def wait_for(

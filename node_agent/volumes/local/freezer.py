@@ -101,6 +101,15 @@ def freeze(directories: Iterable[str]) -> None:
         _write(directory, interface.switch, interface.frozen)
 
 
+def is_freezing(directories: Iterable[str]) -> bool:
+    """Return whether a cgroup is frozen or about to be, given its directory in every hierarchy."""
+    return any(
+        _read(directory, interface.switch).strip() not in ("", interface.thawed)
+        for directory in directories
+        for interface in (_V2, _V1)
+    )
+
+
 def thaw(directories: Iterable[str]) -> None:
     """Thaw a cgroup, given its directory in every hierarchy. Raises OSError on failure."""
     for directory in directories:
@@ -115,7 +124,7 @@ def _freezable(folders: Iterable[str]) -> tuple[str, _Interface] | None:
 
     cgroup v2 is preferred, because processes frozen under v1 cannot be killed. Raises OSError if there is no freezer.
     """
-    used = [directory for directory in folders if _has_processes(directory)]
+    used = [directory for directory in folders if has_processes(directory)]
     for interface in (_V2, _V1):
         for directory in used:
             if os.path.exists(f"{directory}/{interface.switch}"):
@@ -125,7 +134,8 @@ def _freezable(folders: Iterable[str]) -> tuple[str, _Interface] | None:
     return None
 
 
-def _has_processes(directory: str) -> bool:
+def has_processes(directory: str) -> bool:
+    """Return whether a cgroup or one below it has processes."""
     return any(_read(path, "cgroup.procs") for path, _, _ in os.walk(directory))
 
 

@@ -46,3 +46,14 @@ def test_api_fault_shows_each_firing_although_its_status_keeps_only_the_last() -
     found = fault_lines("ApiFault", {"effect": {"status": {"code": 500}}}, active(), active("a"), active("b"), None)
     assert [state for _, state, _ in found] == ["begun", "struck", "struck", "healed"]
     assert found[2] == (2, "struck", "API status 500 hit get nodes b from u")
+
+
+def test_lapse_shows_once_with_its_time_and_length() -> None:
+    lapse = {**POD, "startedAt": "2026-01-01T10:00:00Z", "endedAt": "2026-01-01T10:00:02Z", "reason": "it died"}
+    active = {"phase": "Active", "pods": [POD], "conditions": READY}
+    reported = {**active, "nodes": {"a": [{"lapses": [lapse]}]}}
+    recorded = {"phase": "Pending", "conditions": READY, "lapses": [lapse]}
+    found = fault_lines("PodFault", {"effect": {"pause": {}}}, active, reported, recorded)
+    assert found[1:] == [
+        (1, "struck", "fault f lapsed on shop/web-0 at 2026-01-01T10:00:00Z for up to 2.0 s: it died")
+    ]

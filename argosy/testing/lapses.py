@@ -1,0 +1,58 @@
+"""Fails a test during which a fault lapsed, because its result says nothing about that fault."""
+
+from __future__ import annotations
+
+import contextlib
+import warnings
+from collections.abc import Iterable
+from typing import TYPE_CHECKING, Final
+
+import pytest
+
+from argosy.base.errors import UserError
+
+if TYPE_CHECKING:
+    from argosy.client import Client
+    from argosy.testing.clusters import Cluster
+
+MARKER: Final = "faults_may_lapse"
+LIST_TIMEOUT_S: Final = 5.0
+
+_handled: set[str] = set()
+"""The lapses that an earlier test has answered for. Their Events may arrive after that test has ended."""
+
+
+def check_lapses(item: pytest.Item, clusters: Iterable[Cluster], healed: Iterable[str], since_s: float) -> None:
+    """Fail the test if a fault lapsed since that time, or only warn if the test has the marker that allows it.
+
+    `healed` describes the lapses of the faults that `cluster.chaos` healed. Those of other faults, such as Chaos Mesh
+    experiments, are read from the Events, which outlast the faults.
+    """
+    found = [*healed, *(text for each in clusters if not each.api_only for text in _read_events(each.name, since_s))]
+    if not (new := [text for text in dict.fromkeys(found) if text not in _handled]):
+        return
+    _handled.update(new)
+    if item.get_closest_marker(MARKER):
+        warnings.warn(pytest.PytestWarning("\n".join(new)), stacklevel=1)
+    else:
+        advice = f"The test did not run under the faults that it injected. To accept that, mark it `{MARKER}`."
+        pytest.fail("\n".join([*new, advice]), pytrace=False)
+
+
+def _read_events(cluster: str, since_s: float) -> list[str]:
+    from argosy.base.well_known import api_sockets
+    from argosy.deploy.chaos.fault_objects import FaultObjects
+    from argosy.objects.chaos.lapses import EVENT_REASON
+    from argosy.objects.times import parse_rfc3339
+
+    async def read(client: Client) -> list[str]:
+        fields = f"reason={EVENT_REASON},involvedObject.kind=PodFault"
+        events = await client.resource("", "v1", "events").list(
+            namespace="default", fields=fields, resource_version="0"
+        )
+        return [each["message"] for each in events.items if parse_rfc3339(each["lastTimestamp"]) >= int(since_s)]
+
+    with contextlib.suppress(UserError, OSError):  # The test may have stopped or removed the cluster.
+        if api_sockets(cluster):
+            return FaultObjects.of_cluster(cluster).call(read, LIST_TIMEOUT_S)
+    return []

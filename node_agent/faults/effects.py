@@ -1,0 +1,26 @@
+"""Lists the kinds of effect that the injector applies. Each is imported only when a fault needs it."""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+from argosy.node_agent.faults.injection import Injection
+from argosy.objects.chaos import pod_faults
+
+
+class EffectKind(NamedTuple):
+    """An implementation of `effect.Effect`, as `module:class`, and the fields of `spec.effect` that it applies."""
+
+    factory: str
+    fields: tuple[str, ...]
+
+    def handles(self, injection: Injection) -> bool:
+        """Return whether an injection is of this kind."""
+        return any(field in injection.effects for field in self.fields)
+
+
+EFFECTS: Final = {
+    "pause": EffectKind("argosy.node_agent.faults.pause:Pauses", ("pause",)),
+    "network": EffectKind("argosy.node_agent.faults.network.effect:NetworkEffect", (*pod_faults.NETWORK, "dnsError")),
+    "stress": EffectKind("argosy.node_agent.faults.stress:Stress", pod_faults.STRESS),
+}

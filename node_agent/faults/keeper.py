@@ -1,0 +1,45 @@
+"""Restarts the fault injector when it dies or hangs, so that faults still expire while the kubelet is down too.
+
+Its stdin is the injector's listening socket, where requests wait during a restart.
+"""
+
+from __future__ import annotations
+
+import contextlib
+import os
+import subprocess
+import sys
+from typing import Final
+
+from argosy.host import RealClock
+from argosy.node_agent.faults.injection import STATE_FILE
+
+MAX_FAILURES: Final = 5
+"""How often the injector may fail by itself. After that, only the kubelet starts it again."""
+HANG_TIMEOUT_S: Final = 60.0
+
+
+def _wait(injector: subprocess.Popen[bytes], state_file: str) -> int:
+    """Return the injector's exit code, after killing it if it has stopped checking its effects."""
+    while True:
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return injector.wait(HANG_TIMEOUT_S)
+        with contextlib.suppress(FileNotFoundError):
+            if RealClock.now() - os.stat(state_file).st_mtime > HANG_TIMEOUT_S:
+                injector.kill()
+
+
+def main(directory: str, *arguments: str) -> None:
+    """Detach from the kubelet, and run the injector until it exits successfully."""
+    # Leave the kubelet's process tree, so that pausing the kubelet does not pause the injector.
+    if os.fork():
+        os._exit(0)
+    os.setsid()
+    command = [sys.executable, "-P", "-m", "argosy.node_agent.faults.injector", directory, *arguments]
+    failures = 0
+    while failures < MAX_FAILURES and (code := _wait(subprocess.Popen(command), f"{directory}/{STATE_FILE}")):
+        failures += code > 0
+
+
+if __name__ == "__main__":
+    main(*sys.argv[1:])

@@ -1,0 +1,145 @@
+"""Writes a node's results to `status.nodes` of each PodFault, and keeps its lapses until they are recorded."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Iterable, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from msgspec.structs import replace
+
+from argosy import logs
+from argosy.client import Resource
+from argosy.host import Clock
+from argosy.node_agent.faults.injection import Injection, Lapse, Response, Subject
+from argosy.node_agent.faults.subjects import has_ended
+from argosy.node_agent.node.informers import AnyInformer
+from argosy.objects import meta
+from argosy.objects.chaos import pod_faults
+from argosy.objects.chaos.lapses import MAX_LAPSES
+from argosy.objects.chaos.pod_faults import APPLIED, FAILED, UNAFFECTED, WAITING
+from argosy.objects.errors import ApiError
+from argosy.objects.times import rfc3339_micro
+from argosy.objects.types import JsonObject
+
+log = logs.get("node_agent.faults")
+
+RETRY_S: Final = 1.0
+
+
+class Result(NamedTuple):
+    """The state of one pod under one fault."""
+
+    state: str
+    message: str = ""
+    warning: str = ""
+
+
+NOT_RUNNING: Final = Result(WAITING, "it is not running")
+
+
+def results_of(injections: Mapping[Subject, Sequence[Injection]], response: Response) -> dict[Subject, Result]:
+    """Return the state of each pod under each fault, given its injections and the injector's response."""
+    unhealed = dict.fromkeys(response.unhealed, Result(FAILED, "cannot undo the effect; see the kubelet's log"))
+    return unhealed | {subject: _result_of(items, response) for subject, items in injections.items()}
+
+
+def _result_of(injections: Sequence[Injection], response: Response) -> Result:
+    ids = [each.id for each in injections]
+    if error := next(filter(None, map(response.errors.get, ids)), ""):
+        return Result(FAILED, error)
+    if not any(each.id in ids for each in response.active):
+        return NOT_RUNNING
+    return Result(APPLIED, warning=next(filter(None, map(response.warnings.get, ids)), ""))
+
+
+class FaultReporter:
+    """Reports in a task of its own, so that faults are still applied while the API server is down."""
+
+    def __init__(self, node: str, clock: Clock, informer: AnyInformer, faults: Resource) -> None:
+        self.node = node
+        self.results: Mapping[Subject, Result] = {}
+        self._clock = clock
+        self._informer = informer
+        self._faults = faults
+        self._synced: dict[str, JsonObject] = {}
+        """The version of each fault that the results are for, by UID."""
+        self._ended: dict[str, dict[Lapse, None]] = {}
+        """The lapses that have ended, by fault UID."""
+        self._ongoing: dict[Subject, Lapse] = {}
+        self._changed = asyncio.Event()
+
+    def reported(self, fault: JsonObject) -> list[JsonObject]:
+        """Return this node's entry in a fault's status."""
+        return (meta.status(fault).get("nodes") or {}).get(self.node) or []
+
+    def reported_result(self, fault: JsonObject, pod_uid: str) -> Result | None:
+        """Return the result for one pod that a fault's status holds, if any."""
+        found = next((each for each in self.reported(fault) if each["uid"] == pod_uid), None)
+        return Result(found["state"], found.get("message", ""), found.get("warning", "")) if found else None
+
+    def report(
+        self,
+        faults: Iterable[JsonObject],
+        results: Mapping[Subject, Result],
+        lapses: Iterable[Lapse],
+        escaping: Mapping[Subject, str],
+    ) -> None:
+        """Report the results of applying these versions of the faults. `escaping` says why pods escape them now."""
+        now_s = self._clock.now()
+        self.results = results
+        self._synced = {meta.uid(fault): fault for fault in faults}
+        reasons = dict(escaping)
+        for subject, result in results.items():
+            fault = self._synced.get(subject.fault_uid, {})
+            if result.state == FAILED and pod_faults.took_effect(fault) and not has_ended(fault):
+                reasons[subject] = result.message
+        over = [replace(each, ended_s=now_s) for subject, each in self._ongoing.items() if subject not in reasons]
+        self._ongoing = {each: self._ongoing.get(each) or Lapse(each, why, now_s) for each, why in reasons.items()}
+        self._ended = {uid: self._ended.get(uid, {}) for uid in self._synced}
+        for lapse in (*lapses, *over):
+            if len(ended := self._ended.get(lapse.subject.fault_uid, {})) < MAX_LAPSES:
+                ended[lapse] = None
+        self._changed.set()
+
+    async def run(self) -> None:
+        """Write each report that differs from the fault's status, until cancelled."""
+        while True:
+            await self._changed.wait()
+            self._changed.clear()
+            for fault in self._informer.list():
+                if meta.uid(fault) in self._synced and (entries := self._entries(fault)) != self.reported(fault):
+                    await self._write(fault, entries)
+
+    def _entries(self, fault: JsonObject) -> list[JsonObject]:
+        uid = meta.uid(fault)
+        revision = meta.status(self._synced[uid]).get("peerRevision", 0)
+        entries: dict[str, JsonObject] = {}
+        for subject, result in self.results.items():
+            if subject.fault_uid == uid:
+                entry: JsonObject = {field: value for field, value in result._asdict().items() if value}
+                if pod_faults.has_peers(fault) and result.state != pod_faults.PEER:
+                    entry["peerRevision"] = revision
+                entries[subject.pod_uid] = entry
+        recorded = meta.status(fault).get("lapses") or []
+        for lapse in (*self._ended[uid], *(each for each in self._ongoing.values() if each.subject.fault_uid == uid)):
+            item = self._to_json(lapse)
+            if lapse.ended_s is None or (item not in recorded and len(recorded) < MAX_LAPSES):
+                entries.setdefault(item["uid"], {"state": UNAFFECTED}).setdefault("lapses", []).append(item)
+        return [{"uid": pod_uid, **entries[pod_uid]} for pod_uid in sorted(entries)]
+
+    def _to_json(self, lapse: Lapse) -> JsonObject:
+        namespace, name = meta.split_key(lapse.subject.pod_key)
+        pod = {"namespace": namespace, "name": name, "uid": lapse.subject.pod_uid, "node": self.node}
+        end = {} if lapse.ended_s is None else {"endedAt": rfc3339_micro(lapse.ended_s)}
+        return {**pod, "startedAt": rfc3339_micro(lapse.started_s), **end, "reason": lapse.reason}
+
+    async def _write(self, fault: JsonObject, entries: list[JsonObject]) -> None:
+        patch = {"metadata": {"uid": meta.uid(fault)}, "status": {"nodes": {self.node: entries or None}}}
+        try:
+            await self._faults.patch(meta.name(fault), patch, subresource="status")
+        except ApiError as error:
+            if error.code != 404:
+                log.warning("cannot report on a pod fault", fault=meta.name(fault), error=error)
+                await asyncio.sleep(RETRY_S)
+                self._changed.set()
