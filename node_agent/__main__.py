@@ -30,6 +30,7 @@ from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.server import KubeletServer
 from argosy.node_agent.kubelet_api.statistics import KubeletStats, MachineStats, StatsProvider
 from argosy.node_agent.kubelet_api.streams import CriStreams
+from argosy.node_agent.machine.allocatable import AllocatableEnforcer
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.machine.facts import BootIdFile, MachineFacts, boot_id, node_boot_time
 from argosy.node_agent.machine.files import NodeFiles
@@ -51,7 +52,6 @@ from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.node_agent.runtime.instrumented import instrument_channel
 from argosy.node_agent.runtime.shims import ContainerdShims
-from argosy.node_agent.topology import settings as reservations
 from argosy.node_agent.volumes.csi.source import LazyCsiManager
 from argosy.node_agent.volumes.node_volumes import NodeVolumes
 from argosy.tasks import background
@@ -130,23 +130,16 @@ def build_real_machine(config: Config, host: Host, network: Http2Network) -> tup
     return machine, runtime, cgroups
 
 
-def _managers(
-    config: Config, host: Host, network: Http2Network, machine: Machine, cgroups: NodeCgroups
-) -> ResourceManagers:
+def _managers(config: Config, host: Host, network: Http2Network, machine: Machine) -> ResourceManagers:
     """Build the kubelet's device, CPU and memory managers, and connect them to the registration of device plugins.
 
-    If memory is reserved for the system, this also limits the pods' cgroup to the rest. Raises ValueError for
-    settings that the machine cannot meet, or OSError.
+    Raises ValueError for settings that the machine cannot meet, or OSError.
     """
     managers = ResourceManagers(
         config.root_dir, policies.build_machine_policies(config), machine.runtime, network, host.clock
     )
     if machine.plugins is not None:
         machine.plugins.add_handler(device_plugins.PLUGIN_TYPE, lambda: managers.devices.plugins)
-    if (reserved := reservations.parse_settings(config).reserved.get("memory")) and cgroups.is_mounted:
-        cgroups.set_pods_memory_limit(
-            (config.node_memory_bytes or machine.facts.capacity().memory_bytes) - reserved.value
-        )
     return managers
 
 
@@ -157,12 +150,14 @@ async def main(config: Config) -> None:
     calls = ApiCallMetrics(host.clock)
     client = Client(calls.instrument_network(network), config.api_servers, tls, field_manager="kubelet")
     machine, runtime, cgroups = build_real_machine(config, host, network)
-    managers = _managers(config, host, network, machine, cgroups)
+    managers = _managers(config, host, network, machine)
     access = NodeAccess(config.node_name, tuple(config.api_servers), config.ca, config.certificate, config.key)
     injector = InjectorClient(os.path.join(config.root_dir, "pod-faults"), boot_id(), access)
     agent = NodeAgent(config, host, client, replace(machine, assignments=managers), injector=injector)
     pod_resources = PodResourcesServer(managers, agent.context.claims, agent.pods.active_pods)
     jobs = [agent.run(), pod_resources.run(config.root_dir, network)]
+    if cgroups.is_mounted:
+        jobs.append(AllocatableEnforcer(config, machine.facts.capacity(), cgroups).run())
     if isinstance(runtime, sandbox_check.CheckedRuntime):
         jobs.append(runtime.check.run())
     certificates: CertificateRotator | None = None

@@ -148,6 +148,37 @@ class NodeCgroups:
         _write(self._mounts[mount] + self._base, file, memory_bytes)
         self._pods_limit_bytes = memory_bytes
 
+    def create_pods_cgroup(self, cpu_milli: int, max_pids: int) -> None:
+        """Create `kubepods` with a CPU weight and a PID limit (0 for none), where the node has those controllers."""
+        for controller in ("unified",) if self.is_v2 else self._mounts.keys() & {"cpu", "memory", "pids"}:
+            os.makedirs(self._mounts[controller] + self._base, exist_ok=True)
+        if self.is_v2:
+            self._enable(self._mounts["unified"], self._root)
+        shares = cpu_shares(cpu_milli)
+        values = {"cpu.shares": shares, "cpu.weight": _weight(shares), "pids.max": max_pids or "max"}
+        for mount in set(self._mounts.values()):
+            for file, value in values.items():
+                if os.path.exists(f"{mount}{self._base}/{file}"):
+                    _write(mount + self._base, file, value)
+
+    def daemons_memory_bytes(self) -> int:
+        """Return the node's memory outside pods that the kernel cannot reclaim. Raises OSError or KeyError."""
+        return max(0, self._unreclaimable_bytes(self._root) - self._unreclaimable_bytes(self._base))
+
+    def _unreclaimable_bytes(self, path: str) -> int:
+        mount, prefix = ("unified", "") if self.is_v2 else ("memory", "total_")
+        stat = _pairs(f"{self._mounts[mount]}{path}/memory.stat")
+        return sum(stat.get(prefix + name, 0) for name in ("active_anon", "inactive_anon", "unevictable"))
+
+    def cap_pods_memory(self, memory_bytes: int) -> None:
+        """Limit the pods' memory further than `set_pods_memory_limit` did, without moving the eviction threshold.
+
+        Nothing changes if they already use more, because cgroup v2 would kill them. Raises OSError or KeyError.
+        """
+        mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
+        if memory_bytes > self._unreclaimable_bytes(self._base):
+            _write(self._mounts[mount] + self._base, file, min(memory_bytes, self._pods_limit_bytes or memory_bytes))
+
     def pods_available_bytes(self) -> int | None:
         """Return the bytes left under the pods' total limit, or None without one. Raises OSError or ValueError."""
         if not self._pods_limit_bytes:

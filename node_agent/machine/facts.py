@@ -97,7 +97,7 @@ class MachineFacts:
     def eviction_signals(self) -> dict[str, SignalLevel]:
         """Return the available and total memory, PIDs, disk space and inodes, by eviction signal name."""
         root, images = self._existing(self._config.root_dir), self._existing(self._config.image_dir)
-        found = {MEMORY_SIGNAL: self._memory(), PID_SIGNAL: _free_pids()}
+        found = {MEMORY_SIGNAL: self._memory(), PID_SIGNAL: free_pids()}
         for path, room, inodes in (
             (root, NODEFS_SIGNAL, NODEFS_INODES_SIGNAL),
             (images, IMAGEFS_SIGNAL, IMAGEFS_INODES_SIGNAL),
@@ -145,7 +145,8 @@ class MachineFacts:
         return path
 
 
-def _free_pids() -> SignalLevel:
+def free_pids() -> SignalLevel:
+    """Return the free and total PIDs of the machine, or 1 of 1 if they cannot be read."""
     most = _read("/proc/sys/kernel/pid_max").strip()
     words = _read("/proc/loadavg").split()
     running = words[3].partition("/")[2] if len(words) > 3 else ""

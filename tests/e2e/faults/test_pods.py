@@ -123,7 +123,7 @@ def read(path: Path) -> str:
 def test_stress_runs_in_the_containers_cgroup(servers: Cluster) -> None:
     with servers.chaos.pod.memory_stress("web", size="25%", **HERE):
         (worker,) = container_processes(servers, "web")
-        servers.eventually(lambda: max(fd.stat().st_blocks for fd in (worker / "fd").iterdir()) * 512 >= 32 << 20)
+        servers.eventually(lambda: int(read(worker / "status").partition("RssAnon:")[2].split()[0]) >= 32 << 10)
     with servers.chaos.pod.cpu_stress("web", workers=2, load=50, **HERE):
         workers = container_processes(servers, "web")
         assert len(workers) == 2
