@@ -11,6 +11,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from argosy.explore.core.doubts import find_scenario_doubts
 from argosy.explore.core.findings import EFFECTS, Failure, Finding, find_group, have_same_cause, subtract
 from argosy.explore.core.planning import plan_points
 from argosy.explore.core.points import Point
@@ -54,7 +55,7 @@ def explore(
     If `replay` is given, only that fault is tried. Ctrl-C returns what was found so far. Raises SetupError if the
     scenario fails even without a fault.
     """
-    report = Report()
+    report = Report(is_judged=not plan_only)
     try:
         with open_pool(settings.jobs) as pool:
             asyncio.run(_Exploration(pool, settings, listener, report).run(replay, plan_only))
@@ -127,6 +128,7 @@ class _Exploration:
         points = [replay] if replay else plan_points(baseline)
         report.points = [point for point in points if replay or point.fault in (settings.faults or [point.fault])]
         report.steps = [str(step) for step in baseline.steps]
+        report.scenario_doubts = find_scenario_doubts(baseline.traces, is_test=not settings.operator)
         report.varying_fields = baseline.list_varying_fields()
         report.results, report.findings, report.is_replay = {}, [], replay is not None
         report.runs_without_fault.clear()
@@ -158,7 +160,7 @@ class _Exploration:
 
         def build_job() -> Job | None:
             is_late = 0 < self._settings.budget_s < RealClock.monotonic() - self._began_s
-            # The first point always runs, so that "no findings" never means that nothing was tested.
+            # The first point always runs, so that a replay works with any budget.
             return None if is_late and point != self._report.points[0] else self._build_job(point)
 
         def replay_early(failure: Failure) -> None:

@@ -10,6 +10,8 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
+from argosy.base.verdict import Doubt, Verdict
+
 LossReason = Literal[
     "metrics",
     "hpa",
@@ -197,6 +199,12 @@ class Check(Struct, frozen=True):
     passed: bool
     observed: str
     """The worst value with its unit, such as `0.42% with seed 3`."""
+    doubts: tuple[Doubt, ...] = ()
+    """Why the assertion did not pass although the observed value met its limit. Empty if it passed or failed."""
+
+    @property
+    def verdict(self) -> Verdict:
+        return Verdict.of(has_failed=not self.passed and not self.doubts, doubts=self.doubts)
 
 
 class Variant(Struct, frozen=True):
@@ -205,9 +213,27 @@ class Variant(Struct, frozen=True):
     name: str
     runs: tuple[Result, ...]
     checks: tuple[Check, ...] = ()
+    doubts: tuple[Doubt, ...] = ()
+    """The scenario's doubts, which the reports show even without assertions."""
 
 
 class Study(Struct, frozen=True):
     """All variants of one `argosy simulate`. There is more than one only with `--compare`."""
 
     variants: tuple[Variant, ...]
+
+    @property
+    def checks(self) -> list[Check]:
+        return [check for variant in self.variants for check in variant.checks]
+
+    @property
+    def doubts(self) -> list[Doubt]:
+        """The doubts about all variants and assertions, each once."""
+        found = [variant.doubts for variant in self.variants] + [check.doubts for check in self.checks]
+        return list(dict.fromkeys(doubt for doubts in found for doubt in doubts))
+
+    @property
+    def verdict(self) -> Verdict:
+        """The result of all assertions together."""
+        has_failed = any(check.verdict is Verdict.FAILED for check in self.checks)
+        return Verdict.of(has_failed=has_failed, doubts=[doubt for check in self.checks for doubt in check.doubts])

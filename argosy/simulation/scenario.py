@@ -13,6 +13,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from argosy.base.errors import UserError
+from argosy.base.verdict import Doubt
 from argosy.objects.types import JsonObject
 from argosy.simulation.result import Note
 
@@ -73,6 +74,8 @@ class Workload(Struct, frozen=True, kw_only=True):
     metrics: dict[str, Literal["rate", "queue"]] = {}
     """What an HPA metric or KEDA trigger measures, by metric name, trigger name or trigger type. The simulator infers
     this for the others from their names and queries."""
+    doubts: tuple[Doubt, ...] = ()
+    """Those of the scenario's doubts that concern this workload."""
 
 
 class NodeGroup(Struct, frozen=True, kw_only=True):
@@ -195,3 +198,5 @@ class Scenario(Struct, frozen=True, kw_only=True):
     """Each default that was used, and how to override it."""
     ignored: tuple[Note, ...] = ()
     """The objects that are not simulated, each with the reason."""
+    doubts: tuple[Doubt, ...] = ()
+    """Why the scenario may not be what the input meant. They keep assertions from passing."""

@@ -12,6 +12,7 @@ from typing import Final
 import pytest
 
 from argosy.base.errors import UserError
+from argosy.base.verdict import Doubt, Verdict
 from argosy.explore import explorer
 from argosy.explore.core.points import Point, parse_point
 from argosy.explore.core.report import format_report, format_summary
@@ -23,6 +24,11 @@ from argosy.testing.options import PluginOptions
 
 SUMMARY_PROPERTY: Final = "argosy_explore"
 """The report property for an exploration's summary, which reaches JUnit XML and passes through pytest-xdist."""
+VERDICT_PROPERTY: Final = "argosy_explore_verdict"
+_NOTHING_EXPLORED: Final = Doubt(
+    "Nothing was explored.",
+    "A test must pass, start its operator with `cluster.spawn`, and need neither containers nor faults of its own.",
+)
 
 
 class Exploring:
@@ -35,6 +41,7 @@ class Exploring:
         self._config, self._options = config, options
         self._budget_s, self._patience_s = (self._read_duration(name) for name in ("budget", "patience"))
         self._summaries: dict[str, str] = {}
+        self._has_explored = False
         self._jobs: int = config.getoption("argosy_explore_jobs")
         if self._jobs < 0:
             raise pytest.UsageError(f"--argosy-explore-jobs {self._jobs}: must not be negative")
@@ -102,7 +109,8 @@ class Exploring:
         if report.is_interrupted:
             item.session.shouldstop = "interrupted"
         item.user_properties.append((SUMMARY_PROPERTY, format_summary(report)))
-        if report.findings:
+        item.user_properties.append((VERDICT_PROPERTY, str(report.verdict)))
+        if report.verdict is not Verdict.PASSED:
             pytest.fail(format_report(report, partial(self._build_replay_command, item)), pytrace=False)
 
     def _list_options(self) -> list[str]:
@@ -126,12 +134,30 @@ class Exploring:
         """Collect a test's `--argosy-explore` summary from its report, to print it at the end of the session."""
         found = (str(value) for name, value in report.user_properties if name == SUMMARY_PROPERTY)
         self._summaries.update((report.nodeid, summary) for summary in found)
+        self._has_explored |= any(name == VERDICT_PROPERTY for name, _ in report.user_properties)
+
+    def _is_inconclusive(self) -> bool:
+        """Return whether the command line requested an exploration that did not happen.
+
+        With the option in `addopts`, running only a project's other tests is no failure.
+        """
+        config = self._config
+        is_requested = any(str(word).startswith("--argosy-explore") for word in config.invocation_params.args)
+        runs_tests = not config.getoption("collectonly") and not config.getoption("setuponly", False)
+        return is_requested and runs_tests and not self._has_explored and not hasattr(config, "workerinput")
+
+    def pytest_sessionfinish(self, session: pytest.Session) -> None:
+        """Fail an inconclusive session. In pytest, exit code 3 would mean an internal error."""
+        if session.exitstatus == pytest.ExitCode.OK and self._is_inconclusive():
+            session.exitstatus = pytest.ExitCode.TESTS_FAILED
 
     def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
         """Print each test's `--argosy-explore` summary, or a hint if no test was repeated with faults."""
         for test, summary in self._summaries.items():
             terminalreporter.write_line(f"argosy: {test}: {summary}")
-        if not self._summaries:
+        if self._is_inconclusive():
+            terminalreporter.write_line(f"argosy: {_NOTHING_EXPLORED}", red=True)
+        elif not self._summaries:
             terminalreporter.write_line(
                 "argosy: nothing was explored; a test must pass and start its operator with `cluster.spawn`",
                 yellow=True,

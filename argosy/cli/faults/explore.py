@@ -23,7 +23,8 @@ if TYPE_CHECKING:
     from argosy.explore.core.report import Report
     from argosy.explore.settings import Settings
 
-FOUND, BROKEN_SETUP, INTERRUPTED = 1, 2, 130
+BROKEN_SETUP: Final = 2
+INTERRUPTED: Final = 130
 MAX_JOBS: Final = 256
 MAX_NODES: Final = 100
 FLAG_HEADINGS: Final = {
@@ -94,11 +95,11 @@ def explore(options: Options) -> None:
     """Find an operator's bugs by repeating a scenario with one fault at a time.
 
     Each run gets a new API-only cluster, so this needs no root. The exit code is 0 without findings, 1 with findings,
-    and 2 if the operator or the scenario does not work even without faults.
+    2 if the operator or the scenario does not work even without faults, and 3 if too little was tested to tell.
     """
     from argosy.explore.core.report import Report, build_json, build_junit, format_report
 
-    replay_command, report, problem = partial(_build_replay_command, options), Report(), ""
+    replay_command, report, problem = partial(_build_replay_command, options), Report(is_judged=False), ""
     try:
         if options.junit:  # A path that cannot be written should fail now, not after the exploration.
             Path(options.junit).parent.mkdir(parents=True, exist_ok=True)
@@ -117,7 +118,11 @@ def explore(options: Options) -> None:
         raise typer.Exit(BROKEN_SETUP)
     if not options.as_json:
         print("\n".join(map(str, report.points)) if options.list_points else format_report(report, replay_command))
-    raise typer.Exit(INTERRUPTED if report.is_interrupted else FOUND if report.findings else 0)
+    else:
+        sys.stderr.writelines(f"argosy: {doubt}\n" for doubt in report.doubts)
+    if report.is_interrupted:
+        raise typer.Exit(INTERRUPTED)
+    raise typer.Exit(report.verdict.exit_code if report.verdict else 0)
 
 
 def _run(options: Options) -> Report:

@@ -19,7 +19,7 @@ if TYPE_CHECKING:
     from argosy.simulation.inputs.flags import InputFlags
     from argosy.simulation.result import Study
 
-FAILED_ASSERTION, BAD_INPUT = 1, 2
+BAD_INPUT: Final = 2
 MAX_SEEDS: Final = 100
 MAX_SEED: Final = (1 << 32) - 1
 MAX_JOBS: Final = 64
@@ -104,7 +104,8 @@ def simulate(options: Options) -> None:
     """Simulate how your workloads and nodes scale under load.
 
     The real API server, controllers, scheduler and autoscalers run in virtual time, so this needs no root and no
-    cluster. The exit code is 1 if an --assert fails, and 2 if the simulation cannot run.
+    cluster. The exit code is 1 if an --assert fails, 2 if the simulation cannot run, and 3 if an --assert is
+    inconclusive.
     """
     try:
         study = _run(options)
@@ -114,11 +115,19 @@ def simulate(options: Options) -> None:
     except Exception:  # Exit code 1 would claim that an assertion failed.
         traceback.print_exc()
         raise typer.Exit(BAD_INPUT) from None
-    failed = [(variant, check) for variant in study.variants for check in variant.checks if not check.passed]
-    for variant, check in failed:
+    _print_unmet_assertions(study)
+    raise typer.Exit(study.verdict.exit_code)
+
+
+def _print_unmet_assertions(study: Study) -> None:
+    from argosy.why.explanation import sanitize_line
+
+    unmet = [(variant, check) for variant in study.variants for check in variant.checks if not check.passed]
+    for variant, check in unmet:
         where = f" for {variant.name}" if len(study.variants) > 1 else ""
-        print(f"argosy: --assert {check.assertion} failed{where}: it was {check.observed}", file=sys.stderr)
-    raise typer.Exit(FAILED_ASSERTION if failed else 0)
+        outcomes = [f"is inconclusive{where}: {doubt.reason} {doubt.remedy}" for doubt in check.doubts]
+        for outcome in outcomes or [f"failed{where}: it was {check.observed}"]:
+            print(sanitize_line(f"argosy: --assert {check.assertion} {outcome}", sys.maxsize), file=sys.stderr)
 
 
 def _run(options: Options) -> Study:

@@ -5,10 +5,12 @@ from __future__ import annotations
 import re
 from collections import Counter
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from typing import Final, Literal
 from xml.etree import ElementTree
 
+from argosy.base.verdict import Doubt, Verdict
+from argosy.explore.core.doubts import INTERRUPTED, find_coverage_doubts
 from argosy.explore.core.findings import Finding, Symptoms
 from argosy.explore.core.points import Point, describe_point
 from argosy.objects.types import JsonObject
@@ -40,6 +42,24 @@ class Report:
     patience_s: float = 0.0
     is_replay: bool = False
     is_interrupted: bool = False
+    is_judged: bool = True
+    """False if the points were only listed, or if the setup is broken."""
+    scenario_doubts: list[Doubt] = field(default_factory=list)
+
+    @property
+    def doubts(self) -> list[Doubt]:
+        """The reasons why the absence of findings proves nothing."""
+        if self.findings or not self.is_judged:
+            return []
+        if self.is_interrupted:
+            return [INTERRUPTED]
+        passed = sum(result == "passed" for result in self.results.values())
+        return self.scenario_doubts + find_coverage_doubts(planned=len(self.points), tried=self.tested, passed=passed)
+
+    @property
+    def verdict(self) -> Verdict | None:
+        """The overall result, or None if there is nothing to judge."""
+        return Verdict.of(has_failed=bool(self.findings), doubts=self.doubts) if self.is_judged else None
 
     @property
     def tested(self) -> int:
@@ -94,7 +114,7 @@ def format_report(report: Report, replay_command: ReplayCommand) -> str:
 
 
 def format_summary(report: Report) -> str:
-    """Return a sentence or two with the numbers of bugs found, faults tried and scenario runs."""
+    """Return the numbers of bugs found, faults tried and scenario runs, and any doubts."""
     found = {0: "No findings", 1: "1 finding"}.get(len(report.findings), f"{len(report.findings)} findings")
     results = ", ".join(f"{count} {result}" for result, count in Counter(report.results.values()).most_common())
     summary = f"{found} at {report.tested} of {len(report.points)} fault points{f' ({results})' if results else ''}"
@@ -102,12 +122,14 @@ def format_summary(report: Report) -> str:
     if report.tested < len(report.points):
         reason = "the exploration was interrupted" if report.is_interrupted else "the budget ran out"
         summary += f" The other points were not tested, because {reason}."
-    return summary
+    return "\n".join([summary, *map(str, report.doubts)])
 
 
 def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
     """Return the report for `--json`."""
     return {
+        "verdict": report.verdict,
+        "doubts": [asdict(doubt) for doubt in report.doubts],
         "findings": [
             {
                 "summary": describe_finding(finding, report),
@@ -137,13 +159,18 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
 def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") -> bytes:
     """Return the report as JUnit XML, with one test case for each planned fault.
 
-    If `error` describes a broken setup, a test case with that error is added.
+    If `error` describes a broken setup, a test case with that error is added. An inconclusive result is an error
+    too, because CI systems count skipped cases as success.
     """
     suite = ElementTree.Element("testsuite", name="argosy explore", time=f"{report.duration_s:.1f}")
     findings = {point: finding for finding in report.findings for point in (finding.point, *finding.similar)}
     if error:
         case = ElementTree.SubElement(suite, "testcase", classname="explore", name="clean run")
         ElementTree.SubElement(case, "error", message=_printable(error.partition("\n")[0])).text = _printable(error)
+    elif doubts := report.doubts:
+        case = ElementTree.SubElement(suite, "testcase", classname="explore", name="verdict")
+        element = ElementTree.SubElement(case, "error", type=Verdict.INCONCLUSIVE, message=_printable(str(doubts[0])))
+        element.text = _printable(format_summary(report))
     for point in report.points:
         case = ElementTree.SubElement(
             suite, "testcase", classname=f"explore.{point.fault}", name=_printable(str(point))

@@ -37,6 +37,8 @@ from argosy.objects.errors import ApiError
 BOOT_TIMEOUT_S: Final = 120.0
 SCRIPT_TIMEOUT_S: Final = 300.0
 """How long a script may run without a step."""
+MAX_STARTUP_RESTARTS: Final = 5
+"""How often an operator that a fault stops at startup is restarted. No fault fails more requests than this."""
 CLEANUP_TICKS: Final = 200
 """How many times to check whether an interrupted script or test has finished its cleanup."""
 
@@ -94,6 +96,7 @@ class _Run:
         self._steps = Steps(world, job, baseline, self._injection, settling, self.tasks)
         self._scenario_api = Api(world.pipeline, SCENARIO_USER)
         self._is_conclusive = True
+        self._startup_restarts = 0
 
     async def perform(self) -> Outcome:
         world, job, failure = self._world, self._job, None
@@ -175,7 +178,7 @@ class _Run:
         """Monitor a scenario run until cancelled, periodically updating its inactivity timers and checking its
         injected fault.
 
-        Raises RunFailed if the operator process exits, unless an injected crash is in progress.
+        Raises RunFailed if the operator process exits, unless an injected crash is in progress or it is restarted.
         """
         world = self._world
         while True:
@@ -183,10 +186,21 @@ class _Run:
             await self._injection.on_tick()
             self._steps.on_tick()
             for program in world.operators:
-                if program.poll() is not None and not self._injection.is_crashing:
+                if program.poll() is not None and not self._injection.is_crashing and not await self._restart():
                     detail = f"the operator {program.describe_exit()}"
                     raise RunFailed(Failure("exit", world.tracer.step, [], detail, program.last_lines()))
             world.activity.wake_waiters()
+
+    async def _restart(self) -> bool:
+        """Restart an operator that exited under a fault at startup, as the kubelet would. Return whether it was."""
+        world = self._world
+        is_disturbed_start = self._injection.faults and world.trace.steps and world.trace.steps[-1].is_start
+        if not is_disturbed_start or self._startup_restarts >= MAX_STARTUP_RESTARTS:
+            return False
+        self._startup_restarts += 1
+        await world.kill_operators()
+        world.start_operators()
+        return True
 
     async def _play(self) -> None:
         settings, steps = self._job.settings, self._steps

@@ -7,6 +7,8 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from argosy.config_file import documents as config_documents
 from argosy.config_file.documents import STANDARD_INPUT, display_name
 from argosy.objects.names import check_dns_label
@@ -17,6 +19,7 @@ from argosy.simulation.inputs.documents import read_documents
 from argosy.simulation.inputs.events import build_events
 from argosy.simulation.inputs.flags import InputFlags
 from argosy.simulation.inputs.load.files import read_series
+from argosy.simulation.inputs.load.misdirected import MisdirectedLoad, find_misdirected_load
 from argosy.simulation.inputs.load.rates import Rates, add_up, read_rates
 from argosy.simulation.inputs.load.series import LoadFormat
 from argosy.simulation.inputs.load.targets import LoadFile, assign_series
@@ -45,6 +48,7 @@ class _Draft:
     catalog: Catalog
     fields: workloads.WorkloadFields
     rates: dict[Key, Rates]
+    misdirected: list[MisdirectedLoad]
 
 
 def build_scenarios(flags: InputFlags) -> list[Scenario]:
@@ -134,7 +138,8 @@ def _build_draft(setup: Setup, files: Sequence[LoadFile], options: LoadFormat, b
         raise ScenarioError(
             f"the load has {points:,} points, but the limit is {MAX_LOAD_POINTS:,}; use a longer step"
         )
-    return _Draft(setup, catalog, fields, rates)
+    misdirected = list(find_misdirected_load(files, assignment, catalog, objects.ignored_workloads))
+    return _Draft(setup, catalog, fields, rates, misdirected)
 
 
 def _choose_duration_s(setups: Sequence[Setup], load_ends_s: Sequence[float], assumptions: list[Note]) -> float:
@@ -161,7 +166,8 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
             load = timeline.fit(label, draft.rates[key], duration_s, fields.get("loadScale", 1.0), assumptions)
         elif draft.rates:
             assumptions.append(Note(label, "It gets no load. Add some with `--load WORKLOAD=FILE`."))
-        built.append(workloads.build_workload(key, catalog, fields, load, assumptions))
+        doubts = tuple(dict.fromkeys(each.doubt for each in draft.misdirected if key in each.receivers))
+        built.append(replace(workloads.build_workload(key, catalog, fields, load, assumptions), doubts=doubts))
         manifests[key] = put_application_first(key, catalog, fields.get("container", ""), assumptions)
     groups = build_node_groups(models, catalog, assumptions)
     events = build_events(models, catalog, groups, duration_s, assumptions)
@@ -182,6 +188,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         warm_up_s=settings.get("warmUp", _DEFAULTS.warm_up_s),
         assumptions=tuple(dict.fromkeys([*objects.assumptions, *assumptions])),
         ignored=tuple(dict.fromkeys(objects.ignored)),
+        doubts=tuple(dict.fromkeys(each.doubt for each in draft.misdirected)),
     )
 
 

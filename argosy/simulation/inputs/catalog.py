@@ -8,6 +8,7 @@ from typing import Final
 
 from argosy.config_file.schema import suggest_name
 from argosy.simulation.inputs.objects import (
+    NAME_LABELS,
     SCALER_KINDS,
     WORKLOAD_KINDS,
     Key,
@@ -19,7 +20,6 @@ from argosy.simulation.inputs.objects import (
 from argosy.simulation.inputs.values import list_names, quote
 
 SCALABLE_KINDS: Final = ("Deployment", "StatefulSet", "ReplicaSet", "ReplicationController")
-_NAME_LABELS: Final = ("app.kubernetes.io/name", "app")
 
 
 class Catalog:
@@ -50,8 +50,10 @@ class Catalog:
                 if selector.items() <= labels.items()
             }
             self._service_types[key] = set(services.values())
-            for alias in {*services, *(dig(labels, label, default="") for label in _NAME_LABELS)} - {""}:
+            for alias in {*services, *(dig(labels, label, default="") for label in NAME_LABELS)} - {""}:
                 self._by_alias[alias.casefold()].append(key)
+        self.unbacked_services = [key for key, _ in objects.of_kinds("Service") if not self.match(key.name)]
+        """The Services whose names lead to no simulated workload."""
         # Every variant must get the same load, even if it adds or removes autoscalers.
         inherited = [key for key in base.default_targets if key in self.objects] if base else []
         self.default_targets: list[Key] = inherited or self._find_default_targets()

@@ -52,6 +52,9 @@ _SUCCESSORS: Final = {
     ("batch/v1beta1", "CronJob"): "batch/v1",
 }
 """Removed versions with the same fields as their successors. Charts choose them when Helm has no cluster to ask."""
+NAME_LABELS: Final = ("app.kubernetes.io/name", "app")
+_WORKLOAD_FIELDS: Final = frozenset(("replicas", "instances", "image", "containers", "podTemplate"))
+"""The fields of a custom resource's spec which suggest that it runs pods."""
 _JOB_LABELS: Final = ("controller-uid", "batch.kubernetes.io/controller-uid")
 
 
@@ -66,6 +69,15 @@ class Key(NamedTuple):
         return f"{self.kind} {self.namespace}/{self.name}" if self.namespace else f"{self.kind} {self.name}"
 
 
+class IgnoredWorkload(NamedTuple):
+    """An object that runs pods in a real cluster but is not simulated, such as an Argo Rollout."""
+
+    key: Key
+    may_serve: bool = True
+    """Whether load that names no workload could be meant for it."""
+    aliases: tuple[str, ...] = ()
+
+
 @dataclass
 class ObjectSet:
     """The objects to simulate, and what was assumed or left out while reading them."""
@@ -73,6 +85,7 @@ class ObjectSet:
     manifests: dict[Key, Manifest] = field(default_factory=dict)
     assumptions: list[Note] = field(default_factory=list)
     ignored: list[Note] = field(default_factory=list)
+    ignored_workloads: list[IgnoredWorkload] = field(default_factory=list)
 
     def of_kinds(self, *kinds: str) -> list[tuple[Key, JsonObject]]:
         """Return the objects of these kinds, sorted by key."""
@@ -140,6 +153,8 @@ def _add_object(found: ObjectSet, manifest: Manifest, namespace: str) -> None:
         reason = _find_reason_to_ignore(key, obj)
     if reason:
         found.ignored.append(Note(str(key), reason))
+        if not (built_in or is_custom):
+            _note_custom_workload(found, key._replace(namespace=key.namespace or namespace), obj)
         return
     if successor := _SUCCESSORS.get((obj["apiVersion"], kind)):
         text = (
@@ -155,6 +170,14 @@ def _add_object(found: ObjectSet, manifest: Manifest, namespace: str) -> None:
     if key in found.manifests and found.manifests[key].obj != obj:
         found.ignored.append(Note(str(key), "It is defined twice, and only the later definition counts."))
     found.manifests[key] = Manifest(manifest.where, obj)
+
+
+def _note_custom_workload(found: ObjectSet, key: Key, obj: JsonObject) -> None:
+    spec = dig(obj, "spec", default={})
+    may_serve = bool(dig(spec, "template", "spec", "containers") or spec.get("workloadRef"))
+    if may_serve or spec.keys() & _WORKLOAD_FIELDS:
+        aliases = (dig(spec, "template", "metadata", "labels", label, default="") for label in NAME_LABELS)
+        found.ignored_workloads.append(IgnoredWorkload(key, may_serve, tuple(filter(None, aliases))))
 
 
 def _reject_misspelled_type(manifest: Manifest) -> None:

@@ -10,6 +10,7 @@ from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.objects import (
     SCALER_KINDS,
     WORKLOAD_KINDS,
+    IgnoredWorkload,
     Key,
     ObjectSet,
     dig,
@@ -28,6 +29,7 @@ def resolve_references(objects: ObjectSet) -> None:
         if target.name and target not in objects.manifests:
             hint = suggest_name(str(target), [str(other) for other, _ in objects.of_kinds(*WORKLOAD_KINDS)]) or "."
             objects.ignored.append(Note(str(key), f"Its target, {target}, is not simulated{hint}"))
+            objects.ignored_workloads.append(IgnoredWorkload(target))
             del objects.manifests[key]
     for key, obj in objects.of_kinds(*WORKLOAD_KINDS):
         _add_pod_dependencies(objects, key, dig(pod_template(obj), "spec", default={}))

@@ -50,6 +50,7 @@ def read_variant(text: str, base: Setup, namespace: str) -> Setup:
         dict(base.objects.manifests),
         base.objects.assumptions + added.assumptions,
         base.objects.ignored + added.ignored,
+        base.objects.ignored_workloads + added.ignored_workloads,
     )
     models = list(base.models)
     for model in own_models:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base.verdict import Verdict
 from argosy.simulation.report.totals import Spread, Totals, count_losses, wait_s
 from argosy.simulation.result import LOSS_REASONS, Result, Study, WorkloadResult
 from argosy.simulation.units import format_amount, format_count, format_percent, format_time
@@ -50,9 +51,14 @@ def write_answer(study: Study, totals: StudyTotals) -> list[str]:
         if len(totals[0]) > 1 and first.requests:
             sentences[0] = f"With seed {run.seed}, {sentences[0][0].lower()}{sentences[0][1:]}"
             sentences.append(_describe_spread(totals[0]))
-    checks = [check for variant in study.variants for check in variant.checks]
-    if failed := sum(not check.passed for check in checks):
-        sentences.append(f"Failed assertions: {failed} of {len(checks)}.")
+    for verdict in (Verdict.FAILED, Verdict.INCONCLUSIVE):
+        if count := sum(check.verdict is verdict for check in study.checks):
+            sentences.append(f"{verdict.capitalize()} assertions: {count} of {len(study.checks)}.")
+    caveats = [f"{doubt.reason} {doubt.remedy}" for doubt in study.doubts]
+    if study.verdict is Verdict.INCONCLUSIVE or (caveats and not study.checks):
+        sentences = ["The result is inconclusive.", *caveats, *sentences]
+    else:
+        sentences += caveats
     return [sentence for sentence in sentences if sentence]
 
 

@@ -22,7 +22,7 @@ def render_json(study: Study) -> bytes:
     variants = [
         {
             "name": variant.name,
-            "checks": variant.checks,
+            "checks": [{**msgspec.structs.asdict(check), "verdict": check.verdict} for check in variant.checks],
             "spread": {field: Spread.of(runs, field)._asdict() for field in Totals.__struct_fields__},
             "runs": [
                 {"seed": run.seed, "totals": each, **msgspec.structs.asdict(run)}
@@ -33,7 +33,9 @@ def render_json(study: Study) -> bytes:
     ]
     document = {
         "answer": " ".join(write_answer(study, totals)),
-        "passed": all(check.passed for variant in study.variants for check in variant.checks),
+        "passed": all(check.passed for check in study.checks),
+        "verdict": study.verdict if study.checks else None,
+        "doubts": study.doubts,
         "variants": variants,
     }
     text = orjson.dumps(document, default=_encode, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE).decode()

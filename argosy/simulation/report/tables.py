@@ -120,7 +120,7 @@ def build_node_groups(study: Study) -> Table:
 def build_checks(study: Study) -> Table:
     """Return the outcome of each assertion."""
     rows = [
-        Row([variant.name, "passed" if check.passed else "FAILED", check.assertion, check.observed])
+        Row([variant.name, "passed" if check.passed else check.verdict.upper(), check.assertion, check.observed])
         for variant in study.variants
         for check in variant.checks
     ]

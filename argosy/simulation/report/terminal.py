@@ -30,7 +30,7 @@ _CHARTS: Final = (
     ("Ready pods", "ready", "green"),
     ("Ready nodes", "ready_nodes", "magenta"),
 )
-_RESULT_STYLES: Final = {"passed": "green", "FAILED": "bold red"}
+_RESULT_STYLES: Final = {"passed": "green", "FAILED": "bold red", "INCONCLUSIVE": "bold yellow"}
 
 
 def print_report(study: Study, console: Console) -> None:

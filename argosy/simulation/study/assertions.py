@@ -9,6 +9,7 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy.base.verdict import Doubt
 from argosy.config_file.schema import suggest_name
 from argosy.simulation import units
 from argosy.simulation.inputs.values import list_names, parse_duration
@@ -26,6 +27,7 @@ _COMPARISONS: Final[dict[str, Callable[[float, float], bool]]] = {
     "==": operator.eq,
 }
 _KEY: Final = operator.attrgetter("kind", "namespace", "name")
+_NO_REQUESTS: Final = Doubt("No request arrived during the run.", "Check the load's values, --start and --hours.")
 _DIGITS: Final = 9
 """Values are rounded to this many decimal places, so that the error of adding floats does not decide."""
 
@@ -100,15 +102,20 @@ class Assertion:
         """Return whether the assertion holds for every run, with the worst value."""
         workload = self._find_workload(scenario)
         values = {}
+        doubts = dict.fromkeys((workload or scenario).doubts)
         for run in runs:
             only = {_KEY(each): each for each in run.workloads}[_KEY(workload)] if workload else None
+            if self.metric.needs_load and not (only or run).requests:
+                doubts[_NO_REQUESTS] = None
             value = getattr(Totals.of(run, only), self.metric.field)
             values[run.seed] = value if math.isinf(value) else round(value, _DIGITS)
         limit = round(self.limit, _DIGITS)
         distance = {"<": lambda value: value, ">": operator.neg, "=": lambda value: abs(value - limit)}
         seed = max(values, key=lambda seed: distance[self.comparison[0]](values[seed]))
         observed = self.metric.format(values[seed]) + (f" with seed {seed}" if len(runs) > 1 else "")
-        return Check(self.text, _COMPARISONS[self.comparison](values[seed], limit), observed)
+        if not _COMPARISONS[self.comparison](values[seed], limit):
+            return Check(self.text, False, observed)
+        return Check(self.text, not doubts, observed, tuple(doubts))
 
     def _find_workload(self, scenario: Scenario) -> Workload | None:
         if not self.workload:

@@ -47,9 +47,8 @@ class Plan:
         variants = []
         for index, scenario in enumerate(self.scenarios):
             runs = tuple(results[index * len(self.seeds) : (index + 1) * len(self.seeds)])
-            variants.append(
-                Variant(scenario.name, runs, tuple(each.check(scenario, runs) for each in self.assertions))
-            )
+            checks = tuple(each.check(scenario, runs) for each in self.assertions)
+            variants.append(Variant(scenario.name, runs, checks, scenario.doubts))
         return Study(tuple(variants))
 
     def _recording_path(self, scenario: Scenario) -> str:

@@ -79,9 +79,9 @@ def test_a_crash_between_two_writes_is_found_confirmed_and_recorded(project: Pat
 
 
 @pytest.mark.soak
-def test_a_budget_that_the_clean_runs_use_up_still_tests_a_point() -> None:
+def test_a_budget_that_the_clean_runs_use_up_is_inconclusive() -> None:
     done = explore(f"{OPERATOR} fixed", "--budget=1ms", "--json")
-    assert done.returncode == 0, done.stdout + done.stderr
+    assert done.returncode == 3, done.stdout + done.stderr
     assert list(json.loads(done.stdout)["points"].values()).count("passed") == 1
 
 
@@ -147,3 +147,18 @@ def test_an_interrupted_exploration_leaves_nothing_behind(number: int, code: int
 def test_an_operator_that_pauses_before_it_acts_is_given_more_time() -> None:
     done = explore(f"{OPERATOR} buggy slow", "--fault=crash", "--patience=10s")
     assert done.returncode == 1 and "Secret default/web-right is missing" in done.stdout, done.stdout + done.stderr
+
+
+@pytest.mark.soak
+def test_an_operator_that_a_fault_stops_at_startup_is_restarted() -> None:
+    point = "error,step=0,verb=get,resource=serviceaccounts,namespace=default,name=default"
+    done = explore(f"kubectl get serviceaccount default && {OPERATOR} fixed", f"--replay={point}")
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+@pytest.mark.soak
+@pytest.mark.parametrize(("flag", "code"), [("--argosy-explore", 1), ("-oaddopts=--argosy-explore", 0)])
+def test_pytest_fails_if_a_requested_exploration_does_not_happen(project: Path, flag: str, code: int) -> None:
+    (project / "test_plain.py").write_text("def test_plain(): pass")
+    done = subprocess.run([sys.executable, "-m", "pytest", flag], capture_output=True, text=True, check=False)
+    assert done.returncode == code and "nothing was explored" in done.stdout.lower(), done.stdout

@@ -49,6 +49,10 @@ class Assignment:
     series: dict[Key, list[Series]] = field(default_factory=dict)
     assumptions: list[Note] = field(default_factory=list)
     ignored: list[Note] = field(default_factory=list)
+    chosen: set[Series] = field(default_factory=set)
+    """The series that `--column` or the model file assigned."""
+    guessed: set[Series] = field(default_factory=set)
+    """The series that name no workload, and went to the default targets."""
 
 
 def assign_series(files: Sequence[LoadFile], columns: Mapping[Key, str], catalog: Catalog) -> Assignment:
@@ -58,9 +62,9 @@ def assign_series(files: Sequence[LoadFile], columns: Mapping[Key, str], catalog
     for key, column in columns.items():
         own = [series for file in files if catalog.match(file.workload) == [key] for series in file.series]
         result.series[key] = _select_column(own or everything, column, catalog.labels[key])
-    chosen = {series for found in result.series.values() for series in found}
+    result.chosen = {series for found in result.series.values() for series in found}
     for file in files:
-        free = [series for series in file.series if series not in chosen]
+        free = [series for series in file.series if series not in result.chosen]
         found = _match_file(file, free, catalog, result, may_be_unused=len(free) < len(file.series))
         for key, parts in found.items():
             if key in columns:
@@ -129,6 +133,7 @@ def _match_file(
     _check_unnamed(parts, targets, catalog)
     text = "The load file names no workload, so this one gets all of it. Change this with `--load WORKLOAD=FILE`."
     result.assumptions += [Note(catalog.labels[key], text) for key in targets]
+    result.guessed.update(parts)
     return dict.fromkeys(targets, parts)
 
 
@@ -136,13 +141,19 @@ def _match_series(series: Series, catalog: Catalog) -> list[Key]:
     """Return the workloads that a series' labels or its name refer to."""
     labels = series.labels
     namespace = labels.get("exported_namespace") or labels.get("namespace")
+    for name in list_target_names(series):
+        if found := catalog.match(name):
+            return [key for key in found if key.namespace == namespace] or found
+    return []
+
+
+def list_target_names(series: Series) -> list[str]:
+    """Return the names of the workloads that a series could be for, most likely first."""
+    labels = series.labels
     others = [value for key, value in labels.items() if key not in _PART_LABELS and "namespace" not in key]
     names = [*(labels[key] for key in _WORKLOAD_LABELS if key in labels), *others, labels.get("pod", "")]
     names += [series.metric] if _measures_something_else(series) else _strip_units(series.metric)
-    for name in filter(None, names):
-        if found := catalog.match(name) or catalog.match(_POD_SUFFIX.sub("", name)):
-            return [key for key in found if key.namespace == namespace] or found
-    return []
+    return [each for name in filter(None, names) for each in (name, _POD_SUFFIX.sub("", name))]
 
 
 def _measures_something_else(series: Series) -> bool:

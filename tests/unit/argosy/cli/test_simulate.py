@@ -35,6 +35,16 @@ def test_a_comparison_fails_for_the_variant_that_breaks_an_assertion() -> None:
     assert sorted(path.name for path in Path("out").iterdir()) == ["run-fast.rec", "run.rec"]
 
 
+def test_an_assertion_is_inconclusive_if_the_loads_target_is_ignored() -> None:
+    write("rollout.yaml", {**deployment("shop"), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"})
+    write("load.csv", "time,shop\n0,10\n")
+    done = invoke("-f", "rollout.yaml", "--assert", "lost<0.1%", "--json")
+    report = json.loads(done.stdout)
+    assert (done.exit_code, report["verdict"], report["passed"]) == (3, "inconclusive", False)
+    for text in (done.stderr, report["doubts"][0]["reason"], Path("simulation.html").read_text(encoding="utf-8")):
+        assert "The load is for Rollout default/shop, which is not simulated; it went to web." in text
+
+
 @pytest.mark.soak
 def test_a_seed_gives_the_same_bytes_however_the_runs_are_spread() -> None:
     first, second = (invoke("--seeds", "3", "--json", "--jobs", jobs, "--html", jobs) for jobs in "13")

@@ -88,3 +88,10 @@ def test_capacity_that_never_caught_up_fails_every_limit() -> None:
 def test_an_assertion_that_cannot_be_checked_is_rejected_before_the_run(text: str, message: str) -> None:
     with pytest.raises(ScenarioError, match=f"^--assert {text}: .*{message}"):
         parse_assertion(text).validate(SCENARIO)
+
+
+@pytest.mark.parametrize(
+    ("text", "verdict"), [("lost<1%", "inconclusive"), ("lost>1", "failed"), ("peak-pods<1", "passed")]
+)
+def test_losing_none_of_no_requests_is_no_pass(text: str, verdict: str) -> None:
+    assert parse_assertion(text).check(SCENARIO, [Result(seed=1, duration_s=60)]).verdict == verdict

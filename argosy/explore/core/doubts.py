@@ -1,0 +1,53 @@
+"""Finds the reasons why an exploration without findings says nothing about the operator."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from typing import Final
+
+from argosy.base.verdict import Doubt
+from argosy.explore.core.trace import Trace, is_bookkeeping
+from argosy.objects import meta
+
+INTERRUPTED: Final = Doubt("The exploration was interrupted.", "Let it finish, or set a budget.")
+
+
+def find_coverage_doubts(*, planned: int, tried: int, passed: int) -> list[Doubt]:
+    """Return the doubts about an exploration without findings, given its numbers of fault points."""
+    if not planned:
+        reason = "Nothing was tested, because no selected fault applies to the operator's requests."
+        return [Doubt(reason, "Select other faults, or add steps that change and delete objects.")]
+    # The first point runs whatever the budget, so it alone does not show that there was time to explore.
+    if tried < planned and passed <= 1:
+        reason = f"The budget ran out after {tried} of {planned} fault points."
+        return [Doubt(reason, "Raise the budget, which also has to cover the clean runs.")]
+    if not passed:
+        reason = "No fault point has a result: its fault did not fire, or its failure could not be confirmed."
+        return [Doubt(reason, "Make the scenario repeatable, and replay only points that are still planned.")]
+    return []
+
+
+def find_scenario_doubts(traces: Sequence[Trace], *, is_test: bool) -> list[Doubt]:
+    """Return the doubts that the clean runs raise. A test may create its objects before it starts the operator."""
+    if any(_reacts_to_steps(trace) or (is_test and _reconciles_at_startup(trace)) for trace in traces):
+        return []
+    reason = "The operator does not react to the scenario: it changes nothing after it has started."
+    return [
+        Doubt(reason, "Check that it watches the scenario's kinds and namespace, and that RBAC allows its writes.")
+    ]
+
+
+def _reacts_to_steps(trace: Trace) -> bool:
+    changes = [call for call in trace.calls if call.is_change and not is_bookkeeping(call.target.resource)]
+    restless = {resource for resource, _ in trace.restless}
+    heartbeats = {call.target for call in changes if call.step == 0 and call.target.resource in restless}
+    heartbeats -= {target for step in trace.steps for target in step.written}
+    return any(call.step > 0 and call.target not in heartbeats for call in changes)
+
+
+def _reconciles_at_startup(trace: Trace) -> bool:
+    """Return whether the operator changed an object that it did not create, or created one for an owner."""
+    own = {effect.target for effect in trace.effects if effect.action == "created"}
+    own -= {target for target, obj in trace.steps[0].objects if meta.metadata(obj).get("ownerReferences")}
+    changed = {call.target for call in trace.calls if call.is_change and not is_bookkeeping(call.target.resource)}
+    return bool(changed - own)

@@ -1,0 +1,58 @@
+"""Finds load that was meant for a workload that is not simulated. No assertion may pass on what remains."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from typing import NamedTuple
+
+from argosy.base.verdict import Doubt
+from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.load.series import Series
+from argosy.simulation.inputs.load.targets import Assignment, LoadFile, list_target_names
+from argosy.simulation.inputs.objects import IgnoredWorkload, Key
+from argosy.simulation.inputs.values import list_names
+
+
+class MisdirectedLoad(NamedTuple):
+    """A doubt about one series, and the workloads that received it instead, if any."""
+
+    doubt: Doubt
+    receivers: list[Key]
+
+
+def find_misdirected_load(
+    files: Sequence[LoadFile], assignment: Assignment, catalog: Catalog, ignored: Sequence[IgnoredWorkload]
+) -> Iterator[MisdirectedLoad]:
+    """Yield the series that name an ignored workload, or whose receiver was guessed although one could be meant."""
+    servers = list_names(dict.fromkeys(str(each.key) for each in ignored if each.may_serve))
+    by_name = {key.name.casefold(): key for key in catalog.unbacked_services}
+    by_name |= {name.casefold(): each.key for each in ignored for name in each.aliases if not catalog.match(name)}
+    for key in (each.key for each in ignored):
+        by_name[key.name.casefold()] = key
+        by_name[f"{key.namespace}/{key.name}".casefold()] = key
+    for series in (each for file in files if not file.workload for each in file.series):
+        if series in assignment.chosen:
+            continue
+        if meant := _find_meant(series, catalog, by_name):
+            problem = "selects no simulated workload" if meant in catalog.unbacked_services else "is not simulated"
+            reason = f"The load is for {meant}, which {problem}"
+        elif servers and series in assignment.guessed:
+            reason = f"The load names no workload, and may be for {servers}, which is not simulated"
+        else:
+            continue
+        receivers = [key for key, parts in assignment.series.items() if series in parts]
+        outcome = f"it went to {catalog.describe(receivers)}" if receivers else "it was left out"
+        remedy = "Add that workload as a Deployment, or choose the receiver with `--load WORKLOAD=FILE`."
+        yield MisdirectedLoad(Doubt(f"{reason}; {outcome}.", remedy), receivers)
+
+
+def _find_meant(series: Series, catalog: Catalog, by_name: dict[str, Key]) -> Key | None:
+    """Return the ignored object that a series names, unless it names a simulated workload at least as well."""
+    for name in list_target_names(series):
+        simulated = catalog.match(name)
+        meant = by_name.get(name.casefold())
+        if meant and not any(key.name == meant.name for key in simulated):
+            return meant
+        if simulated:
+            break
+    return None

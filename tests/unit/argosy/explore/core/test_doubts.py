@@ -1,0 +1,38 @@
+"""Tests when an exploration without findings is inconclusive."""
+
+import pytest
+
+from argosy.explore.core.doubts import find_scenario_doubts
+from argosy.explore.core.points import Point
+from argosy.explore.core.report import Report, build_json, build_junit, format_report
+from argosy.explore.core.trace import Call, Effect, Step, Trace
+from tests.unit.argosy.explore.core.traces import ref
+
+
+@pytest.mark.parametrize(
+    ("planned", "results", "reason"),
+    [
+        (0, [], "Nothing was tested"),
+        (9, ["passed"], "The budget ran out after 1 of 9"),
+        (2, ["not reached", "not confirmed"], "No fault point has a result"),
+        (1, ["passed"], ""),
+        (9, ["passed", "passed"], ""),
+    ],
+)
+def test_every_report_says_when_too_little_was_tested(planned: int, results: list, reason: str) -> None:
+    points = [Point("crash", step) for step in range(planned)]
+    report = Report(points=points, results=dict(zip(points, results, strict=False)))
+    assert build_json(report, str)["verdict"] == ("inconclusive" if reason else "passed")
+    for text in (format_report(report, str), build_junit(report, str).decode()):
+        assert (f"Inconclusive: {reason}" in text) == bool(reason)
+
+
+def test_startup_writes_and_heartbeats_are_no_reaction() -> None:
+    info = ref("ConfigMap", "info")
+    trace = Trace([Step("start"), Step("apply")], effects=[Effect("created", 0, info)])
+    trace.calls = [Call(step, "patch", info, is_change=True) for step in (0, 1)]
+    assert not find_scenario_doubts([trace], is_test=False)
+    trace.restless = {(info.resource, "data.time")}
+    assert find_scenario_doubts([trace], is_test=False) and find_scenario_doubts([trace], is_test=True)
+    trace.calls.append(Call(0, "patch", ref("App", "web"), "status", is_change=True))
+    assert find_scenario_doubts([trace], is_test=False) and not find_scenario_doubts([trace], is_test=True)

@@ -1,0 +1,36 @@
+"""Tests which load counts as meant for a workload that is not simulated."""
+
+import pytest
+
+from argosy.simulation.inputs.build import build_scenarios
+from argosy.simulation.inputs.flags import InputFlags
+from tests.unit.argosy.simulation.inputs.samples import deployment, write
+
+ROLLOUT = {**deployment("web"), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"}
+NAMED = {"apiVersion": "example.com/v1", "metadata": {"name": "web"}}
+DATABASE = {**NAMED, "kind": "Database", "spec": {"instances": 3}}
+SERVICE = {**NAMED, "apiVersion": "v1", "kind": "Service", "spec": {"selector": {"app": "web"}}}
+
+
+@pytest.mark.parametrize(
+    ("other", "columns", "flag", "outcome"),
+    [
+        (ROLLOUT, "Web (req/s)", "", "it went to redis."),
+        (ROLLOUT, "rps", "", "it went to redis."),
+        (ROLLOUT, "web,redis", "", "it was left out."),
+        (ROLLOUT, "redis", "", ""),
+        (ROLLOUT, "web", "redis=", ""),
+        (SERVICE, "web", "", "it went to redis."),
+        (DATABASE, "web", "", "it went to redis."),
+        (DATABASE, "rps", "", ""),
+        ({**NAMED, "kind": "Certificate"}, "web", "", ""),
+    ],
+)
+def test_doubts(tmp_path, monkeypatch, other: dict, columns: str, flag: str, outcome: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    write("redis.yaml", deployment("redis"))
+    write("other.yaml", other)
+    write("load.csv", f"time,{columns}\n0{',5' * len(columns.split(','))}\n")
+    (scenario,) = build_scenarios(InputFlags(files=["redis.yaml", "other.yaml"], loads=[f"{flag}load.csv"]))
+    assert "".join(doubt.reason.partition("; ")[2] for doubt in scenario.doubts) == outcome
+    assert bool(scenario.workloads[0].doubts) == ("redis" in outcome)
