@@ -148,16 +148,19 @@ class EvictionManager:
             disk.setdefault(item.pod_uid, {})[item.name] = item.writable_bytes
         result = {}
         for worker in workers:
-            if worker.uid not in memory:
+            working_set = self._context.cgroups.working_set_bytes(worker.uid, qos_class(worker.pod))
+            if worker.uid not in memory and not working_set:
                 continue
-            layers = disk[worker.uid]
+            layers = disk.get(worker.uid, {})
             with_logs = {
                 name: layers.get(name, 0) + self._context.files.log_bytes(worker.pod, name)
                 for name in [str(container["name"]) for container in containers_including_ephemeral(worker.pod)]
             }
             volumes = sum((await self._context.volumes.usage_bytes(worker.pod)).values())
             processes = self._context.cgroups.pid_count(worker.uid, qos_class(worker.pod))
-            result[worker.uid] = PodConsumption(memory[worker.uid], with_logs, volumes, processes)
+            result[worker.uid] = PodConsumption(
+                memory.get(worker.uid, {}), with_logs, volumes, processes, working_set
+            )
         return result
 
     # Images

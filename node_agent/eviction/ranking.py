@@ -26,6 +26,8 @@ class PodConsumption:
     volume_bytes: int = 0
     """The bytes that the pod's volumes use on disk."""
     process_count: int = 0
+    working_set_bytes: int = 0
+    """The memory of the pod's cgroup, which includes memory-backed volumes, or 0 if it is unknown."""
 
 
 def rank_pods_for_eviction(
@@ -109,7 +111,7 @@ def _excesses(pod: JsonObject, used: PodConsumption | None, resource: str) -> It
 
 def _usage(used: PodConsumption, resource: str) -> int:
     if resource == "memory":
-        return sum(used.memory_bytes.values())
+        return used.working_set_bytes or sum(used.memory_bytes.values())
     return sum(used.disk_bytes.values()) + used.volume_bytes
 
 

@@ -182,6 +182,10 @@ class HollowCgroups:
         """Return 0, since a hollow node's pods use no memory."""
         return 0
 
+    def working_set_bytes(self, pod_uid: str, qos: str) -> int:
+        """Return 0, since a hollow node's pods use no memory."""
+        return 0
+
     def pid_count(self, pod_uid: str, qos: str) -> int:
         """Return 0, since a hollow node's pods have no processes."""
         return 0

@@ -27,6 +27,8 @@ log = logs.get("node_agent.machine.cgroups")
 
 MOUNTINFO_PATH = "/proc/self/mountinfo"
 NEEDS_CGROUPS = "needs cgroups, but this node of a rootless cluster has none; run `argosy doctor` to see why"
+KERNEL_SLACK_BYTES = 32 << 20
+"""An allowance for the kernel memory of pods, such as page tables, which also counts against their limit."""
 _QOS_DIRS = {GUARANTEED: "", BURSTABLE: "burstable", BEST_EFFORT: "besteffort"}
 SHIM_PROCESS_NAMES = ("containerd-shim", "conmon")
 """The shim process names of containerd and CRI-O, truncated as the kernel stores them."""
@@ -173,27 +175,35 @@ class NodeCgroups:
     def cap_pods_memory(self, memory_bytes: int) -> None:
         """Limit the pods' memory further than `set_pods_memory_limit` did, without moving the eviction threshold.
 
-        Nothing changes if they already use more, because cgroup v2 would kill them. Raises OSError or KeyError.
+        Nothing changes if they already use about as much, because cgroup v2 would kill them. Raises OSError or KeyError.
         """
         mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
-        if memory_bytes > self._unreclaimable_bytes(self._base):
+        if memory_bytes > self._unreclaimable_bytes(self._base) + KERNEL_SLACK_BYTES:
             _write(self._mounts[mount] + self._base, file, min(memory_bytes, self._pods_limit_bytes or memory_bytes))
 
     def pods_available_bytes(self) -> int | None:
         """Return the bytes left under the pods' total limit, or None without one. Raises OSError or ValueError."""
         if not self._pods_limit_bytes:
             return None
-        if self.is_v2:
-            used = _working_set(self._mounts["unified"] + self._base, "memory.current", "inactive_file")
-        else:
-            used = _working_set(self._mounts["memory"] + self._base, "memory.usage_in_bytes", "total_inactive_file")
-        return self._pods_limit_bytes - used
+        return self._pods_limit_bytes - self._working_set_bytes(self._base)
 
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
         self._check_mounted()
         mount, file = ("unified", "memory.current") if self.is_v2 else ("memory", "memory.usage_in_bytes")
         return _number(os.path.join(self._mounts[mount] + self.pod_cgroup_path(pod_uid, qos), container_id, file))
+
+    def working_set_bytes(self, pod_uid: str, qos: str) -> int:
+        """Return the pod's working set, including tmpfs files of exited containers, or 0 if it is unknown."""
+        try:
+            return self._working_set_bytes(self.pod_cgroup_path(pod_uid, qos))
+        except (OSError, ValueError, KeyError):
+            return 0
+
+    def _working_set_bytes(self, path: str) -> int:
+        if self.is_v2:
+            return _working_set(self._mounts["unified"] + path, "memory.current", "inactive_file")
+        return _working_set(self._mounts["memory"] + path, "memory.usage_in_bytes", "total_inactive_file")
 
     def pid_count(self, pod_uid: str, qos: str) -> int:
         """Return the number of PIDs that the pod uses, one per thread, or 0 if it has no cgroup."""

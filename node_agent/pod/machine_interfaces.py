@@ -202,6 +202,9 @@ class PodCgroups(Protocol):
     def memory_bytes(self, pod_uid: str, qos: str, container_id: str = "") -> int:
         """Return the memory used by a pod or one container, including caches. Raises OSError or ValueError."""
 
+    def working_set_bytes(self, pod_uid: str, qos: str) -> int:
+        """Return the pod's working set, including tmpfs files of exited containers, or 0 if it is unknown."""
+
     def pid_count(self, pod_uid: str, qos: str) -> int:
         """Return the number of PIDs that the pod uses, one per thread, or 0 if it has no cgroup."""
 

@@ -86,3 +86,9 @@ def test_eviction_message_covers_sidecars_and_pod_level_requests() -> None:
         "Container sidecar was using 60Mi, request is 0, has larger consumption of memory. "
         "Container main was using 1Mi, request is 0, has larger consumption of memory. "
     )
+
+
+def test_memory_that_no_running_container_holds_counts_against_its_pod() -> None:
+    pods = [pod("neighbor"), pod("tmpfs")]
+    used = {"neighbor": PodConsumption({"main": MIB}), "tmpfs": PodConsumption(working_set_bytes=GIB)}
+    assert rank_pods_for_eviction(pods, used, MEMORY_SIGNAL) == pods[::-1]
