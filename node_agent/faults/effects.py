@@ -22,5 +22,6 @@ class EffectKind(NamedTuple):
 EFFECTS: Final = {
     "pause": EffectKind("argosy.node_agent.faults.pause:Pauses", ("pause",)),
     "network": EffectKind("argosy.node_agent.faults.network.effect:NetworkEffect", (*pod_faults.NETWORK, "dnsError")),
+    "http": EffectKind("argosy.node_agent.faults.http.effect:HttpFaults", pod_faults.HTTP),
     "stress": EffectKind("argosy.node_agent.faults.stress:Stress", pod_faults.STRESS),
 }

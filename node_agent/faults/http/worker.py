@@ -54,7 +54,7 @@ class Worker:
                     return
                 checked_s = self._clock.monotonic()
         await self._proxy.drain()
-        self._interception.remove()
+        await asyncio.to_thread(self._interception.remove)  # Meanwhile the loop lets new connections pass.
 
     def _sync(self) -> bool:
         """Apply the assignment and report on it. Return whether any fault is active."""

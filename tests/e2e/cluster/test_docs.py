@@ -64,5 +64,5 @@ def test_commands_work_as_written(
     try:
         run_page(cluster, typed, page)
     finally:
-        if page.stem in (*PAGES_WITH_FAULTS, "pod-faults"):
+        if page.stem in (*PAGES_WITH_FAULTS, "pod-faults", "http-faults"):
             cluster.chaos.heal()
