@@ -135,7 +135,11 @@ class NodeAgent:
         )
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
         planner = Planner(
-            self.context.settings, machine.pod_cgroup_dirs, bool(config.other_cni), machine.lacks_cgroups
+            self.context.settings,
+            machine.pod_cgroup_dirs,
+            bool(config.other_cni),
+            machine.lacks_cgroups,
+            self.context.shims,
         )
         self._faults.attach(self.context, self.pods.workers, planner)
         self._pod_cidrs: list[str] = []

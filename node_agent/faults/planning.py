@@ -5,16 +5,19 @@ from __future__ import annotations
 import contextlib
 import os
 from collections.abc import Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 
+from argosy.base.errors import describe_error
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.subjects import peer_addresses
+from argosy.node_agent.faults.volume.planning import build_rule
 from argosy.node_agent.machine.cgroups import NEEDS_CGROUPS
 from argosy.node_agent.pod.context import PodSettings
 from argosy.node_agent.pod.worker import PodWorker
 from argosy.node_agent.pod_spec.containers import find_container, is_sidecar
 from argosy.node_agent.runtime.interface import ContainerStatus
 from argosy.node_agent.runtime.pod_link import find_network_namespace
+from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects import meta, quantity
 from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
@@ -58,6 +61,7 @@ class Planner:
     pod_cgroup_dirs: Callable[[str], list[str]]
     has_other_cni: bool
     lacks_cgroups: bool = False
+    shims: ShimManager = field(default_factory=ShimManager)
 
     def plan(self, fault: JsonObject, worker: PodWorker, deadline_s: float | None) -> list[Injection]:
         """Return the injections that apply the PodFault `fault` to the pod of `worker`, or an empty list if the pod
@@ -71,6 +75,8 @@ class Planner:
             return self._plan_network(fault, worker, key, deadline_s)
         if self.lacks_cgroups:
             raise NotApplicable(f"{pod_faults.effect_name(fault)} {NEEDS_CGROUPS}")
+        if pod_faults.effect_name(fault) in pod_faults.ON_VOLUMES:
+            return self._plan_volume(fault, worker, key, deadline_s)
         if "pause" in effects and _is_stopping_gracefully(worker):  # A frozen container could not handle SIGTERM.
             return []
         injections = []
@@ -129,6 +135,30 @@ class Planner:
             search_domains=(f"{meta.namespace(worker.pod)}.svc.{domain}", f"svc.{domain}", domain),
         )
         return [injection] if injection.addresses else []
+
+    def _plan_volume(
+        self, fault: JsonObject, worker: PodWorker, key: str, deadline_s: float | None
+    ) -> list[Injection]:
+        """Return one injection for the whole sandbox, which also covers the containers that start in it later."""
+        running = running_containers(fault, worker)
+        try:
+            rule = build_rule(fault, worker.pod)
+        except ValueError as error:
+            raise NotApplicable(describe_error(error)) from None
+        sandbox = worker.observer.last_state.ready_sandbox
+        if sandbox is None or (rule.container_ids and not running):
+            return []
+        shim_pid = self.shims.shim_pid(sandbox.id)
+        # The injection ends with these cgroups, so the shim's PID is never used after another process may have it.
+        cgroups = self._cgroups(worker.uid, sandbox.id)
+        if not cgroups and (shim_pid or not running):
+            return []  # The sandbox has just stopped.
+        effects = pod_faults.effects(fault)
+        return [
+            Injection(
+                f"{key}/{sandbox.id}", effects, deadline_s, cgroups=cgroups, shim_pid=shim_pid, volume_rule=rule
+            )
+        ]
 
     def _cgroups(self, pod_uid: str, container_id: str) -> tuple[str, ...]:
         found: list[str] = []
