@@ -16,6 +16,8 @@ TEMPLATE_FIELDS: Final = {
     "NetworkChaos": "networkChaos",
     "DNSChaos": "dnsChaos",
     "StressChaos": "stressChaos",
+    "IOChaos": "ioChaos",
+    "HTTPChaos": "httpChaos",
 }
 """The supported kinds of experiment, each with the field of a Schedule's spec that holds its template."""
 UNSUPPORTED_TEMPLATE_FIELDS: Final = {
@@ -23,8 +25,6 @@ UNSUPPORTED_TEMPLATE_FIELDS: Final = {
     "AzureChaos": "azureChaos",
     "BlockChaos": "blockChaos",
     "GCPChaos": "gcpChaos",
-    "HTTPChaos": "httpChaos",
-    "IOChaos": "ioChaos",
     "JVMChaos": "jvmChaos",
     "KernelChaos": "kernelChaos",
     "PhysicalMachineChaos": "physicalmachineChaos",
@@ -33,6 +33,8 @@ UNSUPPORTED_TEMPLATE_FIELDS: Final = {
 }
 SUPPORTED_KINDS: Final = (*TEMPLATE_FIELDS, SCHEDULE)
 UNSUPPORTED_KINDS: Final = (*UNSUPPORTED_TEMPLATE_FIELDS, "PhysicalMachine", "RemoteCluster", "StatusCheck")
+ENDS_WITH_CONTAINER: Final = ("StressChaos", "IOChaos")
+"""The kinds that Chaos Mesh runs inside a container, so that its restart ends the fault."""
 
 PAUSE_ANNOTATION: Final = "experiment.chaos-mesh.org/pause"
 FORCE_CLEAN_ANNOTATION: Final = "chaos-mesh.chaos-mesh.org/cleanFinalizer"
@@ -44,11 +46,17 @@ EXPERIMENT_LABEL: Final = "chaos-mesh.org/experiment"
 """The label on a PodFault that holds its experiment's UID. An owner reference cannot cross scopes."""
 EXPERIMENT_ANNOTATION: Final = "chaos-mesh.org/experiment"
 """The annotation on a PodFault that holds its experiment's `KIND/NAMESPACE/NAME`."""
+PART_ANNOTATION: Final = "chaos-mesh.org/part"
+"""The annotation on a PodFault that says which part of its experiment it carries out."""
 ROLE: Final = "argosy:chaos-mesh"
 
 SOURCE: Final = "."
 TARGET: Final = ".Target"
 """The `selectorKey` of records for the pods that `spec.selector` and `spec.target` select."""
+
+
+class TargetError(Exception):
+    """An experiment has no usable targets. The message says why."""
 
 
 def plural(kind: str) -> str:
@@ -99,7 +107,8 @@ def pod_selections(spec: JsonObject) -> dict[str, JsonObject]:
     Each is the part of the spec that holds `selector`, `mode` and `value`. The keys are Chaos Mesh's `selectorKey`
     values.
     """
-    return {SOURCE: spec, **({TARGET: spec["target"]} if spec.get("target") else {})}
+    has_target = isinstance(spec.get("target"), dict)  # An HTTPChaos has a string here.
+    return {SOURCE: spec, **({TARGET: spec["target"]} if has_target else {})}
 
 
 def selected_namespaces(selection: JsonObject, own_namespace: str) -> list[str]:

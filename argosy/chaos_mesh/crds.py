@@ -22,7 +22,7 @@ from argosy.chaos_mesh.schema_parts import (
 )
 from argosy.objects.types import JsonObject
 
-SCHEMA_VERSION: Final = "1"
+SCHEMA_VERSION: Final = "2"
 """Increase this when a schema changes, so that existing clusters get the new one."""
 MAX_ITEMS: Final = 1000
 MAX_WORKERS: Final = 64
@@ -57,6 +57,7 @@ def _chance(name: str) -> JsonObject:
 _REORDER: Final = object_of({**strings("reorder", "correlation"), "gap": integer(0, 1_000_000)}, "reorder", "gap")
 _BURST: Final = {"limit": integer(1), "buffer": integer(1), "peakrate": integer(0), "minburst": integer(0)}
 _STRESSOR: Final = {"workers": integer(1, MAX_WORKERS), "options": _NAMES}
+_PAIRS: Final = list_of({**list_of(STRING), "minItems": 2, "maxItems": 2})
 _SPECS: Final = {
     "PodChaos": _experiment(
         {
@@ -97,6 +98,39 @@ _SPECS: Final = {
             ),
         }
     ),
+    "IOChaos": _experiment(
+        {
+            "action": enum("latency", "fault", "attrOverride", "mistake"),
+            **strings("volumePath", "path", "delay"),
+            **dict.fromkeys(("containerNames", "methods"), _NAMES),
+            **dict.fromkeys(("attr", "mistake"), ANY_OBJECT),
+            "errno": integer(0),
+            "percent": {**integer(0, 100), "default": 100},
+        },
+        "action",
+        "volumePath",
+    ),
+    "HTTPChaos": _experiment(
+        {
+            "target": enum("Request", "Response"),
+            **strings("path", "method", "delay"),
+            **dict.fromkeys(("port", "code"), integer(0)),
+            **dict.fromkeys(("request_headers", "response_headers"), map_of(STRING)),
+            "abort": {"type": "boolean"},
+            "replace": object_of(
+                {
+                    **strings("path", "method", "body"),
+                    **dict.fromkeys(("queries", "headers"), map_of(STRING)),
+                    "code": integer(0),
+                }
+            ),
+            "patch": object_of(
+                {"body": object_of(strings("type", "value"), "type", "value"), "queries": _PAIRS, "headers": _PAIRS}
+            ),
+            "tls": ANY_OBJECT,
+        },
+        "target",
+    ),
 }
 _RECORD: Final = object_of(
     {
@@ -106,10 +140,13 @@ _RECORD: Final = object_of(
     },
     *("id", "selectorKey", "phase", "injectedCount", "recoveredCount"),
 )
+_LAPSE_FIELDS: Final = ("namespace", "name", "uid", "node", "reason")
 _EXPERIMENT_STATUS: Final = object_of(
     {
         "conditions": list_of(object_of(strings("type", "status", "reason"), "type", "status")),
         "experiment": object_of({"desiredPhase": enum("Run", "Stop"), "containerRecords": list_of(_RECORD)}),
+        "lapses": list_of(object_of({**strings(*_LAPSE_FIELDS), "startedAt": TIME, "endedAt": TIME}, "startedAt")),
+        "warnings": list_of(STRING),
     }
 )
 _SCHEDULE_SPEC: Final = object_of(
@@ -134,6 +171,8 @@ _COLUMNS: Final = {
     "NetworkChaos": ("action", "duration"),
     "DNSChaos": ("action", "duration"),
     "StressChaos": ("duration",),
+    "IOChaos": ("action", "duration"),
+    "HTTPChaos": ("duration",),
 }
 
 

@@ -12,9 +12,9 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.chaos_mesh import api
-from argosy.chaos_mesh.translation import split_record_id
+from argosy.chaos_mesh.bindings import Bindings, is_counted
+from argosy.chaos_mesh.observation import Observation, State, observe
 from argosy.objects import meta
-from argosy.objects.chaos import pod_faults
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
@@ -43,49 +43,32 @@ def records_of(experiment: JsonObject) -> list[JsonObject]:
     return [each for each in given if "/" in each["id"] and each["id"].partition("/")[0] in allowed]
 
 
-def after_injecting(
-    records: Sequence[JsonObject], faults: Sequence[JsonObject], error: str, now_s: float
-) -> list[JsonObject]:
-    """Return a running experiment's `containerRecords`, updated with the pods to which its PodFaults were applied.
+def after_injecting(bindings: Bindings, error: str, now_s: float) -> list[JsonObject]:
+    """Return a running experiment's `containerRecords`, updated from its PodFaults.
 
-    `error` says why the PodFaults could not be created, and is empty if they were.
+    `error` says why some PodFaults could not be created, and is empty if all were.
     """
-    outcomes: dict[str, list[str | None]] = {}
-    for fault in faults:
-        entries = {f"{each['namespace']}/{each['name']}": each for each in meta.status(fault).get("pods") or ()}
-        for pod in meta.spec(fault)["target"]["names"]:
-            outcomes.setdefault(pod, []).append(_outcome(fault, entries.get(pod)))
-    updated = []
-    for record in records:
-        is_source = record["selectorKey"] == api.SOURCE
-        # A target is injected together with the pods whose traffic to it is affected.
-        pods = [split_record_id(record["id"])[0]] if is_source else list(outcomes)
-        results = [result for pod in pods for result in outcomes.get(pod, [None])] or [None]
-        if record["phase"] == INJECTED:
-            updated.append(record)
-        elif not error and set(results) == {""}:
-            injected = {**record, "phase": INJECTED, "injectedCount": record["injectedCount"] + 1}
-            updated.append(_with_event(injected, "Apply", "", now_s))
-        else:
-            waiting, failure = {**record, "phase": INJECTING}, error or next(filter(None, results), "")
-            updated.append(_with_event(waiting, "Apply", failure, now_s) if failure and is_source else waiting)
-    return updated
+    return [
+        _advance(
+            record,
+            Observation(State.FAILED, error) if error and not is_counted(record) else observe(record, bindings),
+            now_s,
+        )
+        for record in records_of(bindings.experiment)
+    ]
 
 
-def _outcome(fault: JsonObject, entry: JsonObject | None) -> str | None:
-    """Return the result of applying the PodFault `fault` to one pod: "" if applied, None if pending, or an error
-    message.
-
-    `entry` is that pod's item in the PodFault's `status.pods`, or None if the pod is not listed there.
-    """
-    status = meta.status(fault)
-    if entry is None:
-        return None if status.get("phase") == pod_faults.PENDING else "the pod no longer exists or is not on a node"
-    if status.get("phase") == pod_faults.NO_PODS:
-        return str(status.get("message"))
-    if entry["state"] == pod_faults.FAILED:
-        return str(entry.get("message") or "the fault could not be applied")
-    return "" if entry["state"] == pod_faults.APPLIED else None
+def _advance(record: JsonObject, seen: Observation, now_s: float) -> JsonObject:
+    if seen.state is State.POD_ENDED:
+        return {**record, "phase": NOT_INJECTED}
+    if seen.state is State.PENDING:
+        return {**record, "phase": INJECTING}
+    if seen.state is State.FAILED:
+        return _with_event({**record, "phase": INJECTING}, "Apply", seen.message, now_s)
+    # As upstream, a record stays injected after its container has exited, and a warning says so. The fault often
+    # causes that exit at once, and a client that waits for AllInjected would never see it.
+    injected = {**record, "phase": INJECTED, "injectedCount": record["recoveredCount"] + 1}
+    return injected if is_counted(record) and not last_failure(record) else _with_event(injected, "Apply", "", now_s)
 
 
 def after_recovering(records: Sequence[JsonObject], *, is_healed: bool, now_s: float) -> list[JsonObject]:
@@ -95,10 +78,10 @@ def after_recovering(records: Sequence[JsonObject], *, is_healed: bool, now_s: f
     """
     updated = []
     for record in records:
-        if record["phase"] not in (INJECTED, RECOVERING):
-            updated.append({**record, "phase": NOT_INJECTED} if is_healed else record)
+        if not is_counted(record):
+            updated.append({**record, "phase": NOT_INJECTED if is_healed else INJECTING})
         elif is_healed:
-            recovered = {**record, "phase": NOT_INJECTED, "recoveredCount": record["recoveredCount"] + 1}
+            recovered = {**record, "phase": NOT_INJECTED, "recoveredCount": record["injectedCount"]}
             updated.append(_with_event(recovered, "Recover", "", now_s))
         else:
             updated.append({**record, "phase": RECOVERING})
@@ -127,7 +110,7 @@ def build_status(experiment: JsonObject, desired_phase: str, records: Sequence[J
     conditions = {
         "Selected": bool(records),
         "AllInjected": phases == {INJECTED},
-        "AllRecovered": phases == {NOT_INJECTED},
+        "AllRecovered": phases == {NOT_INJECTED} and desired_phase == STOP,
         "Paused": api.is_paused(experiment),
     }
     return {

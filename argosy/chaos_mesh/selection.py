@@ -5,7 +5,7 @@ from __future__ import annotations
 import math
 from collections.abc import Collection, Iterable, Sequence
 
-from argosy.chaos_mesh import values
+from argosy.chaos_mesh import api, values
 from argosy.host import Rng
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
@@ -66,7 +66,7 @@ def choose_by_mode(selection: JsonObject, pods: Sequence[JsonObject], rng: Rng) 
 def record_ids(experiment: JsonObject, pod: JsonObject) -> list[str]:
     """Return `NAMESPACE/POD`, or `NAMESPACE/POD/CONTAINER` for each container if the experiment selects those."""
     spec = meta.spec(experiment)
-    if experiment["kind"] not in ("DNSChaos", "StressChaos") and spec["action"] != "container-kill":
+    if experiment["kind"] not in ("DNSChaos", *api.ENDS_WITH_CONTAINER) and spec.get("action") != "container-kill":
         return [meta.key(pod)]
     present = [container["name"] for container in meta.spec(pod)["containers"]]
     return [f"{meta.key(pod)}/{name}" for name in present if name in (spec.get("containerNames") or present[:1])]

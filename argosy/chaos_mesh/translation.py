@@ -1,132 +1,138 @@
 """Translates an experiment and its selected pods to PodFaults.
 
-The PodFaults name their pods instead of selecting them, because Chaos Mesh selects once and ignores later pods.
+The PodFaults name their pods instead of selecting them, because Chaos Mesh selects once and ignores later pods. An
+experiment has parts, such as one for each stressor or flow. A part usually needs one PodFault, and another for pods
+that were missing at first.
 """
 
 from __future__ import annotations
 
 import hashlib
 import math
+from collections import Counter
 from collections.abc import Iterator, Sequence
-from typing import Final
+from typing import Final, NamedTuple
 
-from argosy.chaos_mesh import api, values
+from argosy.chaos_mesh import api, records
+from argosy.chaos_mesh.bindings import Bindings, has_unbound_faults, split_record_id
+from argosy.chaos_mesh.effects import build_effects
+from argosy.chaos_mesh.flows import Flow, build_flows
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
-NETEM_FIELDS: Final = ("delay", "loss", "duplicate", "corrupt", "rate")
-"""The fields that every action but partition and bandwidth applies together, whichever of them it names."""
-_DIRECTIONS: Final = {"to": "Egress", "from": "Ingress", "both": "Both"}
+MAX_ATTEMPTS: Final = 10
+"""How often a part is bound to a pod or container that is replaced before the fault takes effect."""
 _MAX_NAME_PART_CHARS: Final = 40
 
 
-def build_pod_faults(
-    experiment: JsonObject, records: Sequence[JsonObject], cidrs: Sequence[str], left_s: float | None
-) -> list[JsonObject]:
-    """Return the PodFault objects that carry out a Chaos Mesh experiment on the pods listed in `records`.
+class PlannedFault(NamedTuple):
+    """A PodFault to create, once the addresses of `external_targets` have been added to its `spec.network`."""
 
-    `cidrs` are the resolved `externalTargets`. Each PodFault gets the remaining duration `left_s`, so that it ends
-    even if the controller is not running.
+    fault: JsonObject
+    external_targets: tuple[str, ...]
+
+
+class _Part(NamedTuple):
+    name: str
+    effect: JsonObject
+    record_ids: list[str]
+    containers: tuple[str, ...] = ()
+    flow: Flow | None = None
+
+
+def plan_pod_faults(bindings: Bindings, left_s: float | None) -> list[PlannedFault]:
+    """Return the PodFaults that an experiment still needs. Raises TargetError if a pod at the other end is missing.
+
+    Each PodFault gets the remaining duration `left_s`, so that it ends even if the controller is not running.
     """
-    spec, peers = meta.spec(experiment), [each["id"] for each in records if each["selectorKey"] == api.TARGET]
-    common: JsonObject = {"duration": f"{math.ceil(left_s)}s"} if left_s else {}
-    if experiment["kind"] == "NetworkChaos":
-        ends = {"peers": [{"names": peers}] * bool(peers), "cidrs": list(cidrs)}
-        common["network"] = {"direction": _DIRECTIONS[spec["direction"]], **{k: v for k, v in ends.items() if v}}
-    faults = []
-    for containers, pods in _group_by_containers(experiment, records).items():
-        target = {"names": pods, **({"containers": list(containers)} if containers else {})}
-        for effect in _effects(experiment["kind"], spec):
-            metadata = _metadata(experiment, f"{list(effect)} {containers}")
-            fault = {"apiVersion": "chaos.argosy.dev/v1alpha1", "kind": "PodFault", "metadata": metadata}
-            faults.append({**fault, "spec": {"target": target, "effect": effect, **common}})
-    return faults
+    if has_unbound_faults(bindings.faults):
+        return []
+    found = records.records_of(bindings.experiment)
+    wanted = {each["id"] for each in found if _may_inject(each, bindings)}
+    attempts = Counter(map(_part_name, bindings.faults))
+    planned = []
+    for part in _parts(bindings, found):
+        ids = [each for each in part.record_ids if each in wanted and _lacks(part, each, bindings)]
+        if not ids:
+            continue
+        spec: JsonObject = {"target": _selector(ids, bindings), "effect": part.effect}
+        if part.containers:
+            spec["target"]["containers"] = list(part.containers)
+        if part.flow:
+            spec["network"] = _network(part.flow, part.effect, bindings)
+        if left_s:
+            spec["duration"] = f"{math.ceil(left_s)}s"
+        metadata = _metadata(bindings.experiment, part.name, attempts[part.name])
+        fault = {"apiVersion": "chaos.argosy.dev/v1alpha1", "kind": "PodFault", "metadata": metadata, "spec": spec}
+        planned.append(PlannedFault(fault, part.flow.external_targets if part.flow else ()))
+    return planned
 
 
-def split_record_id(record_id: str) -> tuple[str, str]:
-    """Split the ID of a Chaos Mesh status record, `NAMESPACE/POD[/CONTAINER]`, into (`NAMESPACE/POD`, container
-    name).
-
-    The container name is empty if the ID refers to a whole pod.
-    """
-    parts = record_id.split("/", 2)
-    return "/".join(parts[:2]), "".join(parts[2:])
-
-
-def _group_by_containers(experiment: JsonObject, records: Sequence[JsonObject]) -> dict[tuple[str, ...], list[str]]:
-    """Group an experiment's `NAMESPACE/POD` names by the containers that are selected in each pod.
-
-    Each group needs its own PodFault, because a PodFault targets the same containers in all its pods.
-    """
-    by_pod: dict[str, list[str]] = {}
-    for record in records:
-        if record["selectorKey"] == api.SOURCE:
-            pod, container = split_record_id(record["id"])
-            # A pod's containers share their resolver, so a DNS fault affects them all.
-            by_pod.setdefault(pod, []).extend([container] if container and experiment["kind"] != "DNSChaos" else [])
-    groups: dict[tuple[str, ...], list[str]] = {}
-    for pod, containers in by_pod.items():
-        groups.setdefault(tuple(containers), []).append(pod)
-    return groups
+def _may_inject(record: JsonObject, bindings: Bindings) -> bool:
+    if bindings.obstacle(record["id"]):
+        return False
+    if api.is_one_shot(bindings.experiment):
+        # A kill is never repeated, even if someone has deleted its PodFault.
+        return not (bindings.has_struck(record) or bindings.of(record["id"]) or records.last_failure(record))
+    return not bindings.has_struck(record) or bool(bindings.live(record["id"]))
 
 
-def _metadata(experiment: JsonObject, part: str) -> JsonObject:
-    """Return the metadata for one of an experiment's PodFaults. `part` distinguishes it from the others.
+def _part_name(fault: JsonObject) -> str:
+    return meta.annotations(fault).get(api.PART_ANNOTATION, "")
 
-    The name contains a hash of the experiment's UID and `part`, so that a retry cannot create a duplicate.
-    """
-    kind, uid = experiment["kind"], meta.uid(experiment)
-    suffix = hashlib.sha256(f"{uid} {part}".encode()).hexdigest()[:16]
+
+def _lacks(part: _Part, record_id: str, bindings: Bindings) -> bool:
+    bound = [each.instance for each in bindings.as_target(record_id) if _part_name(each.fault) == part.name]
+    return bindings.current(record_id) not in bound and len(bound) < MAX_ATTEMPTS
+
+
+def _parts(bindings: Bindings, found: Sequence[JsonObject]) -> Iterator[_Part]:
+    kind = bindings.experiment["kind"]
+    spec = meta.spec(bindings.experiment)
+    sources = [each["id"] for each in found if each["selectorKey"] == api.SOURCE]
+    targets = [each["id"] for each in found if each["selectorKey"] == api.TARGET]
+    for effect in build_effects(kind, spec):
+        name = ",".join(effect)
+        if kind == "NetworkChaos":
+            for number, flow in enumerate(build_flows(spec, sources, targets)):
+                yield _Part(f"{name} {number}", effect, flow.pods, flow=flow)
+        elif bindings.ends_with_container:
+            yield from (_Part(f"{name} {each}", effect, [each], (split_record_id(each)[1],)) for each in sources)
+        elif "containerKill" in effect:
+            for container in dict.fromkeys(spec["containerNames"]):
+                ids = [each for each in sources if split_record_id(each)[1] == container]
+                yield _Part(f"{name} {container}", effect, ids, (container,))
+        else:  # This includes DNSChaos, because a pod's containers share their resolver.
+            yield _Part(name, effect, sources)
+
+
+def _selector(record_ids: Sequence[str], bindings: Bindings) -> JsonObject:
+    """Return a selector for what now runs under these names. `Bindings` pairs its names and UIDs by position."""
+    instances = {split_record_id(each)[0]: bindings.current(each) for each in record_ids}
+    selector = {"names": list(instances), "uids": [each.uid for each in instances.values()]}
+    if bindings.ends_with_container:
+        selector["containerIDs"] = [each.container_id for each in instances.values()]
+    return selector
+
+
+def _network(flow: Flow, effect: JsonObject, bindings: Bindings) -> JsonObject:
+    if obstacle := next(filter(None, map(bindings.obstacle, flow.peers)), ""):
+        raise api.TargetError(obstacle)
+    network: JsonObject = {"direction": flow.direction}
+    if flow.peers:
+        network["peers"] = [_selector(flow.peers, bindings)]
+    if (flow.peers or flow.external_targets) and "partition" not in effect:
+        # Upstream chains the rules without a filter, but sends a packet to only one of those that have one.
+        network["exclusive"] = True
+    return network
+
+
+def _metadata(experiment: JsonObject, part: str, attempt: int) -> JsonObject:
+    """Return the metadata of a PodFault. Its name is deterministic, so that a retry cannot create a duplicate."""
+    kind = experiment["kind"]
+    suffix = hashlib.sha256(f"{meta.uid(experiment)} {part} {attempt}".encode()).hexdigest()[:16]
     return {
         "name": f"{kind.lower()}-{meta.name(experiment)[:_MAX_NAME_PART_CHARS].rstrip('.-')}-{suffix}",
-        "labels": {api.EXPERIMENT_LABEL: uid},
-        "annotations": {api.EXPERIMENT_ANNOTATION: f"{kind}/{meta.key(experiment)}"},
+        "labels": {api.EXPERIMENT_LABEL: meta.uid(experiment)},
+        "annotations": {api.EXPERIMENT_ANNOTATION: f"{kind}/{meta.key(experiment)}", api.PART_ANNOTATION: part},
     }
-
-
-def _effects(kind: str, spec: JsonObject) -> Iterator[JsonObject]:
-    if kind == "StressChaos":
-        if cpu := spec["stressors"].get("cpu"):
-            yield {"cpuStress": {"workers": cpu["workers"], "load": cpu.get("load", 100)}}
-        if memory := spec["stressors"].get("memory"):
-            size = values.parse_memory_size(memory["size"])
-            yield {"memoryStress": {"size": size, "oomScoreAdj": memory.get("oomScoreAdj", 0)}}
-    elif kind == "DNSChaos":
-        yield {"dnsError": {"action": spec["action"].capitalize(), "patterns": spec.get("patterns") or []}}
-    elif spec["action"] == "pod-kill":
-        yield {"kill": {"gracePeriodSeconds": spec.get("gracePeriod", 0)}}
-    elif kind == "PodChaos":
-        yield {"containerKill" if spec["action"] == "container-kill" else "failure": {}}
-    elif spec["action"] == "partition":
-        yield {"partition": {}}
-    elif spec["action"] == "bandwidth":
-        yield _bandwidth(spec["bandwidth"])
-    else:
-        yield _netem(spec)
-
-
-def _bandwidth(given: JsonObject) -> JsonObject:
-    return {"bandwidth": {"rate": f"{values.parse_bits_per_s(given['rate'])}bit"}}
-
-
-def _netem(spec: JsonObject) -> JsonObject:
-    """Return the PodFault effect that combines a NetworkChaos spec's netem settings, such as delay and loss.
-
-    A setting with a probability of 0 is valid in Chaos Mesh and does nothing, so it is left out.
-    """
-    effect = _bandwidth(spec["rate"]) if "rate" in spec else {}
-    delay = spec.get("delay") or {}
-    if delay:
-        effect["delay"] = {"latency": delay["latency"], "jitter": delay.get("jitter") or "0s", **_correlation(delay)}
-    for name, given in {
-        **{name: spec.get(name) for name in NETEM_FIELDS[1:4]},
-        "reorder": delay.get("reorder"),
-    }.items():
-        if given and (percent := values.parse_percent(given[name])):
-            gap = {"gap": given["gap"]} if given.get("gap") else {}
-            effect[name] = {"percent": percent, **_correlation(given), **gap}
-    return effect or {"delay": {"latency": "0s"}}
-
-
-def _correlation(given: JsonObject) -> JsonObject:
-    return {"correlation": values.parse_percent(given.get("correlation") or "0")}

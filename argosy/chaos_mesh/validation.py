@@ -8,8 +8,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator
 from typing import Final
 
-from argosy.chaos_mesh import api, selection, values
-from argosy.chaos_mesh.translation import NETEM_FIELDS
+from argosy.chaos_mesh import api, io_effects, selection, values
+from argosy.chaos_mesh.effects import NETEM_FIELDS
 from argosy.kinds.label_rules import validate_labels, validate_selector
 from argosy.objects import cron, durations, meta, names
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
@@ -67,6 +67,11 @@ def _validate_experiment(kind: str, spec: JsonObject, path: str) -> Errors:
         yield from _validate_network(spec, path)
     elif kind == "StressChaos":
         yield from _validate_stress(spec, path)
+    elif kind == "IOChaos":
+        yield from io_effects.validate_volume(spec, path)
+    elif kind == "HTTPChaos":
+        yield from _reject(spec, "tls", path, "select a port that carries plain HTTP")
+        yield from io_effects.validate_http(spec, path)
     elif kind == "DNSChaos":
         for index, pattern in enumerate(spec.get("patterns") or ()):
             yield from _check(values.parse_dns_pattern, pattern, f"{path}.patterns[{index}]")

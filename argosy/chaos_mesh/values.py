@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
+import contextlib
 import ipaddress
 import re
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy.objects import durations, names
 
@@ -79,13 +80,26 @@ def parse_dns_pattern(text: str) -> str:
     return text
 
 
-def parse_external_target(text: str) -> tuple[str, bool]:
-    """Return an item of `externalTargets` in normal form, and whether it is a host name that must be resolved."""
-    try:
-        return str(ipaddress.ip_network(text.replace("%", "?"), strict=False)), False
-    except ValueError:
-        if re.fullmatch(r"[^:]+:[0-9]+|\[.+\]:[0-9]+", text):
-            raise ValueError("Argosy does not support ports here; remove the port to affect all of them") from None
+class ExternalTarget(NamedTuple):
+    """An item of `externalTargets` in normal form."""
+
+    host: str
+    is_name: bool
+    """Whether `host` must be resolved. Otherwise it is a CIDR."""
+    port: int
+    """The TCP destination port, or 0 for all traffic."""
+
+
+def parse_external_target(text: str) -> ExternalTarget:
+    """Parse an IP address, a CIDR or a host name, each with an optional port."""
+    port = 0
+    if found := re.fullmatch(r"(?:\[(.+)\]|([^:]+)):([0-9]{1,9})", text):
+        text = found[1] or found[2]
+        port = int(found[3])
+    if port > 65_535:
+        raise ValueError("the port must be at most 65535")
+    with contextlib.suppress(ValueError):
+        return ExternalTarget(str(ipaddress.ip_network(text.replace("%", "?"), strict=False)), False, port)
     if names.check_dns_subdomain(name := text.lower().removesuffix(".")) or name.rpartition(".")[2].isdigit():
-        raise ValueError("must be an IP address, a CIDR or a host name")
-    return name, True
+        raise ValueError("must be an IP address, a CIDR or a host name, with an optional port")
+    return ExternalTarget(name, True, port)

@@ -58,6 +58,22 @@ class ServiceLookup:
         """Return every ready address and port for a host. Raises NoReadyEndpoint if there is none."""
         return list(dict.fromkeys(self._ready_endpoints(host, port)))
 
+    def addresses(self, host: str) -> list[str]:
+        """Return what cluster DNS resolves a name to: cluster IPs, the addresses of pods, or an external name.
+
+        Raises NoReadyEndpoint if the name is in the cluster's domain but has no record.
+        """
+        for _ in range(_MAX_ALIASES):
+            key, pod = self._parse_host(host)
+            service = {} if pod else self._get_service(key) or {}
+            if cluster_ips := index_by_cluster_ip(service):
+                return cluster_ips
+            if meta.spec(service).get("type") != "ExternalName":
+                break
+            host = meta.spec(service)["externalName"]
+        # The remaining names have no port mapping, so any port will do.
+        return [address for address, _ in self.endpoints(host, 1)]
+
     def _ready_endpoints(self, host: str, port: int, aliases: int = 0) -> Iterator[tuple[str, int]]:
         """Yield each ready (address, port) behind a host name, or raise NoReadyEndpoint if there is none.
 

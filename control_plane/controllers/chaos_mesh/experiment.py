@@ -1,4 +1,4 @@
-"""Runs PodChaos, NetworkChaos, DNSChaos and StressChaos objects by creating and deleting PodFaults.
+"""Runs Chaos Mesh experiments by creating and deleting PodFaults.
 
 Upstream: the pipeline in chaos-mesh `controllers/common`. As there, pods are selected once and stored as records
 before anything is injected, so a restart or a resume affects the same pods. Keys are `KIND/NAMESPACE/NAME`.
@@ -9,18 +9,24 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.chaos_mesh import api, records, translation
-from argosy.chaos_mesh.records import INJECTED, NOT_INJECTED, RUN, STOP
+from argosy.chaos_mesh import api, caveats, records, translation
+from argosy.chaos_mesh.api import TargetError
+from argosy.chaos_mesh.bindings import Bindings, is_counted, split_record_id
+from argosy.chaos_mesh.records import RUN, STOP
 from argosy.control_plane.controllers.base import LABEL_INDEX, Context, by_labels
 from argosy.control_plane.controllers.chaos_mesh.base import ChaosMeshController
+from argosy.control_plane.controllers.chaos_mesh.external_targets import resolve_external_targets
 from argosy.control_plane.controllers.chaos_mesh.resources import CACHE_LAG_S, CRDS, EXPERIMENTS, POD_FAULTS, RETRY_S
-from argosy.control_plane.controllers.chaos_mesh.targets import TargetError, resolve_external_targets, select_records
-from argosy.lookup.resource_names import NODES, PODS, SERVICES
+from argosy.control_plane.controllers.chaos_mesh.targets import select_records
+from argosy.lookup.resource_names import ENDPOINT_SLICES, NODES, PODS, SERVICES
+from argosy.lookup.service_lookup import ServiceLookup
 from argosy.objects import meta
+from argosy.objects.chaos import lapses
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 _EXPERIMENT_INDEX: Final = "chaos-mesh experiment"
+_POD_INDEX: Final = "recorded pod"
 _PHASE_MESSAGES: Final = {
     "Started": "Experiment has started",
     "Paused": "Experiment has been paused",
@@ -34,11 +40,17 @@ def _experiment_keys(fault: JsonObject) -> list[str]:
     return [key] if key.partition("/")[0] in EXPERIMENTS else []
 
 
+def _recorded_pods(experiment: JsonObject) -> list[str]:
+    status = meta.status(experiment).get("experiment") or {}
+    found = status.get("containerRecords") if status.get("desiredPhase") == RUN else None
+    return [split_record_id(each["id"])[0] for each in found or ()]
+
+
 class ExperimentController(ChaosMeshController):
     """The controller that runs Chaos Mesh experiments by translating them into Argosy's PodFault objects."""
 
     name = "chaos-mesh-experiment-controller"
-    watches = (*EXPERIMENTS.values(), *CRDS.values(), POD_FAULTS, PODS, NODES, SERVICES)
+    watches = (*EXPERIMENTS.values(), *CRDS.values(), POD_FAULTS, PODS, NODES, SERVICES, ENDPOINT_SLICES)
     writes = (*EXPERIMENTS.values(), POD_FAULTS)
 
     def __init__(self, context: Context) -> None:
@@ -50,6 +62,21 @@ class ExperimentController(ChaosMeshController):
             self.enqueue_changes(self.informer(resource))
         for kind, resource in EXPERIMENTS.items():
             self.enqueue_on_crd_changes(kind, resource)
+            self.informer(resource).add_index(_POD_INDEX, _recorded_pods)
+        self.informer(PODS).add_handler(added=self._pod_changed, updated=self._pod_changed, deleted=self._pod_changed)
+        self._services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
+        self._healed: dict[str, dict[str, JsonObject]] = {}
+        """The final states of deleted PodFaults, by experiment and name, until their last lapses are stored."""
+        self._faults.add_handler(deleted=self._fault_deleted)
+
+    def _pod_changed(self, pod: JsonObject, *_new: JsonObject) -> None:
+        for resource in EXPERIMENTS.values():
+            for experiment in self.informer(resource).by_index(_POD_INDEX, meta.key(pod)):
+                self.enqueue(experiment)
+
+    def _fault_deleted(self, fault: JsonObject) -> None:
+        for key in _experiment_keys(fault):
+            self._healed[key] = {**self._healed.get(key, {}), meta.name(fault): fault}
 
     @property
     def workers(self) -> int:
@@ -68,39 +95,52 @@ class ExperimentController(ChaosMeshController):
             return CACHE_LAG_S
         experiment = self.informer(EXPERIMENTS[kind]).get(name) if self.is_ours(kind) else None
         faults = self._faults.by_index(_EXPERIMENT_INDEX, key)
-        own = [
-            each
-            for each in faults
-            if experiment and meta.labels(each).get(api.EXPERIMENT_LABEL) == meta.uid(experiment)
-        ]
-        await self._delete([each for each in faults if each not in own])
+        healed = self._healed.get(key, {})
+        await self._delete([each for each in faults if not _belongs(each, experiment)])
+        delay_s = None
         try:
-            return None if experiment is None else await self._sync(key, experiment, own)
+            if experiment is not None:
+                own = [each for each in faults if _belongs(each, experiment)]
+                own_healed = [each for each in healed.values() if _belongs(each, experiment)]
+                delay_s = await self._sync(key, experiment, own, own_healed)
         except ApiError as error:
             if error.code not in (404, 409):  # The newer version is on its way to the cache.
                 raise
             return None
+        if self._healed.get(key) is healed:
+            del self._healed[key]
+        return delay_s
 
-    async def _sync(self, key: str, experiment: JsonObject, faults: Sequence[JsonObject]) -> float | None:
+    async def _sync(
+        self, key: str, experiment: JsonObject, faults: Sequence[JsonObject], healed: Sequence[JsonObject]
+    ) -> float | None:
         if not meta.is_deleting(experiment) and api.FINALIZER not in meta.finalizers(experiment):
             experiment = await self._set_finalizers(key, experiment, [*meta.finalizers(experiment), api.FINALIZER])
         now_s = self.host.clock.now()
-        left_s, reason = api.seconds_left(experiment, now_s), _phase_reason(experiment, now_s)
-        before, error = records.records_of(experiment), ""
-        if not before and not meta.is_deleting(experiment):
+        left_s = api.seconds_left(experiment, now_s)
+        reason = _phase_reason(experiment, now_s)
+        before = records.records_of(experiment)
+        bindings = Bindings(experiment, faults, self.informer(PODS).get)
+        error = ""
+        warnings = []
+        if not before and not faults and not meta.is_deleting(experiment):
             after = self._select(experiment, is_running=reason == "Started")
-        elif reason != "Started" or _is_interrupted(experiment, before, faults):
+        elif reason != "Started" or not before or _is_interrupted(bindings):
             await self._delete(faults)
             after = records.after_recovering(before, is_healed=not faults, now_s=now_s)
         else:
-            faults, error = await self._inject(key, experiment, faults, left_s)
-            after = records.after_injecting(before, faults, error, now_s)
+            faults, error = await self._inject(key, bindings, left_s)
+            bindings = Bindings(experiment, faults, self.informer(PODS).get)
+            after = records.after_injecting(bindings, error, now_s)
+            warnings = caveats.describe_early_ends(bindings)
         status = records.build_status(experiment, RUN if reason == "Started" else STOP, after)
+        status |= caveats.collect(experiment, [*healed, *faults], warnings, None if faults else now_s)
         if status != meta.status(experiment):
             resource = EXPERIMENTS[experiment["kind"]]
             updated = await self.writer(resource).update_status({**experiment, "status": status})
             self.wrote(key, resource, updated)
             self._record_events(experiment, reason, before, after)
+            self._record_caveats(updated, meta.status(experiment))
             experiment = updated
         is_forced = meta.annotations(experiment).get(api.FORCE_CLEAN_ANNOTATION) == "forced"
         if (
@@ -129,34 +169,29 @@ class ExperimentController(ChaosMeshController):
             return []
         return [{**each, "phase": records.INJECTING} for each in found] if is_running else found
 
-    async def _inject(
-        self, key: str, experiment: JsonObject, faults: Sequence[JsonObject], left_s: float | None
-    ) -> tuple[list[JsonObject], str]:
-        """Create the PodFaults that a chaos experiment needs and that are not yet among `faults`.
+    async def _inject(self, key: str, bindings: Bindings, left_s: float | None) -> tuple[list[JsonObject], str]:
+        """Create the PodFaults that an experiment still needs. `left_s` is its remaining duration.
 
         Return all of the experiment's PodFaults, and an error message if one could not be created, or else "".
-        `left_s` is the experiment's remaining duration.
         """
-        existing = {meta.name(fault): fault for fault in faults}
-        pending = records.records_of(experiment)
-        if api.is_one_shot(experiment):
-            # A kill is never repeated, even if someone has deleted its PodFault.
-            pending = [each for each in pending if each["phase"] != INJECTED and not records.last_failure(each)]
+        faults = list(bindings.faults)
         try:
-            if existing.keys() >= set(map(meta.name, translation.build_pod_faults(experiment, pending, (), left_s))):
-                return list(faults), ""
-            cidrs = await resolve_external_targets(experiment, self.informer(SERVICES))
-            for fault in translation.build_pod_faults(experiment, pending, cidrs, left_s):
-                if meta.name(fault) not in existing:
-                    existing[meta.name(fault)] = created = await self.writer(POD_FAULTS).create(fault)
-                    self.wrote(key, POD_FAULTS, created)
+            planned = translation.plan_pod_faults(bindings, left_s)
+            for each in planned:
+                if each.external_targets:
+                    each.fault["spec"]["network"] |= await resolve_external_targets(
+                        each.external_targets, self._services
+                    )
+            for each in planned:
+                faults.append(await self.writer(POD_FAULTS).create(each.fault))
+                self.wrote(key, POD_FAULTS, faults[-1])
         except TargetError as error:
-            return list(existing.values()), str(error)
+            return faults, str(error)
         except ApiError as error:
             if error.code == 409 or error.code >= 429:
                 raise
-            return list(existing.values()), error.message
-        return list(existing.values()), ""
+            return faults, error.message
+        return faults, ""
 
     async def _delete(self, faults: Sequence[JsonObject]) -> None:
         for fault in faults:
@@ -193,8 +228,22 @@ class ExperimentController(ChaosMeshController):
                 self.events.event(experiment, "Normal", "Applied", f"Successfully apply chaos for {new['id']}")
             elif new["recoveredCount"] > old["recoveredCount"]:
                 self.events.event(experiment, "Normal", "Recovered", f"Successfully recover chaos for {new['id']}")
-            elif (failure := records.last_failure(new)) != records.last_failure(old):
+            elif (failure := records.last_failure(new)) not in ("", records.last_failure(old)):
                 self.events.event(experiment, "Warning", "Failed", f"Failed to apply chaos to {new['id']}: {failure}")
+
+    def _record_caveats(self, experiment: JsonObject, old_status: JsonObject) -> None:
+        """Record a warning Event for each lapse and warning that is new in an experiment's status."""
+        for lapse in meta.status(experiment).get("lapses") or ():
+            if lapse not in old_status.get("lapses", ()):
+                message = f"The fault {lapses.describe_lapse(lapse)}"
+                self.events.event(experiment, "Warning", lapses.EVENT_REASON, message)
+        for warning in meta.status(experiment).get("warnings") or ():
+            if warning not in old_status.get("warnings", ()):
+                self.events.event(experiment, "Warning", "FaultDiffers", warning)
+
+
+def _belongs(fault: JsonObject, experiment: JsonObject | None) -> bool:
+    return experiment is not None and meta.labels(fault).get(api.EXPERIMENT_LABEL) == meta.uid(experiment)
 
 
 def _phase_reason(experiment: JsonObject, now_s: float) -> str:
@@ -207,13 +256,14 @@ def _phase_reason(experiment: JsonObject, now_s: float) -> str:
     return "Paused" if api.is_paused(experiment) and not api.is_one_shot(experiment) else "Started"
 
 
-def _is_interrupted(experiment: JsonObject, found: Sequence[JsonObject], faults: Sequence[JsonObject]) -> bool:
+def _is_interrupted(bindings: Bindings) -> bool:
     """Return whether a running experiment's PodFaults are being deleted, or have disappeared after being injected.
 
-    The affected pods must then recover before the experiment injects its faults again. `found` holds the experiment's
-    per-target status records.
+    The affected pods must then recover before the experiment injects its faults again.
     """
-    if api.is_one_shot(experiment):
+    if api.is_one_shot(bindings.experiment):
         return False
-    was_injected = any(each["phase"] not in (NOT_INJECTED, records.INJECTING) for each in found)
-    return any(map(meta.is_deleting, faults)) or (was_injected and not faults)
+    return any(map(meta.is_deleting, bindings.faults)) or any(
+        each["phase"] == records.RECOVERING or (is_counted(each) and not bindings.of(each["id"]))
+        for each in records.records_of(bindings.experiment)
+    )

@@ -1,25 +1,16 @@
-"""Finds the pods that an experiment selects, and the addresses of its `externalTargets`."""
+"""Finds the pods that an experiment selects."""
 
 from __future__ import annotations
 
-import asyncio
-import socket
-from typing import Final
-
 from argosy.base.component_pods import is_component_pod
-from argosy.chaos_mesh import api, records, selection, values
+from argosy.chaos_mesh import api, records, selection
+from argosy.chaos_mesh.api import TargetError
 from argosy.host import Rng
 from argosy.informer import Informer
 from argosy.lookup.pod_lookup import select_pods
 from argosy.objects import meta, selectors
 from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
-
-RESOLVE_TIMEOUT_S: Final = 5.0
-
-
-class TargetError(Exception):
-    """An experiment has no usable targets. The message says why."""
 
 
 def select_records(experiment: JsonObject, pods: Informer, nodes: Informer, rng: Rng) -> list[JsonObject]:
@@ -45,6 +36,8 @@ def _matching_pods(each: JsonObject, own_namespace: str, pods: Informer, nodes: 
     if named := selector.get("pods"):
         keys = {f"{namespace}/{name}" for namespace, names in named.items() for name in names}
         return list(filter(None, map(pods.get, keys)))
+    if unknown := [name for name in selector.get("nodes") or () if nodes.get(name) is None]:
+        raise TargetError(f'Node "{unknown[0]}" not found')
     labels = selectors.from_label_selector(selection.label_selector(selector))
     allowed_nodes = selection.select_nodes(selector, nodes.list() if selector.get("nodeSelectors") else ())
     return [
@@ -64,28 +57,3 @@ def _can_affect(experiment: JsonObject, pod: JsonObject) -> bool:
         return False  # No kubelet would apply the fault.
     is_over = meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed")
     return not is_over and bool(meta.spec(pod).get("nodeName") or not api.is_one_shot(experiment))
-
-
-async def resolve_external_targets(experiment: JsonObject, services: Informer) -> list[str]:
-    """Return the CIDRs and addresses of `externalTargets`. Raises TargetError if a name cannot be resolved."""
-    found = set()
-    for target in meta.spec(experiment).get("externalTargets") or ():
-        text, is_name = values.parse_external_target(target)
-        found.update(_service_ips(text, services) or await _resolve(text) if is_name else [text])
-    return sorted(found)
-
-
-def _service_ips(host: str, services: Informer) -> list[str]:
-    """Return the ClusterIPs of `NAME.NAMESPACE[.svc[.DOMAIN]]`. The control plane does not use cluster DNS."""
-    labels = host.split(".")
-    service = services.get(f"{labels[1]}/{labels[0]}") if labels[1:] and labels[2:3] in ([], ["svc"]) else None
-    return [ip for ip in meta.spec(service or {}).get("clusterIPs") or () if ip != "None"]
-
-
-async def _resolve(host: str) -> list[str]:
-    try:
-        async with asyncio.timeout(RESOLVE_TIMEOUT_S):
-            results = await asyncio.get_running_loop().getaddrinfo(host, None, type=socket.SOCK_STREAM)
-    except OSError as error:
-        raise TargetError(f"cannot resolve {host}: {error.strerror or 'timed out'}") from None
-    return [str(result[4][0]) for result in results]

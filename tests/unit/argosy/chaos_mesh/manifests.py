@@ -6,6 +6,8 @@ from argosy.chaos_mesh import api
 
 WEB = {"mode": "all", "selector": {"labelSelectors": {"app": "web"}}}
 DELAY = {"action": "delay", "direction": "to", "delay": {"latency": "90ms"}}
+DISK = {"action": "fault", "volumePath": "/data", "errno": 5, "percent": 100}
+HTTP = {"target": "Request", "port": 80}
 
 
 def chaos_object(kind: str, spec: dict, name: str = "x") -> dict:

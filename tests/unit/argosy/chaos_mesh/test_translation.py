@@ -5,19 +5,29 @@ from __future__ import annotations
 import pytest
 
 from argosy.chaos_mesh import api, records, validation
-from argosy.chaos_mesh.translation import build_pod_faults
+from argosy.chaos_mesh.bindings import Bindings
+from argosy.chaos_mesh.flows import Flow, build_flows
+from argosy.chaos_mesh.translation import plan_pod_faults
 from argosy.kinds.chaos.pod_fault import POD_FAULT
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, WEB, experiment
+from tests.unit.argosy.chaos_mesh.manifests import DELAY, DISK, HTTP, WEB, experiment
 
-BUCKET = {"limit": 1, "buffer": 1}
+BUCKET = {"limit": 20000, "buffer": 10000}
+MATCH = {"port": 80, "stage": "Request", "direction": "Both"}
+RESPONSES = {**MATCH, "stage": "Response", "code": 200}
 
 
-def fault_specs(obj: dict, *sources: str, targets: tuple[str, ...] = (), cidrs: tuple[str, ...] = ()) -> list[dict]:
+def running_pod(key: str) -> dict:
+    containers = [{"name": name, "containerID": f"id-{name}", "state": {"running": {}}} for name in ("app", "main")]
+    return {"metadata": {"uid": f"uid-{key}"}, "status": {"containerStatuses": containers}}
+
+
+def fault_specs(obj: dict, *sources: str, targets: tuple[str, ...] = ()) -> list[dict]:
     """Return the specs of the faults, after checking that both the experiment and the faults are valid."""
     assert validation.validate(obj, None) == []
     found = [records.new_record(each, api.SOURCE) for each in sources]
     found += [records.new_record(each, api.TARGET) for each in targets]
-    faults = build_pod_faults(obj, found, cidrs, None)
+    selected = {**obj, "status": records.build_status(obj, records.RUN, found)}
+    faults = [each.fault for each in plan_pod_faults(Bindings(selected, [], running_pod), None)]
     assert len({fault["metadata"]["name"] for fault in faults}) == len(faults)
     assert [error for fault in faults for error in POD_FAULT.validate(fault)] == []
     return [fault["spec"] for fault in faults]
@@ -30,13 +40,13 @@ def fault_specs(obj: dict, *sources: str, targets: tuple[str, ...] = (), cidrs: 
         ("PodChaos", {"action": "pod-failure"}, {"failure": {}}),
         (
             "DNSChaos",
-            {"action": "random", "patterns": ["a.*"]},
-            {"dnsError": {"action": "Random", "patterns": ["a.*"]}},
+            {"action": "random", "patterns": ["a.*", "db"]},
+            {"dnsError": {"action": "Random", "patterns": ["a.*", "db."]}},
         ),
         (
             "NetworkChaos",
             {"action": "bandwidth", "bandwidth": {"rate": "1mbps", **BUCKET}},
-            {"bandwidth": {"rate": "8000000bit"}},
+            {"bandwidth": {"rate": "8000000bit", "burstBytes": 10000, "limitBytes": 20000}},
         ),
         ("NetworkChaos", {"action": "netem", "rate": {"rate": "64 Kbit"}}, {"bandwidth": {"rate": "64000bit"}}),
         ("NetworkChaos", {"action": "loss", "loss": {"loss": "0"}}, {"delay": {"latency": "0s"}}),
@@ -48,24 +58,70 @@ def fault_specs(obj: dict, *sources: str, targets: tuple[str, ...] = (), cidrs: 
                 "corrupt": {"percent": 0.5, "correlation": 25},
             },
         ),
+        (
+            "NetworkChaos",
+            {**DELAY, "delay": {"latency": "9ms", "jitter": "5ms"}},
+            {"delay": {"latency": "9ms", "jitter": "5ms", "correlation": 0, "unordered": True}},
+        ),
+        ("HTTPChaos", {**HTTP, "abort": True, "delay": "1s", "code": 200}, {"httpAbort": MATCH}),
+        (
+            "HTTPChaos",
+            {**HTTP, "replace": {"path": "", "code": 503}, "patch": {"queries": [["a", "b"]]}},
+            {
+                "httpReplace": {**MATCH, "newPath": "/"},
+                "httpPatch": {**MATCH, "queries": [{"name": "a", "value": "b"}]},
+            },
+        ),
+        (
+            "HTTPChaos",
+            {**HTTP, "target": "Response", "code": 200, "delay": "1s", "replace": {"code": 503, "body": "bm8=\n"}},
+            {
+                "httpDelay": {**RESPONSES, "latency": "1s"},
+                "httpReplace": {**RESPONSES, "status": 503, "bodyBase64": "bm8="},
+            },
+        ),
     ],
 )
 def test_effect_of_each_action(kind: str, spec: dict, effect: dict) -> None:
     (fault,) = fault_specs(experiment(kind, **{"direction": "to", **spec}), "default/web")
-    assert (fault["target"], fault["effect"]) == ({"names": ["default/web"]}, effect)
+    assert (fault["target"], fault["effect"]) == ({"names": ["default/web"], "uids": ["uid-default/web"]}, effect)
 
 
-def test_targets_and_external_targets_become_the_other_end() -> None:
-    obj = experiment("NetworkChaos", action="partition", direction="from", target=WEB)
-    (fault,) = fault_specs(obj, "default/web", targets=("data/db",), cidrs=("192.0.2.0/24",))
-    assert fault["network"] == {"direction": "Ingress", "peers": [{"names": ["data/db"]}], "cidrs": ["192.0.2.0/24"]}
+@pytest.mark.parametrize(
+    ("direction", "links"), [("to", "ab ac bc"), ("from", "ba ca cb"), ("both", "ab ac ba bc ca cb")]
+)
+def test_each_link_between_overlapping_selectors_is_shaped_once_at_its_sender(direction: str, links: str) -> None:
+    obj = experiment("NetworkChaos", **DELAY | {"direction": direction}, target=WEB)
+    faults = fault_specs(obj, "default/a", "default/b", targets=("default/b", "default/c"))
+    assert {(each["network"]["direction"], each["network"]["exclusive"]) for each in faults} == {("Egress", True)}
+    shaped = [
+        pod[-1] + peer[-1]
+        for each in faults
+        for pod in each["target"]["names"]
+        for peer in each["network"]["peers"][0]["names"]
+        if pod != peer
+    ]
+    assert sorted(shaped) == links.split()
+
+
+def test_partition_also_cuts_the_targets_off_from_external_targets() -> None:
+    spec = {"action": "partition", "direction": "from", "externalTargets": ["192.0.2.0/24"]}
+    assert build_flows(spec, ["web"], ["db"]) == [
+        Flow(["web"], "Ingress", ["db"], ("192.0.2.0/24",)),
+        Flow(["db"], "Egress", [], ("192.0.2.0/24",)),
+    ]
+
+
+def test_io_chaos_is_bound_to_one_container() -> None:
+    (fault,) = fault_specs(experiment("IOChaos", **DISK, methods=["WRITE"], path=""), "default/a/app")
+    assert fault["effect"] == {"ioError": {"volumePath": "/data", "percent": 100, "methods": ["write"], "errno": 5}}
+    assert (fault["target"]["containers"], fault["target"]["containerIDs"]) == (["app"], ["id-app"])
 
 
 @pytest.mark.parametrize(("size", "expected"), [("256MB", "256000000"), ("1GiB", "1073741824"), ("50%", "50%")])
-def test_stress_has_a_fault_for_each_stressor_and_set_of_containers(size: str, expected: str) -> None:
+def test_stress_has_a_fault_for_each_stressor_and_container(size: str, expected: str) -> None:
     obj = experiment("StressChaos", stressors={"cpu": {"workers": 2}, "memory": {"workers": 4, "size": size}})
-    faults = fault_specs(obj, "default/a/app", "default/b/app", "default/c/main")
+    faults = fault_specs(obj, "default/a/app", "default/a/main")
     cpu, memory = {"cpuStress": {"workers": 2, "load": 100}}, {"memoryStress": {"size": expected, "oomScoreAdj": 0}}
-    first = {"names": ["default/a", "default/b"], "containers": ["app"]}
-    second = {"names": ["default/c"], "containers": ["main"]}
-    assert faults == [{"target": target, "effect": effect} for target in (first, second) for effect in (cpu, memory)]
+    found = [(each["target"]["containerIDs"], each["effect"]) for each in faults]
+    assert found == [([container], effect) for effect in (cpu, memory) for container in ("id-app", "id-main")]

@@ -5,11 +5,19 @@ from __future__ import annotations
 import pytest
 
 from argosy.chaos_mesh.validation import validate
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, chaos_object, experiment, schedule
+from tests.unit.argosy.chaos_mesh.manifests import DELAY, DISK, HTTP, chaos_object, experiment, schedule
 
 
 def network(**spec: object) -> dict:
     return experiment("NetworkChaos", **DELAY | spec)
+
+
+def disk(**spec: object) -> dict:
+    return experiment("IOChaos", **DISK | spec)
+
+
+def http(**spec: object) -> dict:
+    return experiment("HTTPChaos", **HTTP | spec)
 
 
 def stress(**stressors: dict) -> dict:
@@ -41,10 +49,25 @@ def stress(**stressors: dict) -> dict:
         (stress(), "spec.stressors"),
         (stress(cpu={"workers": 1, "options": ["--hdd 1"]}), "spec.stressors.cpu.options"),
         (stress(memory={"workers": 1, "size": "much"}), "spec.stressors.memory.size"),
+        (network(externalTargets=["db.test:65536"]), "spec.externalTargets[0]"),
+        (disk(action="mistake"), "spec.action"),
+        (disk(action="latency"), "spec.delay"),
+        (disk(errno=0), "spec.errno"),
+        (disk(percent=0), "spec.percent"),
+        (disk(methods=["WRITE", "mmap"]), "spec.methods[1]"),
+        (schedule(disk(volumePath="data")), "spec.ioChaos.volumePath"),
+        (http(abort=False), "spec"),
+        (http(replace={"code": 503}), "spec"),
+        (http(abort=True, tls={"secretName": "web"}), "spec.tls"),
+        (http(port=0, delay="1s", replace={"path": "/"}), "spec.port"),
+        (http(abort=True, request_headers={"a b": "c"}), "spec.request_headers"),
+        (http(replace={"body": "{}"}), "spec.replace.body"),
+        (http(patch={"body": {"type": "XML", "value": "{}"}}), "spec.patch.body.type"),
+        (http(patch={"body": {"type": "JSON", "value": "{"}}), "spec.patch.body.value"),
         (schedule(network(), "every minute"), "spec.schedule"),
         (schedule(network(duration="soon")), "spec.networkChaos.duration"),
         (chaos_object("Schedule", {"schedule": "@daily", "type": "PodChaos"}), "spec.podChaos"),
-        (chaos_object("Schedule", {"schedule": "@daily", "type": "IOChaos", "ioChaos": {}}), "spec.type"),
+        (chaos_object("Schedule", {"schedule": "@daily", "type": "TimeChaos", "timeChaos": {}}), "spec.type"),
     ],
 )
 def test_each_problem_is_reported_for_its_field(obj: dict, field: str) -> None:

@@ -29,19 +29,20 @@ class ChaosMeshAdmission(AdmissionPlugin):
         self._resources = resources
         self._authorization = authorization
 
-    def _applies(self, attributes: AdmissionAttributes) -> bool:
+    def _schema_version(self, attributes: AdmissionAttributes) -> str | None:
+        """Return the version of the add-on's CRD that a request is for, or None if the plugin does not apply."""
         if attributes.kind.group != api.GROUP or attributes.subresource:
-            return False
+            return None
         crds = self._resources.require("apiextensions.k8s.io", "customresourcedefinitions").cache
         crd = crds.get(f"{attributes.kind.plural}.{api.GROUP}")
-        return crd is not None and api.is_addon_crd(crd.obj)
+        return None if crd is None else meta.annotations(crd.obj).get(api.CRD_ANNOTATION)
 
     async def mutate(self, attributes: AdmissionAttributes) -> None:
         """Default each pod selector of a Chaos Mesh object, other than a Schedule, to the object's own namespace.
 
         Raises ApiError 400 if the Chaos Mesh kind is not supported.
         """
-        if attributes.obj is None or not self._applies(attributes):
+        if attributes.obj is None or self._schema_version(attributes) is None:
             return
         if attributes.kind.kind in api.UNSUPPORTED_KINDS:
             raise errors.bad_request(validation.describe_unsupported_kind(attributes.kind.kind))
@@ -58,8 +59,11 @@ class ChaosMeshAdmission(AdmissionPlugin):
         A namespace is forbidden if the user may not create objects of the same kind there.
         """
         obj, old = attributes.obj, attributes.old
-        if obj is None or not self._applies(attributes):
+        if obj is None or self._schema_version(attributes) is None:
             return
+        kind = meta.spec(obj)["type"] if obj["kind"] == api.SCHEDULE else obj["kind"]
+        if kind in ("IOChaos", "HTTPChaos") and self._schema_version(attributes) == "1":
+            raise errors.bad_request(f"the CRDs are too old for {kind}; run `argosy addons add chaos-mesh`")
         if found := validation.validate(obj, old):
             raise errors.invalid(api.GROUP, attributes.kind.kind, attributes.name, found)
         if old is not None and (meta.spec(old), api.is_paused(old)) == (meta.spec(obj), api.is_paused(obj)):

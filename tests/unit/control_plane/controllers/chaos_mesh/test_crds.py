@@ -2,9 +2,13 @@
 
 from __future__ import annotations
 
-from argosy.chaos_mesh import api
+import pytest
+
+from argosy.chaos_mesh import api, crds
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
 from tests.scene import scene
-from tests.unit.argosy.chaos_mesh.manifests import DELAY, experiment, schedule
+from tests.unit.argosy.chaos_mesh.manifests import DELAY, HTTP, experiment, schedule
 from tests.unit.control_plane.controllers.chaos_mesh.mesh_world import MeshWorld, install, true_conditions, with_mesh
 
 
@@ -29,3 +33,21 @@ async def test_missing_crd_does_not_keep_the_other_kinds_from_starting(world: Me
     await world.apply(schedule(experiment("NetworkChaos", **DELAY), "@every 1s"))
     await world.cluster.settle(3)
     assert len(world.node.addresses()) == 2
+
+
+@scene(with_mesh)
+async def test_placeholder_crd_of_an_earlier_release_is_upgraded(world: MeshWorld) -> None:
+    placeholder = next(each for each in crds.CRDS if each["spec"]["names"]["kind"] == "TimeChaos")
+    old = meta.copy_object(next(each for each in crds.CRDS if each["spec"]["names"]["kind"] == "HTTPChaos"))
+    old["metadata"]["annotations"][api.CRD_ANNOTATION] = "1"
+    old["spec"]["versions"] = placeholder["spec"]["versions"]
+    await world.cluster.client.customresourcedefinitions.delete(meta.name(old))
+    await world.cluster.settle(2)
+    await world.cluster.client.customresourcedefinitions.create(old, field_manager="argosy-up")
+    await world.cluster.settle(1)
+    abort = experiment("HTTPChaos", **HTTP, abort=True)
+    with pytest.raises(ApiError, match="argosy addons add chaos-mesh"):
+        await world.apply(abort)
+    await install(world.cluster)
+    await world.cluster.settle(1)
+    assert "AllInjected" in true_conditions(await world.apply(abort))

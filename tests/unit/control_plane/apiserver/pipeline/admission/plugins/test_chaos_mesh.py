@@ -51,16 +51,16 @@ def test_user_can_affect_only_namespaces_where_they_may_create_the_same_kind(wit
 
 def test_unsupported_input_is_rejected_unless_the_crds_are_the_real_ones(with_api) -> None:
     async def body(api) -> None:
-        await install(api, "PodChaos", "IOChaos")
+        await install(api, "PodChaos", "TimeChaos")
         admin = api.client()
-        error = await assert_rejected(resource(admin, "IOChaos").create(chaos_object("IOChaos", {})), 400)
-        assert "does not support IOChaos; it supports PodChaos" in error.message
+        error = await assert_rejected(resource(admin, "TimeChaos").create(chaos_object("TimeChaos", {})), 400)
+        assert "does not support TimeChaos; it supports PodChaos" in error.message
         for spec in ({"remoteCluster": "other"}, {"selector": "web"}, {"selector": {"namespaces": [None]}}):
             broken = experiment("PodChaos", action="pod-kill", **spec)
             error = await assert_rejected(resource(admin, "PodChaos").create(broken), 422)
             assert f"spec.{next(iter(spec))}" in error.message
-        await admin.customresourcedefinitions.patch(mesh.crd_name("IOChaos"), {"metadata": {"annotations": None}})
+        await admin.customresourcedefinitions.patch(mesh.crd_name("TimeChaos"), {"metadata": {"annotations": None}})
         await admin.customresourcedefinitions.list()
-        assert meta.name(await resource(admin, "IOChaos").create(chaos_object("IOChaos", {}))) == "x"
+        assert meta.name(await resource(admin, "TimeChaos").create(chaos_object("TimeChaos", {}))) == "x"
 
     with_api(body)
