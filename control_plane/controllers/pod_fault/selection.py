@@ -35,7 +35,8 @@ class Selection:
 
     def exists(self, entry: JsonObject) -> bool:
         """Return whether the pod of an entry in a PodFault's status still exists."""
-        return meta.uid(self.pods.get(f"{entry['namespace']}/{entry['name']}") or {}) == entry["uid"]
+        pod = self.pods.get(f"{entry['namespace']}/{entry['name']}")
+        return pod is not None and meta.uid(pod) == entry["uid"]
 
     def choose(self, selector: JsonObject, seed: str, chosen: Collection[str] = ()) -> list[JsonObject]:
         """Return the pods that `selector`, a PodFault's target or one of its peers, selects.

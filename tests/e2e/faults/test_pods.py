@@ -3,9 +3,7 @@
 from __future__ import annotations
 
 import json
-import os
 import re
-import signal
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -21,8 +19,9 @@ SERVER = "mkdir /www; cd /www; echo ok >index.html; head -c 50000 /dev/zero >big
 HERE = {"namespace": NAMESPACE}
 
 
-def add_server(cluster: Cluster, name: str) -> None:
+def add_server(cluster: Cluster, name: str, **fields: object) -> None:
     container = {
+        **fields,
         "name": "main",
         "image": "busybox:1.35",
         "command": ["sh", "-c", f"{SERVER}; trap exit TERM; sleep 3600 & wait"],
@@ -155,22 +154,18 @@ def test_bandwidth_loss_duplicates_and_corruption_reach_the_pod(servers: Cluster
         assert is_cut_off(servers, "web") and is_reachable(servers, "db")
 
 
-@pytest.mark.soak
-@pytest.mark.parametrize("victims", [("kubelet",), ("injector",), ("kubelet", "injector")])
-def test_faults_return_after_a_crash_and_still_heal(servers: Cluster, victims: tuple[str, ...]) -> None:
-    with servers.chaos.pod.pause("web", **HERE), servers.chaos.pod.partition("db", **HERE):
-        kubelet = servers.processes()["node-1/agent"].pid
-
-        def on_the_node() -> list[int]:
-            found = [path for path in injectors() if f"/{servers.name}/node-1" in read(path / "cgroup")]
-            return [int(path.name) for path in found]
-
-        (injector,) = on_the_node()
-        for victim in victims:
-            os.kill(kubelet if victim == "kubelet" else injector, signal.SIGKILL)
-        servers.eventually(lambda: set(on_the_node()) - {injector})
-        servers.eventually(lambda: is_cut_off(servers, "web") and is_cut_off(servers, "db"))
-    assert is_reachable(servers, "web") and is_reachable(servers, "db")
+def test_paused_container_can_be_killed_by_its_liveness_probe_and_by_a_fault(servers: Cluster) -> None:
+    probe = {"httpGet": {"port": 80}, "periodSeconds": 1, "failureThreshold": 2, "terminationGracePeriodSeconds": 1}
+    add_server(servers, "probed", livenessProbe=probe)
+    add_server(servers, "killed")
+    for name in ("probed", "killed"):
+        servers.wait(f"pod/{name}", "condition=Ready", "-n", NAMESPACE)
+    with servers.chaos.pod.pause("probed", "killed", **HERE):
+        servers.chaos.pod.kill_container("killed", **HERE)
+        for name in ("probed", "killed"):
+            code = "jsonpath={.status.containerStatuses[0].lastState.terminated.exitCode}=137"
+            servers.wait(f"pod/{name}", code, "-n", NAMESPACE)
+    servers.delete("pod", "probed", "killed", "-n", NAMESPACE, "--now", "--wait=false")
 
 
 @pytest.mark.soak

@@ -25,8 +25,9 @@ def tell(*what):
         print(json.dumps(what), file=file)
 
 class Chaos:
-    def __init__(self, name):
+    def __init__(self, name, on_lapse):
         self.name = name
+        self.on_lapse = on_lapse
     def kill(self, target):
         tell("killed", self.name, target)
     def heal(self):
@@ -132,3 +133,26 @@ def test_it(cluster):
     assert False
 """
     assert ["healed", "one"] not in run_and_collect_faults(pytester, tests, failed=1)
+
+
+def test_lapse_fails_only_its_own_test_unless_that_is_marked(pytester: pytest.Pytester) -> None:
+    tests = """
+    import pytest
+
+    def test_lapsed(cluster):
+        cluster.chaos.on_lapse("fault a lapsed for 2 s")
+
+    def test_next(cluster):
+        pass
+
+    @pytest.mark.faults_may_lapse
+    def test_marked(cluster):
+        cluster.chaos.on_lapse("fault b lapsed for 3 s")
+    """
+    pytester.makeconftest(CONFTEST)
+    pytester.makepyfile(tests)
+    result = pytester.runpytest_inprocess("-p", "no:cacheprovider")
+    result.assert_outcomes(passed=3, errors=1)
+    result.stdout.fnmatch_lines(
+        ["*of test_lapsed*", "fault a lapsed for 2 s", "*PytestWarning: fault b lapsed for 3 s"]
+    )
