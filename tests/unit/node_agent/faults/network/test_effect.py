@@ -18,7 +18,7 @@ from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.network import effect, netem_links
 from argosy.node_agent.faults.workers import Workers
 from argosy.shaping.shape import MAX_HELD_PACKETS
-from tests.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, on_pod, open_lab, transit_s
+from tests.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, measure_bits_per_s, on_pod, open_lab, transit_s
 
 PARTITION: dict = {"partition": {}}
 DELAY_S = 0.03
@@ -136,13 +136,9 @@ def test_jitter_loss_duplicates_and_bandwidth(lab: Lab) -> None:
     assert deliver({"loss": {"percent": 50}}, 25) != sent[:25]
     assert deliver({**DELAY, "loss": {"percent": 50}}, 25) != sent[:25]
     assert sorted(deliver({"duplicate": {"percent": 100}}, 200)) == sorted(sent * 2)
-    pair = lab.connect("node")
-    lab.apply(on_pod("fault", {"bandwidth": {"rate": "8kbit"}}))
-    pair[0].send(bytes(72))
-    start_s = time.monotonic()
-    pair[0].send(b"last".ljust(72))
-    assert wait_until(lambda: pair[1].recv(4) == b"last", TIMEOUT_S)
-    assert time.monotonic() - start_s >= 0.1
+    for mbit in (50, 100):  # The relay reads whole packets for one, and only headers for the other.
+        lab.apply(on_pod("fault", {"bandwidth": {"rate": f"{mbit}mbit"}}))
+        assert 0 < measure_bits_per_s(*lab.connect("far", kind=socket.SOCK_STREAM), 0.05) < mbit * 1e6
 
 
 def test_faults_expire_without_the_injector(lab: Lab) -> None:
