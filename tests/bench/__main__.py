@@ -19,6 +19,7 @@
     churn      the API server's memory over 15 minutes of steady churn; CHURN_MINUTES changes the length
     ingress    requests per second through the ingress, compared with a plain nginx in front of the same pods
     proxy      syncing the rules of 1,000 Services
+    shaping    throughput between pods under a network fault, with netem if the kernel has it
     chain      scaling pods and a node up and down under load: the steps of `tests.spike --hpa`
     page       opening the web UI with 1,000 nodes and 10,000 pods, and dragging its slider
     client     the SDK, compared with kr8s, lightkube and the official client from CLIENT_PEERS
@@ -46,7 +47,7 @@ from tests.bench.table import Table, machine_info
 NAMES = (
     *("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch"),
     *("store", "api", "api_costs", "api_only", "recording", "scheduler", "crowd"),
-    *("churn", "ingress", "proxy", "chain", "page", "client", "explore", "reconcile", "simulate"),
+    *("churn", "ingress", "proxy", "shaping", "chain", "page", "client", "explore", "reconcile", "simulate"),
 )
 """The benchmarks in running order: `idle` needs a fresh cluster, and `store` and later ones need it gone."""
 ON_THE_CLUSTER = ("up", "idle", "demo", "pods", "jobs", "sets", "hpa", "rpc", "watch")
