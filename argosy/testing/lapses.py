@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import contextlib
+import os
 import warnings
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from typing import TYPE_CHECKING, Final
 
 import pytest
@@ -22,13 +23,14 @@ _handled: set[str] = set()
 """The lapses that an earlier test has answered for. Their Events may arrive after that test has ended."""
 
 
-def check_lapses(item: pytest.Item, clusters: Iterable[Cluster], healed: Iterable[str], since_s: float) -> None:
+def check_lapses(item: pytest.Item, clusters: Collection[Cluster], healed: Iterable[str], since_s: float) -> None:
     """Fail the test if a fault lapsed since that time, or only warn if the test has the marker that allows it.
 
     `healed` describes the lapses of the faults that `cluster.chaos` healed. Those of other faults, such as Chaos Mesh
     experiments, are read from the Events, which outlast the faults.
     """
     found = [*healed, *(text for each in clusters if not each.api_only for text in _read_events(each.name, since_s))]
+    found += [text for each in clusters for text in _read_node_lapses(each.name, since_s)]
     if not (new := [text for text in dict.fromkeys(found) if text not in _handled]):
         return
     _handled.update(new)
@@ -37,6 +39,17 @@ def check_lapses(item: pytest.Item, clusters: Iterable[Cluster], healed: Iterabl
     else:
         advice = f"The test did not run under the faults that it injected. To accept that, mark it `{MARKER}`."
         pytest.fail("\n".join([*new, advice]), pytrace=False)
+
+
+def _read_node_lapses(cluster: str, since_s: float) -> list[str]:
+    """Return the lapses of node faults, including faults that expired or were injected by a command."""
+    from argosy.deploy.spec.layout import Layout
+
+    if not os.path.isdir((layout := Layout(cluster)).chaos_dir):
+        return []
+    from argosy.deploy.chaos.lapses import read_notices
+
+    return [notice.text for notice in read_notices(layout) if notice.is_lapse and notice.at_s >= since_s]
 
 
 def _read_events(cluster: str, since_s: float) -> list[str]:

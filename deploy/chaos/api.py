@@ -8,7 +8,7 @@ from contextlib import contextmanager
 from types import TracebackType
 from typing import Any, Unpack
 
-from argosy.deploy.chaos import inject, runner, schedule
+from argosy.deploy.chaos import inject, lapses, runner, schedule
 from argosy.deploy.chaos.api_fault_options import ApiFaultOptions, build_api_fault
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
@@ -20,6 +20,7 @@ from argosy.deploy.chaos.pods.api import PodChaos
 from argosy.deploy.chaos.pods.injected import report_healed
 from argosy.deploy.chaos.pods.probe import TrafficProbe
 from argosy.deploy.chaos.schedule import ScheduleOptions, Step
+from argosy.deploy.chaos.vocabulary import split_names
 from argosy.deploy.spec.layout import Layout
 from argosy.objects import meta
 
@@ -38,8 +39,10 @@ class Injected:
 
     def heal(self) -> None:
         """Undo the fault. This does nothing if it is already healed."""
-        if any(fault.id == self.fault.id for fault in self._chaos.active()):
+        # The ID of a fault that has expired may be another's by now.
+        if any(fault.begun_s == self.fault.begun_s for fault in self._chaos.active()):
             self._chaos.heal(self.fault.id)
+        self._chaos._report_notices([self.fault])
 
     def __enter__(self) -> Injected:
         return self
@@ -57,8 +60,9 @@ class Chaos:
     """Injects faults into the named cluster on this machine. All but `api` and `pod` need a cluster with nodes.
 
     Targets are named as in `argosy status`, such as `etcd-1`, `apiserver-1` or `node-1`. Each method injects its
-    fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. `one_way`
-    limits a network fault to what the targets send.
+    fault at once and returns an `Injected`. With `for_s`, the fault heals itself after that many seconds. A network
+    fault's `direction` is `egress` (what the targets send), `ingress` or `both`, the default. `one_way` is an alias
+    of `egress`, and `from_` and `with_` are aliases of `peers`.
 
     Methods raise `FaultError` if the fault is not possible, and CommandError or OSError if a system operation fails.
     """
@@ -68,6 +72,7 @@ class Chaos:
         self._layout = Layout(cluster)
         self._objects = FaultObjects.of_cluster(cluster)
         self._objects.on_lapse = on_lapse
+        self._reported: set[lapses.Notice] = set()
         self.api_faults: list[InjectedApiFault] = []
         """The faults that `api` has injected."""
         self.before_component_fault: Callable[[], None] = lambda: None
@@ -122,32 +127,66 @@ class Chaos:
     def partition(
         self,
         *names: str,
+        peers: Sequence[str] = (),
         from_: Sequence[str] = (),
         groups: Sequence[Sequence[str]] = (),
+        direction: str = "",
         one_way: bool = False,
         for_s: float = 0.0,
     ) -> Injected:
-        """Cut the network between `names` and `from_` (by default everything else), or between `groups`."""
-        parts = [list(group) for group in groups] or [list(names), *([list(from_)] if from_ else [])]
-        if groups and (names or from_):
+        """Cut the network between `names` and `peers` (by default everything else), or between `groups`."""
+        others = [*split_names(peers), *split_names(from_)]
+        parts = [list(group) for group in groups] or [list(names), *([others] if others else [])]
+        if groups and (names or others):
             raise FaultError("pass either target names or groups, not both")
-        return self._inject("partition", (), for_s, groups=parts, one_way=one_way)
+        return self._inject("partition", (), for_s, groups=parts, direction=direction, one_way=one_way)
 
     def loss(
-        self, *names: str, percent: float, with_: Sequence[str] = (), one_way: bool = False, for_s: float = 0.0
+        self,
+        *names: str,
+        percent: float,
+        peers: Sequence[str] = (),
+        with_: Sequence[str] = (),
+        direction: str = "",
+        one_way: bool = False,
+        for_s: float = 0.0,
     ) -> Injected:
-        """Drop `percent` of the targets' packets at random, optionally only those exchanged with `with_`."""
-        return self._inject("loss", names, for_s, percent=percent, others=list(with_), one_way=one_way)
+        """Drop `percent` of the targets' packets at random, optionally only those exchanged with `peers`."""
+        return self._inject(
+            "loss", names, for_s, percent=percent, peers=peers, others=with_, direction=direction, one_way=one_way
+        )
 
     def delay(
-        self, *names: str, delay_ms: float, jitter_ms: float = 0.0, one_way: bool = False, for_s: float = 0.0
+        self,
+        *names: str,
+        delay_ms: float,
+        jitter_ms: float = 0.0,
+        direction: str = "",
+        one_way: bool = False,
+        for_s: float = 0.0,
     ) -> Injected:
         """Add latency to the packets that the targets send and receive."""
-        return self._inject("delay", names, for_s, delay_ms=delay_ms, jitter_ms=jitter_ms, one_way=one_way)
+        return self._inject(
+            "delay", names, for_s, delay_ms=delay_ms, jitter_ms=jitter_ms, direction=direction, one_way=one_way
+        )
+
+    def bandwidth(
+        self,
+        *names: str,
+        rate: str = "",
+        bits_per_s: int = 0,
+        direction: str = "",
+        one_way: bool = False,
+        for_s: float = 0.0,
+    ) -> Injected:
+        """Limit the bandwidth of the targets' network links to a `rate` such as `1mbit`, or to `bits_per_s`."""
+        return self._inject(
+            "rate", names, for_s, rate=rate, bits_per_s=bits_per_s, direction=direction, one_way=one_way
+        )
 
     def rate(self, *names: str, bits_per_s: int, one_way: bool = False, for_s: float = 0.0) -> Injected:
-        """Limit the bandwidth of the targets' network links."""
-        return self._inject("rate", names, for_s, bits_per_s=bits_per_s, one_way=one_way)
+        """Limit bandwidth. This is an alias of `bandwidth`."""
+        return self.bandwidth(*names, bits_per_s=bits_per_s, one_way=one_way, for_s=for_s)
 
     def fill_disk(self, *names: str, percent: float = 100.0, for_s: float = 0.0) -> Injected:
         """Fill the disk of an etcd member, or of a node that has its own disk, up to `percent`."""
@@ -196,8 +235,15 @@ class Chaos:
                     fault.note_healed(final)
         for final in healed.objects:
             report_healed(self._objects, final)
+        self._report_notices(healed.faults)
         if healed.warning:
             warnings.warn(healed.warning, stacklevel=2)
+
+    def _report_notices(self, faults: Sequence[Fault]) -> None:
+        for notice in lapses.notices_of(self._layout, faults):
+            if notice not in self._reported:
+                self._reported.add(notice)
+                (self._objects.on_lapse if notice.is_lapse else warnings.warn)(notice.text)
 
     def _cluster(self) -> LocalCluster:
         return inject.load_cluster(self._layout)

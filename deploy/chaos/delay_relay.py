@@ -1,28 +1,33 @@
 """A process that delays one LAN member's link on kernels without netem.
 
-It runs in the LAN's namespace, detaches the member's veth (its "cable") from the bridge and attaches a TAP device
-instead. It copies frames between the two after a delay. Frames keep their virtio header, so large frames and those
-with offloaded checksums pass unchanged. It reattaches the veth and exits on SIGTERM, or when either device
-disappears.
+It runs in the LAN's namespace, and copies frames between the member's veth (its "cable") and a TAP device, which
+`links` attaches to the bridge in the veth's place. Frames keep their virtio header, so large frames and those with
+offloaded checksums pass unchanged. It exits on SIGTERM, or when either device disappears.
 """
 
 from __future__ import annotations
 
 import fcntl
+import math
 import os
-import select
-import signal
 import socket
 import struct
 import sys
+from collections.abc import Collection
 from dataclasses import dataclass
 from typing import Final
 
+import msgspec
+
 from argosy import logs
 from argosy.daemon.flags import option, parse
-from argosy.deploy.chaos.delay_line import DelayLine
-from argosy.deploy.linux import netns
+from argosy.deploy.chaos.link_shaping import LinkShaping
 from argosy.host import Host, real_host
+from argosy.shaping.ceiling import LoadMeter
+from argosy.shaping.delay_line import DelayLine
+from argosy.shaping.relay import RelayFiles, count_drops, enlarge_buffer, serve
+from argosy.shaping.shape import Shape
+from argosy.shaping.shaper import Fate, Shaper
 
 _TUNSETIFF: Final = 0x400454CA
 _TUNSETOFFLOAD: Final = 0x400454D0
@@ -33,24 +38,17 @@ _ETH_P_ALL: Final = 0x0003
 _SOL_PACKET, _PACKET_VNET_HDR, _PACKET_IGNORE_OUTGOING = 263, 15, 23
 MAX_FRAME_BYTES: Final = (64 << 10) + 256
 MAX_FRAMES_PER_READ: Final = 64
-SOCKET_BUFFER_BYTES: Final = 8 << 20
 
 log = logs.get("deploy.chaos.delay_relay")
 
 
 @dataclass(frozen=True)
 class Config:
-    """The command-line flags of the process that delays a link: its network devices, and the delay in each
-    direction.
-    """
+    """The command-line flags of the process that delays a link."""
 
     cable: str = option(help="bridge-side interface of the member's link")
     port: str = option(help="name of the bridge port to create in its place")
-    bridge: str = option(help="name of the bridge")
-    out_ms: float = option(0.0, "delay of the member's outbound traffic, in milliseconds")
-    out_jitter_ms: float = option(0.0, "jitter of the outbound delay, in milliseconds")
-    into_ms: float = option(0.0, "delay of the member's inbound traffic, in milliseconds")
-    into_jitter_ms: float = option(0.0, "jitter of the inbound delay, in milliseconds")
+    files: str = option(help="path prefix of the files with its plan and warnings")
     log_level: str = option("info", "debug, info, warning or error")
     log_file: str = option("", "write the log here instead of to stderr")
 
@@ -68,44 +66,62 @@ def open_veth_socket(name: str) -> socket.socket:
     sock = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, 0)
     sock.setsockopt(_SOL_PACKET, _PACKET_VNET_HDR, 1)
     sock.setsockopt(_SOL_PACKET, _PACKET_IGNORE_OUTGOING, 1)
-    sock.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, SOCKET_BUFFER_BYTES)
+    enlarge_buffer(sock)
     sock.bind((name, _ETH_P_ALL))
     return sock
 
 
 class DelayRelay:
-    """Copies Ethernet frames between a veth and a TAP device in both directions, adding latency."""
+    """A `Relay` for the Ethernet frames between a veth and a TAP device. Its plan is a `LinkShaping`."""
 
-    def __init__(self, config: Config, host: Host, port: int, cable: socket.socket) -> None:
-        self._clock = host.clock
-        self._port = port
-        self._cable = cable.fileno()
-        self._out = DelayLine(config.out_ms / 1000, config.out_jitter_ms / 1000, host.rng)
-        self._into = DelayLine(config.into_ms / 1000, config.into_jitter_ms / 1000, host.rng)
+    def __init__(self, host: Host, port: int, cable: socket.socket) -> None:
+        self.faults: Collection[str] = ()
+        self.end_s = math.inf
+        self._host = host
+        self._cable = cable
+        self._targets = {cable.fileno(): port, port: cable.fileno()}
+        """Where the frames of each descriptor go, outbound first."""
+        self._lines: dict[int, DelayLine[bytes]] = {source: DelayLine() for source in self._targets}
+        self._shapers: dict[int, Shaper] = {source: Shaper(Shape(), host.rng) for source in self._targets}
+        self._overflows = 0
 
-    def run(self, stop: int) -> None:
-        """Relay frames until the descriptor `stop` is readable. Raises OSError if a device disappears."""
-        ways = ((self._cable, self._port, self._out), (self._port, self._cable, self._into))
-        while True:
-            due = [when for _, _, line in ways if (when := line.next_release_s()) is not None]
-            timeout_s = max(0.0, min(due) - self._clock.monotonic()) if due else None
-            ready, _, _ = select.select([self._cable, self._port, stop], [], [], timeout_s)
-            if stop in ready:
-                return
-            for source, _, line in ways:
-                if source in ready:
-                    self._read_frames(source, line)
-            for _, target, line in ways:
-                for frame in line.pop_ready_frames(self._clock.monotonic()):
-                    _write_frame(target, frame)
+    def load(self, plan: bytes) -> None:
+        shaping = msgspec.json.decode(plan, type=LinkShaping)
+        self.faults = shaping.delay_faults
+        for source, shape in zip(self._targets, shaping.delays, strict=True):
+            if self._shapers[source].shape != shape:
+                self._shapers[source] = Shaper(shape, self._host.rng)
+            if not shape.delay_s:
+                self._release(source, math.inf)
 
-    def _read_frames(self, source: int, line: DelayLine) -> None:
+    def descriptors(self) -> list[int]:
+        return list(self._shapers)
+
+    def count_overflows(self) -> int:
+        return self._overflows + count_drops(self._cable)
+
+    def pump(self, ready: Collection[int], meter: LoadMeter) -> float:
+        for source in self._shapers:
+            if source in ready:
+                self._read_frames(source, meter)
+            self._release(source, self._host.clock.monotonic())
+        return min(line.next_due_s for line in self._lines.values())
+
+    def _release(self, source: int, now_s: float) -> None:
+        for frame in self._lines[source].pop_due(now_s):
+            _write_frame(self._targets[source], frame)
+
+    def _read_frames(self, source: int, meter: LoadMeter) -> None:
         for _ in range(MAX_FRAMES_PER_READ):
             try:
                 frame = os.read(source, MAX_FRAME_BYTES)
             except BlockingIOError:
                 return
-            line.push(frame, self._clock.monotonic())
+            meter.count(len(frame))
+            fate = Fate(self._host.clock.monotonic())
+            self._shapers[source].decide(fate, len(frame))
+            if not self._lines[source].push(frame, len(frame), fate.due_s):
+                self._overflows += 1
 
 
 def _write_frame(target: int, frame: bytes) -> None:
@@ -117,28 +133,17 @@ def _write_frame(target: int, frame: bytes) -> None:
 
 
 def main() -> int:
-    """Delay the frames of one link until SIGTERM, then reattach its veth to the bridge. Return the exit code."""
+    """Delay the frames of one link until SIGTERM. Return the exit code."""
     config = parse(Config, "argosy.deploy.chaos.delay_relay", "Add latency to one link of a cluster's LAN.")
     logs.setup(config.log_level, config.log_file)
-    stop, stopped = os.pipe2(os.O_NONBLOCK | os.O_CLOEXEC)
-    signal.set_wakeup_fd(stopped)
-    signal.signal(signal.SIGTERM, lambda number, frame: None)
+    host = real_host()
     try:
-        port, cable = open_tap_device(config.port), open_veth_socket(config.cable)
-        netns.run_ip_batch(
-            [
-                f"link set {config.port} up",
-                f"link set {config.cable} nomaster",
-                f"link set {config.port} master {config.bridge}",
-            ]
-        )
+        relay = DelayRelay(host, open_tap_device(config.port), open_veth_socket(config.cable))
         log.info("delays", interface=config.cable)
-        DelayRelay(config, real_host(), port, cable).run(stop)
-    except (OSError, netns.CommandError) as error:
+        serve(relay, RelayFiles(config.files), host.clock)
+    except OSError as error:
         log.error("ended", error=error)
         return 1
-    finally:
-        netns.run_ip_batch([f"link set {config.cable} master {config.bridge}"], force=True)
     return 0
 
 

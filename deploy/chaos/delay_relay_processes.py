@@ -8,17 +8,20 @@ import json
 import os
 import signal
 import sys
-from collections.abc import Mapping
-from typing import Any, Final
+from typing import Final
+
+import msgspec
 
 from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos.link_shaping import LinkShaping
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.network.lan import BRIDGE_NAME, veth_name
 from argosy.deploy.rootless import limits
 from argosy.deploy.spec.layout import Layout
+from argosy.shaping.relay import RelayFiles
+from argosy.shaping.shape import MAX_HELD_PACKETS
 
-START_TIMEOUT_S: Final = 15.0
 STOP_TIMEOUT_S: Final = 5.0
 
 
@@ -29,104 +32,86 @@ def relay_port_name(member: str) -> str:
     return f"d-{member}" if len(member) <= 13 else "d-" + hashlib.sha256(member.encode()).hexdigest()[:12]
 
 
-def ensure_relay(layout: Layout, member: str, flags: Mapping[str, float]) -> None:
-    """Start a `delay_relay` process that adds latency to the link of the LAN host `member`, unless one runs with
-    these flags.
+def relay_files(layout: Layout, member: str) -> RelayFiles:
+    """Return the files that control the relay of a LAN host."""
+    return RelayFiles(f"{layout.chaos_dir}/{member}")
 
-    Raises FaultError, CommandError or OSError.
-    """
+
+def relay_pid(layout: Layout, member: str) -> int:
+    """Return the PID of the relay of a LAN host, or 0 if none is running."""
+    with contextlib.suppress(OSError, ValueError, KeyError), open(_record_path(layout, member), "rb") as file:
+        record = json.load(file)
+        return int(record["pid"]) if 0 < children.read_start_ticks(record["pid"]) == record["ticks"] else 0
+    return 0
+
+
+def ensure_relay(layout: Layout, member: str, shaping: LinkShaping) -> None:
+    """Make a relay apply these delays. A new one has no effect until `attach_relay`. Raises FaultError or OSError."""
     if not limits.can_open_tun():
         raise FaultError(f"without netem, a delay needs {limits.TUN_DEVICE}, which you cannot open: {limits.TUN_FIX}")
-    lan = layout.netns_name("lan")
-    wanted = {"flags": dict(flags), "index": _ifindex(lan, veth_name(member))}
-    record = _read_record(layout, member)
-    if (
-        record
-        and {key: record[key] for key in wanted} == wanted
-        and _is_running(record)
-        and _ifindex(lan, relay_port_name(member))
-    ):
+    if _update_relay(layout, member, shaping):
         return
-    stop_relay(layout, member)
-    line = [
-        sys.executable,
-        "-m",
-        "argosy.deploy.chaos.delay_relay",
-        "--cable",
-        veth_name(member),
-        "--port",
-        relay_port_name(member),
-    ]
-    for name, value in flags.items():
-        line += ["--" + name.replace("_", "-"), f"{value:g}"]
+    _end_process(layout, member)
     process = f"chaos-delay-{member}"
+    files = relay_files(layout, member)
     running = children.spawn(
-        [*line, "--bridge", BRIDGE_NAME, "--log-file", layout.log_file(process)],
+        [
+            *(sys.executable, "-m", "argosy.deploy.chaos.delay_relay", "--log-file", layout.log_file(process)),
+            *("--cable", veth_name(member), "--port", relay_port_name(member), "--files", files.prefix),
+        ],
         namespace=layout.netns_path("lan"),
         log=layout.error_log_file(process),
         sockets={},
         environment={**children.inherit_environment(("PATH", "PYTHONPATH")), **children.LOW_OVERHEAD_ENV},
     )
-    with open(_record_path(layout, member), "w", encoding="utf-8") as file:
-        json.dump({**wanted, "pid": running.pid, "ticks": running.start_ticks}, file)
-    ready = f'"ifname":"{relay_port_name(member)}"'
-
-    def plugged() -> bool:
-        shown = netns.run_command(["ip", "-n", lan, "-j", "link", "show", "master", BRIDGE_NAME])
-        return ready in shown or children.read_start_ticks(running.pid) == 0
-
-    up = wait_until(plugged, START_TIMEOUT_S) and children.read_start_ticks(running.pid)
     os.close(running.pidfd)
-    if not up:
-        stop_relay(layout, member)
-        raise FaultError(f"the delay relay for {member} did not start; see {layout.log_file(process)}")
+    with open(_record_path(layout, member), "w", encoding="utf-8") as file:
+        json.dump({"pid": running.pid, "ticks": running.start_ticks}, file)
+    try:
+        files.send_plan(msgspec.json.encode(shaping), lambda: relay_pid(layout, member))
+    except OSError:
+        _end_process(layout, member)
+        raise FaultError(f"the delay relay for {member} did not start; see {layout.log_file(process)}") from None
+
+
+def attach_relay(layout: Layout, member: str) -> None:
+    """Put a relay's TAP device on the bridge in place of the LAN host's veth. Raises CommandError."""
+    commands = [
+        f"link set {veth_name(member)} nomaster",
+        f"link set {relay_port_name(member)} master {BRIDGE_NAME} txqueuelen {MAX_HELD_PACKETS} up",
+    ]
+    netns.run_ip_batch(commands, layout.netns_name("lan"))
 
 
 def stop_relay(layout: Layout, member: str) -> None:
-    """Stop the process that delays the link of the LAN host `member`, and reattach its veth to the bridge. Raises
-    CommandError.
-    """
-    record = _read_record(layout, member)
-    if record is not None and _is_running(record):
+    """Release the frames that a LAN host's relay holds, reattach the veth to the bridge, and stop the relay."""
+    _update_relay(layout, member, LinkShaping())
+    commands = [f"link set {relay_port_name(member)} down", f"link set {veth_name(member)} master {BRIDGE_NAME} up"]
+    netns.run_ip_batch(commands, layout.netns_name("lan"), force=True)
+    _end_process(layout, member)
+
+
+def _update_relay(layout: Layout, member: str, shaping: LinkShaping) -> bool:
+    """Send a plan to a running relay, and return whether it applies it. One from Argosy 0.4 takes no plans."""
+    files = relay_files(layout, member)
+    with contextlib.suppress(OSError):
+        if files.plan.exists():
+            files.send_plan(msgspec.json.encode(shaping), lambda: relay_pid(layout, member))
+            return True
+    return False
+
+
+def _end_process(layout: Layout, member: str) -> None:
+    if pid := relay_pid(layout, member):
         with contextlib.suppress(ProcessLookupError):
-            os.kill(record["pid"], signal.SIGTERM)
-        if not wait_until(lambda: not _is_running(record), STOP_TIMEOUT_S):
-            with contextlib.suppress(ProcessLookupError):
-                os.kill(record["pid"], signal.SIGKILL)
-    lan = layout.netns_name("lan")
+            os.kill(pid, signal.SIGKILL)
+        wait_until(lambda: not relay_pid(layout, member), STOP_TIMEOUT_S)
     # This also stops an unrecorded relay, which exits when its port is deleted.
-    netns.run_ip_batch(
-        [f"link del {relay_port_name(member)}", f"link set {veth_name(member)} master {BRIDGE_NAME} up"],
-        lan,
-        force=True,
-    )
+    netns.run_ip_batch([f"link del {relay_port_name(member)}"], layout.netns_name("lan"), force=True)
+    relay_files(layout, member).remove()
     with contextlib.suppress(FileNotFoundError):
         os.unlink(_record_path(layout, member))
 
 
 def _record_path(layout: Layout, member: str) -> str:
     return f"{layout.chaos_dir}/{member}.relay"
-
-
-def _read_record(layout: Layout, member: str) -> dict[str, Any] | None:
-    """Return the saved PID, start time, flags and veth index of the process that delays a LAN host's link, or
-    None.
-    """
-    try:
-        with open(_record_path(layout, member), encoding="utf-8") as file:
-            read: dict[str, Any] = json.load(file)
-        return read if {"pid", "ticks", "flags", "index"} <= read.keys() else None
-    except (OSError, ValueError):
-        return None
-
-
-def _is_running(record: Mapping[str, Any]) -> bool:
-    return bool(children.read_start_ticks(record["pid"]) == record["ticks"])
-
-
-def _ifindex(namespace: str, device: str) -> int:
-    """Return a device's ifindex, which changes when it is recreated, or 0 if it does not exist."""
-    try:
-        return int(json.loads(netns.run_command(["ip", "-n", namespace, "-j", "link", "show", device]))[0]["ifindex"])
-    except netns.CommandError:
-        return 0

@@ -28,15 +28,15 @@ def build_fault_record(fault: Fault, state: str) -> RecordingLine:
     }
 
 
-def record_fault(layout: Layout, fault: Fault, state: str) -> None:
+def record_fault(layout: Layout, fault: Fault, state: str, **fields: object) -> None:
     """Add a fault's new state (`begun`, `healed` or `struck`) to the cluster's recording. Errors are ignored so that
-    they cannot block healing.
+    they cannot block healing. `fields` replace those of the line.
     """
     with contextlib.suppress(RecordingError, OSError):
         if recording_dir.read_active_settings(layout.recording_dir) is not None:
             control_socket.notify_process(
                 layout.recording_dir,
                 recording_dir.MACHINE_PART,
-                encode_line(build_fault_record(fault, state)),
+                encode_line(build_fault_record(fault, state) | fields),
                 REPORT_TIMEOUT_S,
             )

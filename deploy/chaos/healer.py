@@ -1,22 +1,26 @@
-"""A process that waits until a fault expires and then heals it.
+"""A process that checks for lapses while a fault is active, and heals it when it expires.
 
 It is detached from the command that injected the fault, and independent of the supervisor, which may be the target.
 """
 
 from __future__ import annotations
 
+import math
 import sys
 import threading
 from dataclasses import dataclass
+from typing import Final
 
 from argosy import logs
 from argosy.daemon.flags import option, parse
-from argosy.deploy.chaos import inject, journal
-from argosy.deploy.chaos.fault import FaultError
+from argosy.deploy.chaos import inject, journal, lapses
+from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
 from argosy.host import real_host
+
+CHECK_PERIOD_S: Final = 1.0
 
 log = logs.get("deploy.chaos.healer")
 
@@ -32,21 +36,27 @@ class Config:
 
 
 def main() -> int:
-    """Sleep until the fault named by `--fault` expires, then heal it unless it is already healed. Return the exit
-    code.
-    """
+    """Watch the fault named by `--fault` until it is healed, or expires and is healed here. Return the exit code."""
     config = parse(Config, "argosy.deploy.chaos.healer", "Heal a fault when its duration has elapsed.")
     logs.setup(config.log_level, config.log_file)
     layout, clock = Layout(config.name), real_host().clock
 
-    def end_s() -> float:
-        return next((item.until_s for item in journal.list_faults(layout) if item.id == config.fault), 0.0)
+    def find() -> Fault | None:
+        return next((item for item in journal.list_faults(layout) if item.id == config.fault), None)
 
-    until_s = end_s()
-    threading.Event().wait(max(0.0, until_s - clock.monotonic()))
-    if not until_s or end_s() != until_s:
-        return 0  # The fault was healed by an interrupted command, and its ID may be another's by now.
+    if (watched := find()) is None:
+        return 0
+    until_s = watched.until_s or math.inf
     try:
+        while True:
+            threading.Event().wait(max(0.0, min(CHECK_PERIOD_S, until_s - clock.monotonic())))
+            if (current := find()) is None or current.begun_s != watched.begun_s:
+                return 0  # The fault was healed by an interrupted command, and its ID may be another's by now.
+            if clock.monotonic() >= until_s:
+                break
+            if watched.kind in lapses.WATCHED_KINDS and not journal.list_incomplete_faults(layout):
+                with journal.lock(layout):
+                    inject.check_faults(inject.load_cluster(layout))
         for fault in inject.heal_faults(inject.load_cluster(layout), [config.fault]):
             log.info("healed", fault=fault.id, kind=fault.kind)
     except (FaultError, netns.CommandError, cluster.ConfigError, OSError) as error:

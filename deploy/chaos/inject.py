@@ -1,4 +1,4 @@
-"""Injects and heals faults. Each is journaled before it is applied, and one with a duration gets a healer process.
+"""Injects and heals faults. Each is journaled before it is applied, and a healer process watches and ends it.
 
 Used by `argosy chaos`, `cluster.chaos` in tests (`api`), `healer` and `argosy down`.
 For a rootless cluster, a caller outside its namespaces has a helper process do the work (`rootless_calls`).
@@ -15,7 +15,8 @@ from dataclasses import replace
 from typing import Final
 
 from argosy import logs
-from argosy.deploy.chaos import fault_recording, journal
+from argosy.base.errors import UserError
+from argosy.deploy.chaos import fault_recording, journal, lapses, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.kinds import get_fault_kind
@@ -44,7 +45,7 @@ def validate_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY
         raise FaultError(f"invalid duration of {for_s:g} s: must be between 0 and one week")
     until_s = real_host().clock.monotonic() + for_s if for_s else NO_EXPIRY
     cluster.check_supports_faults(fault.kind)
-    fault = get_fault_kind(fault.kind).validate(cluster, replace(fault, until_s=until_s))
+    fault = get_fault_kind(fault.kind).validate(cluster, replace(vocabulary.normalize(fault), until_s=until_s))
     cluster.check_running()
     return replace(fault, begun_s=real_host().clock.now())
 
@@ -65,6 +66,7 @@ def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) 
     kind = get_fault_kind(fault.kind)
     with journal.lock(cluster.layout):
         _undo_interrupted(cluster, fault)
+        check_faults(cluster)
         fault = validate_fault(cluster, fault, for_s)
         if not kind.needs_healing(fault):
             kind.apply(cluster, fault)
@@ -73,7 +75,7 @@ def inject_fault(cluster: LocalCluster, fault: Fault, for_s: float = NO_EXPIRY) 
         fault = journal.add_fault(cluster.layout, fault)
         fault_recording.record_fault(cluster.layout, fault, "begun")
         try:
-            if fault.until_s:
+            if fault.until_s or fault.kind in lapses.WATCHED_KINDS:
                 _start_healer(cluster.layout, fault)
             kind.apply(cluster, fault)
         except BaseException:
@@ -96,7 +98,7 @@ def _undo_interrupted(cluster: LocalCluster, wanted: Fault) -> None:
         return False
 
     for fault in journal.list_incomplete_faults(cluster.layout):
-        if fault.kind == wanted.kind:
+        if fault.kind == get_fault_kind(wanted.kind).name:
             _heal(cluster, fault)
             # A process that the fault kept down takes a moment to run again.
             wait_until(is_possible, RESTART_TIMEOUT_S, poll_s=0.1)
@@ -115,6 +117,7 @@ def heal_faults(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
         return list(map(Fault.from_json, HelperCall(cluster.layout.name, "heal", ids=list(ids)).read_results()))
     problems, healed = [], []
     with journal.lock(cluster.layout):
+        check_faults(cluster)
         faults = {fault.id: fault for fault in journal.list_faults(cluster.layout)}
         for id_ in ids:
             if not any(id_ in (fault.id, *fault.targets) for fault in faults.values()):
@@ -130,6 +133,14 @@ def heal_faults(cluster: LocalCluster, ids: Sequence[str] = ()) -> list[Fault]:
     if problems:
         raise FaultError("; ".join(problems))
     return healed
+
+
+def check_faults(cluster: LocalCluster) -> None:
+    """Record and repair lapses, and only log a failure, which must not block healing. The caller holds the lock."""
+    try:
+        lapses.check_faults(cluster)
+    except (UserError, OSError) as error:
+        log.warning("cannot check faults", cluster=cluster.layout.name, error=error)
 
 
 def heal_leftovers(layout: Layout) -> None:
@@ -157,7 +168,7 @@ def _heal(cluster: LocalCluster, fault: Fault) -> None:
 
 
 def _start_healer(layout: Layout, fault: Fault) -> None:
-    """Start a background process that heals the fault when it expires, even if this process has exited by then.
+    """Start a background process that watches the fault and heals it when it expires, even after this one exits.
 
     Raises SpawnError on failure.
     """

@@ -2,7 +2,7 @@
 
 Each member has a bridge port. Frames are marked with the sender's number on ingress and dropped by that mark on
 egress. A cut, in one or both directions, therefore applies whatever addresses are used: pod IPs, Service IPs, routed
-traffic or ARP.
+traffic or ARP. A one-way cut lets address resolution through, without which the other direction would soon fail too.
 """
 
 from __future__ import annotations
@@ -15,6 +15,10 @@ NFT_TABLE: Final = "argosy_chaos"
 PACKET_MARK_BASE: Final = 0x00C4A000
 """The base of the packet mark, to which a member's number is added."""
 LOSS_RESOLUTION: Final = 10_000
+_RESOLUTION_RULES: Final = (
+    "meta protocol arp accept",
+    "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
+)
 
 
 @dataclass(frozen=True)
@@ -35,6 +39,8 @@ class LinkFaults:
     losses: tuple[PacketLossRule, ...] = ()
     relayed_veths: Mapping[str, str] | None = None
     """The veths that a delay relay reads, by member. The LAN namespace itself must ignore their frames."""
+    second_ports: Mapping[str, str] | None = None
+    """The devices that are about to replace a member's port or be replaced by it, and need the same rules."""
 
 
 def render_nft_script(ports: Mapping[str, str], numbers: Mapping[str, int], link_faults: LinkFaults) -> str:
@@ -47,15 +53,15 @@ def render_nft_script(ports: Mapping[str, str], numbers: Mapping[str, int], link
     lines = [f"table netdev {NFT_TABLE}", f"delete table netdev {NFT_TABLE}"]
     chains = []
     for member in sorted(ports, key=lambda item: numbers[item]):
-        number, device = numbers[member], ports[member]
+        number = numbers[member]
         out = _ingress_rules(member, link_faults)
-        if out is not None:
-            chains += _chain(
-                f"from_{number}", "ingress", device, [f"meta mark set {PACKET_MARK_BASE + number:#x}", *out]
-            )
         into = _egress_rules(member, numbers, link_faults)
-        if into:
-            chains += _chain(f"to_{number}", "egress", device, into)
+        for suffix, device in (("", ports[member]), ("_second", (link_faults.second_ports or {}).get(member))):
+            if device and out is not None:
+                mark = f"meta mark set {PACKET_MARK_BASE + number:#x}"
+                chains += _chain(f"from_{number}{suffix}", "ingress", device, [mark, *out])
+            if device and into:
+                chains += _chain(f"to_{number}{suffix}", "egress", device, into)
     for member, device in sorted((link_faults.relayed_veths or {}).items()):
         if member in ports:
             chains += _chain(f"away_{numbers[member]}", "ingress", device, ["drop"])
@@ -82,17 +88,18 @@ def _ingress_rules(member: str, link_faults: LinkFaults) -> list[str] | None:
 
 
 def _egress_rules(member: str, numbers: Mapping[str, int], link_faults: LinkFaults) -> list[str]:
-    marks = sorted(
-        PACKET_MARK_BASE + numbers[source]
-        for source, target in link_faults.blocked_pairs
-        if target == member and source in numbers
-    )
-    rules = [f"meta mark {{ {', '.join(f'{mark:#x}' for mark in marks)} }} drop"] if marks else []
+    def drop_from(sources: set[str]) -> list[str]:
+        marks = ", ".join(sorted(f"{PACKET_MARK_BASE + numbers[source]:#x}" for source in sources))
+        return [f"meta mark {{ {marks} }} drop"] if marks else []
+
+    blocked = {source for source, target in link_faults.blocked_pairs if target == member and source in numbers}
+    one_way = {source for source in blocked if (member, source) not in link_faults.blocked_pairs}
+    rules = drop_from(blocked - one_way)
     for item in link_faults.losses:
-        if item.target == member:
+        if item.target == member and (not item.source or item.source in numbers):
             which = f"meta mark {PACKET_MARK_BASE + numbers[item.source]:#x} " if item.source else ""
             rules.append(which + _drop_rule(item.percent))
-    return rules
+    return [*rules, *_RESOLUTION_RULES, *drop_from(one_way)] if one_way else rules
 
 
 def _drop_rule(percent: float) -> str:

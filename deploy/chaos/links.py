@@ -1,69 +1,68 @@
 """Reconciles a LAN's links with the active faults, without touching the host's network.
 
 It runs when a link fault starts or ends, and when the supervisor reattaches a member. It always applies the full
-desired state, so it is idempotent. Loss and partitions use nftables (`link_rules`). Delay uses netem if the kernel
-has it, and otherwise `delay_relay`. Rate limits use netem or tbf.
+desired state, so it is idempotent. Loss and partitions use nftables (`link_rules`). Delays and bandwidth limits
+are in `link_shaping`.
 """
 
 from __future__ import annotations
 
 import contextlib
 import json
-from collections.abc import Iterable, Mapping
-from dataclasses import dataclass, field, replace
+import os
+from collections.abc import Collection, Iterable
+from dataclasses import replace
+from pathlib import Path
 from typing import Any, Final
 
-from argosy.deploy.chaos import delay_relay_processes, journal, link_rules
+import msgspec
+
+from argosy.deploy.chaos import delay_relay_processes, journal, link_rules, link_shaping
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.chaos.link_rules import LinkFaults, PacketLossRule
+from argosy.deploy.chaos.link_shaping import LinkShaping
+from argosy.deploy.chaos.vocabulary import EGRESS, INGRESS, direction_of
 from argosy.deploy.linux import netns
-from argosy.deploy.network.lan import veth_name
+from argosy.deploy.network.lan import BRIDGE_NAME, veth_name
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.shaping.ceiling import OVERFLOWED
+from argosy.shaping.shape import Shape
 
 PARTITION, LOSS, DELAY, RATE = "partition", "loss", "delay", "rate"
 LINK_FAULT_KINDS: Final = (PARTITION, LOSS, DELAY, RATE)
-TBF_LATENCY_MS: Final = 400
-MIN_BURST_BYTES: Final = 64 << 10
-"""The minimum tbf burst. tbf drops packets larger than its burst, and a veth carries packets of 64 KiB."""
 
 
-@dataclass(frozen=True)
-class DirectionShaping:
-    """The delay and rate limit for one direction of a network link."""
+class _Observed(msgspec.Struct):
+    """What the kernel shows of a LAN's faults. It is saved after each change, to detect lapses by comparison."""
 
-    delay_ms: float = 0.0
-    jitter_ms: float = 0.0
-    bits_per_s: int = 0
-    """The rate limit, or 0 for none."""
-
-
-@dataclass(frozen=True)
-class LinkShaping:
-    """The traffic shaping of a member's link, outbound and inbound."""
-
-    outbound: DirectionShaping = field(default_factory=DirectionShaping)
-    inbound: DirectionShaping = field(default_factory=DirectionShaping)
+    identity: dict[str, int]
+    """The inode of the LAN's namespace and the ifindex of each member's veth, which change on recreation."""
+    rules: str
+    qdiscs: dict[str, str]
 
 
-def compute_link_faults(faults: Iterable[Fault]) -> LinkFaults:
-    """Compute the partitions and packet loss between LAN hosts that these faults call for."""
+def compute_link_faults(faults: Iterable[Fault], members: Collection[str] = ()) -> LinkFaults:
+    """Compute the partitions and packet loss that these faults call for. `members` are the LAN's current hosts."""
     cuts: set[tuple[str, str]] = set()
     losses: list[PacketLossRule] = []
     for fault in faults:
-        one_way = bool(fault.settings.get("one_way"))
+        direction = direction_of(fault)
         if fault.kind == PARTITION:
             groups: list[list[str]] = fault.settings["groups"]
+            if fault.settings.get("isolates"):  # Also from the hosts that were added since.
+                groups = [groups[0], [each for each in (*groups[1], *members) if each not in groups[0]]]
             for number, left in enumerate(groups):
                 for right in groups[number + 1 :]:
-                    cuts |= {(one, two) for one in left for two in right}
-                    cuts |= set() if one_way else {(two, one) for one in left for two in right}
+                    cuts |= set() if direction == INGRESS else {(one, two) for one in left for two in right}
+                    cuts |= set() if direction == EGRESS else {(two, one) for one in left for two in right}
         elif fault.kind == LOSS:
             for member in fault.settings["members"]:
                 for other in fault.settings["others"] or [""]:
-                    losses.append(PacketLossRule(member, other, fault.settings["percent"]))
-                    if not one_way:
+                    if direction != INGRESS:
+                        losses.append(PacketLossRule(member, other, fault.settings["percent"]))
+                    if direction != EGRESS:
                         losses.append(PacketLossRule(other, member, fault.settings["percent"]))
     return LinkFaults(frozenset(cuts), tuple(losses))
 
@@ -79,17 +78,20 @@ def compute_link_shaping(faults: Iterable[Fault]) -> dict[str, LinkShaping]:
             continue
         for member in fault.settings["members"]:
             found = result.get(member, LinkShaping())
-            into = found.inbound if fault.settings.get("one_way") else _add_fault(found.inbound, fault)
-            result[member] = LinkShaping(_add_fault(found.outbound, fault), into)
+            result[member] = LinkShaping(
+                found.outbound if direction_of(fault) == INGRESS else _add_fault(found.outbound, fault),
+                found.inbound if direction_of(fault) == EGRESS else _add_fault(found.inbound, fault),
+                (*found.delay_faults, fault.id) if fault.kind == DELAY else found.delay_faults,
+            )
     return result
 
 
-def _add_fault(direction: DirectionShaping, fault: Fault) -> DirectionShaping:
+def _add_fault(direction: Shape, fault: Fault) -> Shape:
     if fault.kind == DELAY:
         return replace(
             direction,
-            delay_ms=direction.delay_ms + fault.settings["delay_ms"],
-            jitter_ms=direction.jitter_ms + fault.settings["jitter_ms"],
+            delay_s=direction.delay_s + fault.settings["delay_ms"] / 1000,
+            jitter_s=direction.jitter_s + fault.settings["jitter_ms"] / 1000,
         )
     rates = [rate for rate in (direction.bits_per_s, fault.settings["bits_per_s"]) if rate]
     return replace(direction, bits_per_s=min(rates))
@@ -111,97 +113,124 @@ def apply_link_faults(cluster: LocalCluster, changed: Iterable[str]) -> None:
     `changed` names the hosts whose links to update even if no fault delays or limits them, as after a fault is
     healed. Raises CommandError, OSError or FaultError.
     """
-    lan = cluster.layout.netns_name("lan")
-    if lan not in netns.list_namespaces():
+    layout = cluster.layout
+    if layout.netns_name("lan") not in netns.list_namespaces():
         return
-    faults = [fault for fault in journal.list_active_faults(cluster.layout) if fault.kind in LINK_FAULT_KINDS]
+    _checkpoint(layout).unlink(missing_ok=True)
+    faults = _list_faults(layout)
     shapes = compute_link_shaping(faults)
-    members = cluster.list_lan_members()
-    here = list_devices(lan)
-    away: dict[str, str] = {}
-    for member in members:
-        concerned = veth_name(member) in here and (member in shapes or member in changed)
-        if concerned and _apply_shaping(cluster, member, shapes.get(member, LinkShaping())):
-            away[member] = veth_name(member)
-    here = list_devices(lan)
-    ports = {}
-    for member in members:
-        for device in (delay_relay_processes.relay_port_name(member), veth_name(member)):
-            if device in here and member not in ports:
-                ports[member] = device
-    numbers = {member: number for number, member in enumerate(members, start=1)}
-    text = link_rules.render_nft_script(ports, numbers, replace(compute_link_faults(faults), relayed_veths=away))
+    here = list_devices(layout.netns_name("lan"))
+    concerned = {
+        member: shapes.get(member, LinkShaping()) for member in (*shapes, *changed) if veth_name(member) in here
+    }
+    for member, shaping in concerned.items():
+        link_shaping.replace_qdiscs(layout, member, shaping)
+        if shaping.needs_relay():
+            delay_relay_processes.ensure_relay(layout, member, shaping)
+    bridged = _list_links(layout.netns_name("lan"), "master", BRIDGE_NAME)
+    ports = {member: _port(member, is_relayed=shaping.needs_relay()) for member, shaping in concerned.items()}
+    moving = [member for member, port in ports.items() if port not in bridged]
+    if moving:
+        _replace_rules(cluster, faults, moving)
+    for member, shaping in concerned.items():
+        if shaping.needs_relay():
+            delay_relay_processes.attach_relay(layout, member)
+        else:
+            delay_relay_processes.stop_relay(layout, member)
+    _replace_rules(cluster, faults, ())
+    if faults:
+        _checkpoint(layout).write_bytes(msgspec.json.encode(_observe(cluster, shapes)))
+
+
+def inspect_link_faults(cluster: LocalCluster) -> tuple[dict[str, str], dict[str, str]]:
+    """Return why network faults have lapsed, and the warnings about them, each by ID. Raises UserError."""
+    layout = cluster.layout
+    faults = _list_faults(layout)
+    shapes = compute_link_shaping(faults)
     try:
-        netns.run_command(
-            ["nsenter", f"--net={cluster.layout.netns_path('lan')}", "--", "nft", "-f", "-"], stdin=text
-        )
+        expected = msgspec.json.decode(_checkpoint(layout).read_bytes(), type=_Observed)
+        found = _observe(cluster, shapes)
+    except (FileNotFoundError, msgspec.DecodeError):
+        return {}, {}
+    if found.identity != expected.identity:
+        return {}, {}  # The supervisor is recreating links, and reapplies the faults before anything uses them.
+    lapsed = {}
+    warnings = {}
+    for member in found.qdiscs:
+        shaping = shapes[member]
+        if found.qdiscs[member] != expected.qdiscs.get(member):
+            ids = [each.id for each in faults if each.kind in (DELAY, RATE) and member in each.settings["members"]]
+            lapsed |= dict.fromkeys(ids, f"another program changed the qdiscs of {member}")
+        if shaping.needs_relay():
+            warnings |= delay_relay_processes.relay_files(layout, member).read_warnings()
+            if not delay_relay_processes.relay_pid(layout, member):
+                lapsed |= dict.fromkeys(shaping.delay_faults, f"the relay of {member} died, which cut its link")
+        elif link_shaping.has_netem_overflowed(layout, member, shaping):
+            warnings |= dict.fromkeys(shaping.delay_faults, OVERFLOWED)
+    # The chains of a dead relay's port disappear with it.
+    if found.rules != expected.rules and not (lapsed and found.rules):
+        ids = [each.id for each in faults if each.kind in (PARTITION, LOSS)]
+        lapsed |= dict.fromkeys(ids, "another program removed or changed its packet rules")
+    return lapsed, warnings
+
+
+def list_devices(namespace: str) -> set[str]:
+    """Return the names of the links in a namespace. Raises CommandError."""
+    return set(_list_links(namespace))
+
+
+def _list_links(namespace: str, *selector: str) -> dict[str, int]:
+    listed = netns.run_command(["ip", "-n", namespace, "-j", "link", "show", *selector])
+    read: list[dict[str, Any]] = json.loads(listed)
+    return {item["ifname"]: item["ifindex"] for item in read if item}
+
+
+def _list_faults(layout: Layout) -> list[Fault]:
+    return [fault for fault in journal.list_active_faults(layout) if fault.kind in LINK_FAULT_KINDS]
+
+
+def _port(member: str, *, is_relayed: bool) -> str:
+    return delay_relay_processes.relay_port_name(member) if is_relayed else veth_name(member)
+
+
+def _replace_rules(cluster: LocalCluster, faults: list[Fault], moving: Collection[str]) -> None:
+    """Replace the partition and loss rules. Members `moving` to or from a relay get them on both of their ports."""
+    members = cluster.list_lan_members()
+    here = list_devices(cluster.layout.netns_name("lan"))
+    present = [member for member in members if veth_name(member) in here]
+    relayed = [member for member in present if _port(member, is_relayed=True) in here]
+    link_faults = replace(
+        compute_link_faults(faults, members),
+        relayed_veths={member: veth_name(member) for member in relayed if member not in moving},
+        second_ports={member: veth_name(member) for member in relayed if member in moving},
+    )
+    ports = {member: _port(member, is_relayed=member in relayed) for member in present}
+    numbers = {member: number for number, member in enumerate(members, start=1)}
+    try:
+        _nft(cluster.layout, link_rules.render_nft_script(ports, numbers, link_faults))
     except netns.CommandError as error:
         raise FaultError(
             f"cannot apply the network fault, which needs nftables' egress hook (Linux 5.16 or later): {error}"
         ) from None
 
 
-def list_devices(namespace: str) -> set[str]:
-    """Return the names of the links in a namespace. Raises CommandError."""
-    read: list[dict[str, Any]] = json.loads(netns.run_command(["ip", "-n", namespace, "-j", "link", "show"]))
-    return {str(item["ifname"]) for item in read}
-
-
-def has_netem(namespace: str) -> bool:
-    """Return whether the kernel supports netem."""
-    probe = ["tc", "-n", namespace, "qdisc", "add", "dev", "lo", "root", "netem", "delay", "1ms"]
-    try:
-        netns.run_command(probe)
-    except netns.CommandError:
-        return False
-    netns.run_command(["tc", "-n", namespace, "qdisc", "del", "dev", "lo", "root"])
-    return True
-
-
-def _apply_shaping(cluster: LocalCluster, member: str, shape: LinkShaping) -> bool:
-    """Apply delays and rate limits to the link of the LAN host `member`.
-
-    Return True if the kernel lacks netem, so that a `delay_relay` process now delays the link's frames.
-    """
-    lan, own = cluster.layout.netns_name("lan"), cluster.layout.netns_name(member)
-    netem = has_netem(lan)
-    for namespace, device, direction in ((lan, veth_name(member), shape.inbound), (own, "eth0", shape.outbound)):
-        with contextlib.suppress(netns.CommandError):
-            netns.run_command(["tc", "-n", namespace, "qdisc", "del", "dev", device, "root"])
-        discipline = qdisc_args(direction, netem=netem)
-        if discipline:
-            netns.run_command(["tc", "-n", namespace, "qdisc", "add", "dev", device, "root", *discipline])
-    delayed = (
-        max(shape.inbound.delay_ms, shape.inbound.jitter_ms, shape.outbound.delay_ms, shape.outbound.jitter_ms) > 0
-    )
-    if delayed and not netem:
-        delay_relay_processes.ensure_relay(cluster.layout, member, relay_flags(shape))
-        return True
-    delay_relay_processes.stop_relay(cluster.layout, member)
-    return False
-
-
-def qdisc_args(direction: DirectionShaping, *, netem: bool) -> list[str]:
-    """Return the tc qdisc arguments for one direction, or an empty list if none is needed."""
-    if netem and (direction.delay_ms or direction.jitter_ms or direction.bits_per_s):
-        delay = [
-            "delay",
-            f"{direction.delay_ms:g}ms",
-            *([f"{direction.jitter_ms:g}ms"] if direction.jitter_ms else []),
-        ]
-        rate = ["rate", f"{direction.bits_per_s}bit"] if direction.bits_per_s else []
-        return ["netem", *(delay if direction.delay_ms or direction.jitter_ms else []), *rate]
-    if direction.bits_per_s:
-        burst = max(MIN_BURST_BYTES, direction.bits_per_s // 8 // 100)
-        return ["tbf", "rate", f"{direction.bits_per_s}bit", "burst", f"{burst}b", "latency", f"{TBF_LATENCY_MS}ms"]
-    return []
-
-
-def relay_flags(shape: LinkShaping) -> Mapping[str, float]:
-    """Convert a link's delay and jitter in each direction to the flags of a `delay_relay` process."""
-    return {
-        "out_ms": shape.outbound.delay_ms,
-        "out_jitter_ms": shape.outbound.jitter_ms,
-        "into_ms": shape.inbound.delay_ms,
-        "into_jitter_ms": shape.inbound.jitter_ms,
+def _observe(cluster: LocalCluster, shaped: Iterable[str]) -> _Observed:
+    layout = cluster.layout
+    rules = ""
+    with contextlib.suppress(netns.CommandError):
+        rules = _nft(layout, f"list table netdev {link_rules.NFT_TABLE}\n")
+    identity = {"": os.stat(layout.netns_path("lan")).st_ino}
+    here = _list_links(layout.netns_name("lan"))
+    identity |= {
+        member: here[veth_name(member)] for member in cluster.list_lan_members() if veth_name(member) in here
     }
+    qdiscs = {member: link_shaping.list_qdiscs(layout, member) for member in shaped if member in identity}
+    return _Observed(identity, rules, qdiscs)
+
+
+def _nft(layout: Layout, script: str) -> str:
+    return netns.run_command(["nsenter", f"--net={layout.netns_path('lan')}", "--", "nft", "-f", "-"], stdin=script)
+
+
+def _checkpoint(layout: Layout) -> Path:
+    return Path(layout.chaos_dir, "links.applied")

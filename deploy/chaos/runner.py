@@ -65,10 +65,10 @@ def run_schedule(
             raise FaultError(f"none of the scheduled faults could be injected: {problems[0]}")
         wait_until(max((step.end_s for step in steps), default=0.0))
     finally:
-        left = {fault.id for fault in inject.list_active_faults(cluster.layout)}
+        left = {fault.begun_s for fault in inject.list_active_faults(cluster.layout)}
         with contextlib.suppress(FaultError):
             for fault in done:
-                if fault.id in left:
+                if fault.begun_s in left:
                     inject.heal_faults(cluster, [fault.id])
 
 

@@ -7,11 +7,12 @@ untouched at any time.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+from dataclasses import dataclass, field, replace
 from typing import Any, Final
 
 from argosy.deploy.chaos.components import NODE, PROCESS, SUPERVISOR, Component
 from argosy.deploy.chaos.fault import Fault, FaultError
+from argosy.deploy.chaos.vocabulary import KIND_ALIASES
 from argosy.host import Rng, SeededRng
 
 MAX_DURATION_FRACTION: Final = 0.4
@@ -101,6 +102,7 @@ class _PlanState:
 
 def plan_schedule(seed: int, components: Sequence[Component], options: ScheduleOptions) -> list[Step]:
     """Return a schedule sorted by start time. Raises FaultError if the options are invalid or allow no fault."""
+    options = replace(options, kinds=tuple(KIND_ALIASES.get(kind, kind) for kind in options.kinds))
     for kind in options.kinds:
         if kind not in SCHEDULABLE_KINDS:
             raise FaultError(f"--kinds {kind}: unknown fault kind; valid kinds: {', '.join(SCHEDULABLE_KINDS)}")

@@ -55,7 +55,7 @@ def status(name: NameOption = DEFAULT_NAME, output: OutputOption = "text") -> No
     report = launch.get_status(layout)
     namespaces.enter_if_rootless(layout)
     faults = journal.list_active_faults(layout)
-    report["faults"] = [fault_to_json(fault) for fault in faults]
+    report["faults"] = [fault_to_json(fault, name) for fault in faults]
     _add_node_states(layout, config, report)
     if cgroups.are_unavailable():
         report["limitation"] = f"has no cgroups, so it {limits.NO_CGROUPS_EFFECT}; run `argosy doctor` to see why"

@@ -11,7 +11,7 @@ import typer
 
 from argosy.base.well_known import cluster_name_flag
 from argosy.cli.faults import api, pod, target
-from argosy.cli.faults.report import fault_to_json, object_to_json, print_faults, print_lapses
+from argosy.cli.faults.report import fault_to_json, list_warnings, object_to_json, print_faults, print_lapses
 from argosy.cli.help_layout import grouped_by
 from argosy.cli.options import (
     DEFAULT_NAME,
@@ -32,8 +32,15 @@ ForOption = Annotated[
     str, typer.Option("--for", help="Heal the fault automatically after this duration, such as 10s or 1m30s.")
 ]
 DryRunOption = Annotated[bool, typer.Option("--dry-run", help="Print what would be done without doing it.")]
-OneWayOption = Annotated[
-    bool, typer.Option("--one-way", help="Affect only the traffic sent by the components that are named first.")
+DirectionOption = Annotated[
+    str, typer.Option(help="Traffic to affect: egress (what the components send), ingress or both. [default: both]")
+]
+OneWayOption = Annotated[bool, typer.Option("--one-way", help="Alias of --direction egress.")]
+PeersOption = Annotated[
+    list[str] | None,
+    typer.Option(
+        "--peer", "--from", "--with", help="Affect only the traffic with these components. Can be repeated."
+    ),
 ]
 
 
@@ -47,7 +54,7 @@ def register(app: typer.Typer) -> None:
         "partition": partition,
         "loss": drop_packets,
         "delay": add_latency,
-        "rate": limit_bandwidth,
+        "bandwidth": limit_bandwidth,
         "fill-disk": fill_disk,
         "slow-disk": slow_disk,
         "skew-clock": skew_clock,
@@ -59,6 +66,7 @@ def register(app: typer.Typer) -> None:
     group.command("api", cls=grouped_by(api.FLAG_HEADINGS))(inject_api_fault)
     for name, command in commands.items():
         group.command(name)(command)
+    group.command("rate", help="Limit bandwidth. This is an alias of `bandwidth`.")(limit_bandwidth)
     pod.register(group)
     app.add_typer(group, name="chaos")
 
@@ -98,12 +106,11 @@ def partition(
     targets: Annotated[
         list[str] | None, typer.Argument(help="Components to isolate.", metavar="[COMPONENT…]")
     ] = None,
-    from_: Annotated[
-        list[str] | None, typer.Option("--from", help="Components to isolate them from. Defaults to all others.")
-    ] = None,
+    from_: PeersOption = None,
     groups: Annotated[
         str, typer.Option(help="Groups to isolate from each other, separated by colons, such as a,b:c:d.")
     ] = "",
+    direction: DirectionOption = "",
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
@@ -125,23 +132,22 @@ def partition(
         raise ValueError(f"--groups {groups}: a group is empty")
     if from_ and not others:
         raise ValueError(f"--from {','.join(from_)}: names no component; omit --from to isolate from all others")
-    settings = {"groups": [*parts, *([others] if others else [])], "one_way": one_way}
+    settings = {"groups": [*parts, *([others] if others else [])], "direction": direction, "one_way": one_way}
     _inject(name, "partition", [], settings, for_, dry_run)
 
 
 def drop_packets(
     targets: TargetsArgument,
     percent: Annotated[float, typer.Option(help="Percentage of packets to drop.")],
-    with_: Annotated[
-        list[str] | None, typer.Option("--with", help="Drop only the packets exchanged with these components.")
-    ] = None,
+    peers: PeersOption = None,
+    direction: DirectionOption = "",
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
     name: NameOption = DEFAULT_NAME,
 ) -> None:
     """Drop a random share of components' packets."""
-    settings = {"percent": percent, "others": with_ or [], "one_way": one_way}
+    settings = {"percent": percent, "peers": peers, "direction": direction, "one_way": one_way}
     _inject(name, "loss", targets, settings, for_, dry_run)
 
 
@@ -149,6 +155,7 @@ def add_latency(
     targets: TargetsArgument,
     by: Annotated[str, typer.Option(help="Delay to add in each direction, such as 50ms.")],
     jitter: Annotated[str, typer.Option(help="Random variation of the delay, such as 5ms.")] = "",
+    direction: DirectionOption = "",
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
@@ -158,6 +165,7 @@ def add_latency(
     settings = {
         "delay_ms": parse_duration_flag(by, "--by") * 1000,
         "jitter_ms": parse_duration_flag(jitter, "--jitter") * 1000 if jitter else 0.0,
+        "direction": direction,
         "one_way": one_way,
     }
     _inject(name, "delay", targets, settings, for_, dry_run)
@@ -165,7 +173,8 @@ def add_latency(
 
 def limit_bandwidth(
     targets: TargetsArgument,
-    to: Annotated[str, typer.Option(help="Bandwidth limit, such as 512kbit or 10mbit.")],
+    to: Annotated[str, typer.Option("--to", "--rate", help="Bandwidth limit, such as 512kbit or 10mbit.")],
+    direction: DirectionOption = "",
     one_way: OneWayOption = False,
     for_: ForOption = "",
     dry_run: DryRunOption = False,
@@ -178,7 +187,9 @@ def limit_bandwidth(
         bits_per_s = pod_faults.bits_per_s(to)
     except ValueError as error:
         raise ValueError(f"--to {to}: {error}") from None
-    _inject(name, "rate", targets, {"bits_per_s": bits_per_s, "one_way": one_way}, for_, dry_run)
+    _inject(
+        name, "rate", targets, {"bits_per_s": bits_per_s, "direction": direction, "one_way": one_way}, for_, dry_run
+    )
 
 
 def fill_disk(
@@ -298,7 +309,8 @@ def status(
     found = inject.list_active_faults(inject.load_cluster(Layout(chosen.cluster)).layout) if chosen.cluster else []
     objects = chosen.list_objects()
     if as_json:
-        print(json.dumps({"faults": [*map(fault_to_json, found), *map(object_to_json, objects)]}, indent=1))
+        items = [fault_to_json(fault, chosen.cluster) for fault in found]
+        print(json.dumps({"faults": [*items, *map(object_to_json, objects)]}, indent=1))
     elif found or objects:
         print_faults(found, chosen.cluster, objects, chosen.its_flag)
     else:
@@ -331,6 +343,8 @@ def heal(
         print(f"Healed: {get_fault_kind(fault.kind).describe(fault)}.")
     for obj in healed.objects:
         print(f"Healed: {object_to_json(obj)['what']}.")
+    for text in list_warnings(healed.faults, chosen.cluster):
+        print(f"Warning: {text}.")
     print_lapses(healed.objects)
     if healed.warning:
         print(f"Warning: {healed.warning}.", file=sys.stderr)

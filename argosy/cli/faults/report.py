@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 from argosy.base.well_known import cluster_name_flag
 from argosy.cli.table import print_table
@@ -12,21 +12,38 @@ if TYPE_CHECKING:
     from argosy.deploy.chaos.fault import Fault
     from argosy.objects.types import JsonObject
 
+OVERDUE_S: Final = 10.0
 
-def fault_to_json(fault: Fault) -> dict[str, Any]:
+
+def fault_to_json(fault: Fault, cluster: str) -> dict[str, Any]:
     """Convert a fault to its entry in the `-o json` output."""
     from argosy.deploy.chaos.kinds import get_fault_kind
     from argosy.host import RealClock
     from argosy.objects.times import rfc3339
 
     left_s = max(0.0, fault.until_s - RealClock().monotonic()) if fault.until_s else None
+    is_overdue = 0 < fault.until_s < RealClock().monotonic() - OVERDUE_S
+    overdue = (
+        f"fault {fault.id} has not healed on time; run `argosy chaos heal {fault.id}{cluster_name_flag(cluster)}`"
+    )
     return {
         "id": fault.id,
         "kind": fault.kind,
         "what": get_fault_kind(fault.kind).describe(fault),
         "since": rfc3339(fault.begun_s),
         "heals_in_s": None if left_s is None else round(left_s, 1),
+        "warnings": list_warnings([fault], cluster) + ([overdue] if is_overdue else []),
     }
+
+
+def list_warnings(faults: Sequence[Fault], cluster: str) -> list[str]:
+    """Return the lapses of faults on a cluster's components, and the warnings about them."""
+    if not faults:
+        return []
+    from argosy.deploy.chaos.lapses import notices_of
+    from argosy.deploy.spec.layout import Layout
+
+    return [notice.text for notice in notices_of(Layout(cluster), faults)]
 
 
 def object_to_json(fault: JsonObject) -> dict[str, Any]:
@@ -81,13 +98,16 @@ def print_faults(faults: list[Fault], cluster: str, objects: Sequence[JsonObject
     """
     its_flag = cluster_name_flag(cluster) if cluster else its_flag
     lines = [("FAULT", "KIND", "SINCE", "HEALS", "WHAT")]
-    for item in (*map(fault_to_json, faults), *map(object_to_json, objects)):
+    items = [fault_to_json(fault, cluster) for fault in faults]
+    for item in (*items, *map(object_to_json, objects)):
         left_s = item["heals_in_s"]
         heals = f"`argosy chaos heal {item['id']}{its_flag}`" if left_s is None else f"in {left_s:.0f} s"
         if item.get("phase") == "Finished":
             heals = "finished"
         lines.append((item["id"], item["kind"], item["since"], heals, item["what"]))
     print_table(lines)
+    for text in (text for item in items for text in item["warnings"]):
+        print(f"Warning: {text}.")
     print_lapses(objects)
 
 

@@ -15,6 +15,7 @@ from argosy.deploy.chaos.kinds.rate import RateLimitFault
 from argosy.deploy.chaos.kinds.restart import RestartFault
 from argosy.deploy.chaos.kinds.skew_clock import SkewClockFault
 from argosy.deploy.chaos.kinds.slow_disk import SlowDiskFault
+from argosy.deploy.chaos.vocabulary import KIND_ALIASES
 
 FAULT_KINDS: Final[tuple[FaultKind, ...]] = (
     KillFault(),
@@ -33,6 +34,6 @@ FAULT_KINDS: Final[tuple[FaultKind, ...]] = (
 def get_fault_kind(name: str) -> FaultKind:
     """Look up a kind of fault by name. Raises FaultError if it is unknown."""
     for kind in FAULT_KINDS:
-        if kind.name == name:
+        if kind.name == KIND_ALIASES.get(name, name):
             return kind
     raise FaultError(f"unknown fault kind {name!r}; valid kinds: {', '.join(kind.name for kind in FAULT_KINDS)}")

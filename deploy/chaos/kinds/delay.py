@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import Final
 
-from argosy.deploy.chaos import links
+from argosy.deploy.chaos import links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.network.lan import veth_name
@@ -14,7 +14,7 @@ MAX_DELAY_MS: Final = 60_000.0
 
 
 class DelayFault:
-    """Delays a link by `delay_ms` ± `jitter_ms` in each direction, or only outbound with `one_way`."""
+    """Delays a link by `delay_ms` ± `jitter_ms` in each direction, or only in `direction`."""
 
     name = links.DELAY
 
@@ -28,8 +28,12 @@ class DelayFault:
         members = list(dict.fromkeys(cluster.get_lan_member(name) for name in fault.targets))
         if not members:
             raise FaultError("name at least one component whose link to delay")
-        one_way = bool(fault.settings.get("one_way"))
-        settings = {"delay_ms": delay_ms, "jitter_ms": jitter_ms, "members": members, "one_way": one_way}
+        settings = {
+            "delay_ms": delay_ms,
+            "jitter_ms": jitter_ms,
+            "members": members,
+            **vocabulary.direction_settings(fault),
+        }
         return replace(fault, settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:
@@ -40,13 +44,13 @@ class DelayFault:
         """Return a short text that says which links are delayed, and by how much."""
         jitter_ms = fault.settings["jitter_ms"]
         jitter = f" ± {jitter_ms:g} ms" if jitter_ms else ""
-        which = "out" if fault.settings["one_way"] else "each way"
+        which = vocabulary.describe_direction(fault)
         return f"{join_names(fault.settings['members'])} delayed by {fault.settings['delay_ms']:g} ms{jitter} {which}"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         """List the veths that would be delayed, and whether by netem or by a relay process."""
-        lan = cluster.layout.netns_name("lan")
-        how = "netem on both ends of" if links.has_netem(lan) else "a relay (this kernel has no netem) on"
+        needs_relay = any(each.needs_relay() for each in links.compute_link_shaping([fault]).values())
+        how = "a relay process on" if needs_relay else "netem on both ends of"
         return [f"{how} the veth {veth_name(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:

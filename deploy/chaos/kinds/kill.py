@@ -15,6 +15,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos import journal
 from argosy.deploy.chaos.components import SUPERVISOR, LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
+from argosy.deploy.chaos.kinds.pause import record_kill
 from argosy.deploy.linux import cgroups
 
 HOLD_SETTING = "hold"
@@ -69,6 +70,7 @@ class KillFault:
                 os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
                 with open(path, "w", encoding="ascii"):
                     pass
+        record_kill(cluster, fault.targets)
         for pid in pids:
             with contextlib.suppress(ProcessLookupError):
                 os.kill(pid, signal.SIGKILL)

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from argosy.deploy.chaos import links
+from argosy.deploy.chaos import links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 
 
 class PacketLossFault:
-    """Drops `percent` of the frames exchanged with `others` (default: all), or only outbound with `one_way`."""
+    """Drops `percent` of the frames exchanged with `others` (default: all), or only in `direction`."""
 
     name = links.LOSS
 
@@ -25,8 +25,7 @@ class PacketLossFault:
             raise FaultError("name at least one component whose packets to drop")
         if set(members) & set(others):
             raise FaultError(f"{join_names(sorted(set(members) & set(others)))} is on both sides")
-        one_way = bool(fault.settings.get("one_way"))
-        settings = {"percent": percent, "members": members, "others": others, "one_way": one_way}
+        settings = {"percent": percent, "members": members, "others": others, **vocabulary.direction_settings(fault)}
         return replace(fault, settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:
@@ -35,7 +34,9 @@ class PacketLossFault:
 
     def describe(self, fault: Fault) -> str:
         """Return a short text that says which hosts lose packets, and what percentage."""
-        what = "lost outbound at" if fault.settings["one_way"] else "lost at"
+        what = {"egress": "lost outbound at", "ingress": "lost inbound at", "both": "lost at"}[
+            vocabulary.direction_of(fault)
+        ]
         others = f" with {join_names(fault.settings['others'])}" if fault.settings["others"] else ""
         return f"{fault.settings['percent']:g} % {what} {join_names(fault.settings['members'])}{others}"
 

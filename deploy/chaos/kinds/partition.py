@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 
-from argosy.deploy.chaos import links
+from argosy.deploy.chaos import links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 
@@ -12,7 +12,7 @@ from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 class PartitionFault:
     """Isolates `groups` (lists of components) from each other. A single group is isolated from everything else.
 
-    With `one_way`, only frames from a group to later groups are dropped.
+    The direction `egress` drops only frames from a group to later groups, and `ingress` only the reverse.
     """
 
     name = links.PARTITION
@@ -35,7 +35,7 @@ class PartitionFault:
                 if seen.setdefault(member, number) != number:
                     shared = join_names(cluster.components_on_link(member))
                     raise FaultError(f"{member} cannot be cut off from itself: one link is shared by {shared}")
-        settings = {"groups": groups, "one_way": bool(fault.settings.get("one_way"))}
+        settings = {"groups": groups, "isolates": len(given) == 1, **vocabulary.direction_settings(fault)}
         return replace(fault, targets=tuple(groups[0]), settings=settings)
 
     def needs_healing(self, fault: Fault) -> bool:
@@ -43,8 +43,8 @@ class PartitionFault:
         return True
 
     def describe(self, fault: Fault) -> str:
-        """Return the partition's groups as text, separated by `|`, or by `-/->` if it is one-way."""
-        arrow = " -/-> " if fault.settings["one_way"] else " | "
+        """Return the partition's groups as text, separated by `|`, or by an arrow if it is one-way."""
+        arrow = {"egress": " -/-> ", "ingress": " <-/- ", "both": " | "}[vocabulary.direction_of(fault)]
         return arrow.join(join_names(group) for group in fault.settings["groups"])
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:

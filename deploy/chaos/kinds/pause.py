@@ -9,8 +9,9 @@ from __future__ import annotations
 import contextlib
 import os
 import signal
-from collections.abc import Iterable
+from collections.abc import Collection, Iterable
 from dataclasses import replace
+from pathlib import Path
 from typing import Final
 
 from argosy.deploy.chaos import journal
@@ -39,7 +40,10 @@ class PauseFault:
 
     def describe(self, fault: Fault) -> str:
         """Return a short text that says which targets are paused."""
-        return f"{join_names(fault.targets)} paused"
+        killed = fault.settings.get("killed")
+        return f"{join_names(fault.targets)} paused" + (
+            f", until a fault killed {join_names(killed)}" if killed else ""
+        )
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         """Return one line that lists the PIDs that would get SIGSTOP."""
@@ -70,6 +74,30 @@ class PauseFault:
             for item in other.settings["stopped"]
         }
         _signal({(pid, ticks) for pid, ticks in fault.settings["stopped"]} - held, signal.SIGCONT)
+
+
+def record_kill(cluster: LocalCluster, names: Collection[str]) -> None:
+    """Record that a `kill` fault ends the pauses of these components, which is intended and so not a lapse."""
+    for fault in journal.list_active_faults(cluster.layout):
+        killed = {name for name in fault.targets if name in names or name.partition("/")[0] in names}
+        if fault.kind == PauseFault.name and killed:
+            settings = {**fault.settings, "killed": sorted(killed.union(fault.settings.get("killed", ())))}
+            journal.save_fault(cluster.layout, replace(fault, settings=settings))
+
+
+def find_lapse(cluster: LocalCluster, fault: Fault) -> str:
+    """Return why a target of a pause is running, or "" if none is or the fault is of another kind."""
+    if fault.kind != PauseFault.name:
+        return ""
+    for name in sorted(set(fault.targets) - set(fault.settings.get("killed", ()))):
+        with contextlib.suppress(FaultError, OSError):  # A target that is down does not run either.
+            pid, ticks = cluster.find_process(name)
+            if [pid, ticks] not in fault.settings["stopped"]:
+                return f"{name} was restarted"
+            # A process that has yet to act on SIGSTOP is runnable, but never in interruptible sleep.
+            if b"\nState:\tS" in Path(f"/proc/{pid}/status").read_bytes():
+                return f"another program resumed {name}"
+    return ""
 
 
 def _signal(found: Iterable[tuple[int, int]], number: signal.Signals) -> None:

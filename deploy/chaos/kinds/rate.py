@@ -1,11 +1,11 @@
-"""The `rate` fault: limits the bandwidth of a LAN member's link."""
+"""The `bandwidth` fault, stored as `rate`: limits the bandwidth of a LAN member's link."""
 
 from __future__ import annotations
 
 from dataclasses import replace
 from typing import Final
 
-from argosy.deploy.chaos import links
+from argosy.deploy.chaos import link_shaping, links, vocabulary
 from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.chaos.fault import Fault, FaultError, join_names
 from argosy.deploy.network.lan import veth_name
@@ -14,7 +14,7 @@ MIN_BITS_PER_S: Final = 8_000
 
 
 class RateLimitFault:
-    """Limits a link to `bits_per_s` in each direction, or only outbound with `one_way`."""
+    """Limits a link to `bits_per_s` in each direction, or only in `direction`."""
 
     name = links.RATE
 
@@ -26,8 +26,9 @@ class RateLimitFault:
         members = list(dict.fromkeys(cluster.get_lan_member(name) for name in fault.targets))
         if not members:
             raise FaultError("name at least one component whose bandwidth to limit")
-        one_way = bool(fault.settings.get("one_way"))
-        return replace(fault, settings={"bits_per_s": bits_per_s, "members": members, "one_way": one_way})
+        return replace(
+            fault, settings={"bits_per_s": bits_per_s, "members": members, **vocabulary.direction_settings(fault)}
+        )
 
     def needs_healing(self, fault: Fault) -> bool:
         """Return True, because the bandwidth stays limited until the fault is healed."""
@@ -35,13 +36,12 @@ class RateLimitFault:
 
     def describe(self, fault: Fault) -> str:
         """Return a short text that says which links are limited, and to what bandwidth."""
-        which = "out" if fault.settings["one_way"] else "each way"
+        which = vocabulary.describe_direction(fault)
         return f"{join_names(fault.settings['members'])} at {fault.settings['bits_per_s'] / 1000:g} kbit/s {which}"
 
     def dry_run_steps(self, cluster: LocalCluster, fault: Fault) -> list[str]:
         """List the tc qdisc that would be installed on each target's veth."""
-        way = links.DirectionShaping(bits_per_s=fault.settings["bits_per_s"])
-        how = " ".join(links.qdisc_args(way, netem=links.has_netem(cluster.layout.netns_name("lan"))))
+        how = link_shaping.tbf_qdisc(fault.settings["bits_per_s"])
         return [f"{how} on the veth {veth_name(member)}" for member in fault.settings["members"]]
 
     def apply(self, cluster: LocalCluster, fault: Fault) -> None:

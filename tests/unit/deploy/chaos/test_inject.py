@@ -103,3 +103,18 @@ def test_invalid_fault_is_rejected_with_a_reason(layout: Layout, process: subpro
     save_config(ClusterConfig(layout.name, address="192.0.2.1"), layout)
     with pytest.raises(FaultError, match="argosy server, argosy join"):
         chaos.partition("etcd-1")
+
+
+def test_a_pause_says_when_it_has_ended(layout: Layout, process: subprocess.Popen[bytes]) -> None:
+    reported: list[str] = []
+    chaos = Chaos(layout.name, reported.append)
+    with chaos.pause("etcd-1") as first:
+        os.kill(process.pid, signal.SIGCONT)
+        assert wait_until(lambda: state(process.pid) == "S", 30)
+    with chaos.pause("etcd-1") as second:
+        assert second.id == first.id
+        first.heal()
+        chaos.kill("etcd-1")
+        assert [fault.settings["killed"] for fault in chaos.active()] == [["etcd-1"]]
+    (text,) = reported
+    assert text.endswith("and was not restored: another program resumed etcd-1")

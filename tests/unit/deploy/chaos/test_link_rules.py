@@ -41,7 +41,12 @@ def test_one_way_partition_and_absent_members() -> None:
     wires = links.compute_link_faults([fault])
     assert chains(wires) == {
         "from_4": ["v-node-1", "meta mark set 0xc4a004"],
-        "to_3": ["v-cp-1", "meta mark { 0xc4a004 } drop"],
+        "to_3": [
+            "v-cp-1",
+            "meta protocol arp accept",
+            "icmpv6 type { nd-neighbor-solicit, nd-neighbor-advert } accept",
+            "meta mark { 0xc4a004 } drop",
+        ],
     }
     assert "from_4" not in chains(wires, {"cp-1": "v-cp-1"})
     nothing = link_rules.render_nft_script(PORTS, NUMBERS, LinkFaults())

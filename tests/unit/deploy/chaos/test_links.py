@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 import os
+import signal
 import socket
+import threading
 import time
 from collections.abc import Iterator
 
 import pytest
 
-from argosy.deploy.chaos import inject, links
+from argosy.cli.faults.report import fault_to_json
+from argosy.deploy.chaos import delay_relay_processes, inject, lapses, links
 from argosy.deploy.chaos.api import Chaos
 from argosy.deploy.linux import netns
 from argosy.deploy.linux.polling import wait_until
@@ -17,6 +20,8 @@ from argosy.deploy.network.lan import Lan
 from argosy.deploy.network.network import build_topology
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
+from argosy.shaping import netem
+from argosy.shaping.shape import MAX_HELD_PACKETS
 
 PORT = 9099
 UNREACHABLE_TIMEOUT_S = 0.7
@@ -102,9 +107,12 @@ def test_partitions_between_two_and_from_all(layout: Layout, chaos: Chaos) -> No
     )
 
 
-def test_one_way(layout: Layout, chaos: Chaos) -> None:
-    assert can_connect(layout, "etcd-1", "etcd-2"), "addresses are known to both"
-    with chaos.partition("etcd-1", from_=["etcd-2"], one_way=True):
+@pytest.mark.parametrize(
+    ("target", "options"),
+    [("etcd-1", {"from_": ["etcd-2"], "one_way": True}), ("etcd-2", {"peers": ["etcd-1"], "direction": "Ingress"})],
+)
+def test_one_way(layout: Layout, chaos: Chaos, target: str, options: dict) -> None:
+    with chaos.partition(target, **options):
         assert not datagram_arrives(layout, "etcd-1", "etcd-2")
         assert wait_until(lambda: datagram_arrives(layout, "etcd-2", "etcd-1"), CONNECT_TIMEOUT_S)
     assert wait_until(lambda: datagram_arrives(layout, "etcd-1", "etcd-2"), CONNECT_TIMEOUT_S)
@@ -127,7 +135,6 @@ def test_loss_and_delay(layout: Layout, chaos: Chaos) -> None:
 def test_bulk_data_crosses_a_delayed_link_intact(layout: Layout, chaos: Chaos) -> None:
     """The data includes large frames whose checksums have not been computed yet."""
     import hashlib
-    import threading
 
     sent = os.urandom(1 << 20) * 8
     received = hashlib.sha256()
@@ -174,3 +181,65 @@ def test_partition_is_reapplied_to_a_recreated_link(layout: Layout, config: Clus
     # A later command can heal the fault from the journal.
     Chaos(layout.name).heal()
     assert can_connect(layout, "node-1", "etcd-1")
+
+
+def open_udp(layout: Layout, member: str) -> socket.socket:
+    return netns.open_listener(layout.netns_path(member), ADDRESSES[member], PORT, "UDP")
+
+
+def test_faults_hold_while_others_start_and_end(layout: Layout, chaos: Chaos) -> None:
+    assert can_connect(layout, "etcd-1", "etcd-2") and can_connect(layout, "cp-1", "etcd-2")
+    chaos.partition("etcd-1", peers=["etcd-2"])
+    chaos.delay("cp-1", delay_ms=60_000, direction="egress")
+    done = threading.Event()
+    with open_udp(layout, "etcd-1") as cut, open_udp(layout, "cp-1") as slow, open_udp(layout, "etcd-2") as receiver:
+
+        def send() -> None:
+            while not done.wait(0.002):
+                for sender in (cut, slow):
+                    sender.sendto(b"leak", (ADDRESSES["etcd-2"], PORT))
+
+        thread = threading.Thread(target=send)
+        thread.start()
+        try:
+            with chaos.bandwidth("etcd-1", "cp-1", rate="1mbit"), chaos.delay("etcd-1", "cp-1", delay_ms=1):
+                pass
+        finally:
+            done.set()
+            thread.join()
+        with pytest.raises(BlockingIOError):
+            receiver.recv(4)
+    assert lapses.read_notices(layout) == []
+
+
+def test_lapses_are_repaired_and_reported(layout: Layout, chaos: Chaos) -> None:
+    lan = layout.netns_name("lan")
+    slow = chaos.delay("etcd-1", delay_ms=60)
+    cut = chaos.partition("etcd-1", peers=["cp-1"])
+    if netem.is_available():
+        netns.run_command(["tc", "-n", lan, "qdisc", "del", "dev", "v-etcd-1", "root"])
+    else:
+        pid = delay_relay_processes.relay_pid(layout, "etcd-1")
+        assert pid
+        os.kill(pid, signal.SIGKILL)
+    assert wait_until(lambda: bool(fault_to_json(slow.fault, layout.name)["warnings"]), CONNECT_TIMEOUT_S)
+    assert can_connect(layout, "etcd-2", "etcd-1", least_s=0.12)
+    netns.run_command(["ip", "netns", "exec", lan, "nft", "delete", "table", "netdev", "argosy_chaos"])
+    with pytest.warns(match=r"delayed by 60 ms each way\) lapsed at \S+ for up to"):
+        slow.heal()
+    assert is_cut_off(layout, "cp-1", "etcd-1")
+    with pytest.warns(match="removed or changed its packet rules"):
+        cut.heal()
+    assert len(lapses.read_notices(layout)) == 2
+
+
+def test_traffic_beyond_the_ceiling_causes_a_warning(layout: Layout, chaos: Chaos) -> None:
+    assert can_connect(layout, "etcd-1", "etcd-2")
+    slow = chaos.delay("etcd-1", delay_ms=60_000)
+    with open_udp(layout, "etcd-1") as sender:
+        sender.setblocking(True)
+        for _ in range(MAX_HELD_PACKETS + 100):
+            sender.sendto(b"flood", (ADDRESSES["etcd-2"], PORT))
+    assert wait_until(lambda: bool(lapses.read_notices(layout)), CONNECT_TIMEOUT_S)
+    with pytest.warns(match="ceiling"):
+        slow.heal()
