@@ -7,14 +7,16 @@ token that is signed with a new key is accepted.
 from __future__ import annotations
 
 import asyncio
+import json
 from collections import OrderedDict
 from dataclasses import dataclass
-from typing import Final
+from typing import Final, NoReturn
 
 import jwt
 
 from argosy.control_plane.apiserver.access.auth import oidc_config
 from argosy.control_plane.apiserver.access.auth.oidc_claims import ClaimMapper
+from argosy.control_plane.apiserver.access.auth.oidc_id_token import parse_standard_claims
 from argosy.control_plane.apiserver.access.auth.oidc_keys import IssuerKeys, UnknownKeyError
 from argosy.control_plane.apiserver.access.auth.tokens import MAX_CACHED_TOKENS, TokenError
 from argosy.control_plane.apiserver.config import Config
@@ -65,7 +67,7 @@ class OidcAuthenticator:
         try:
             self.authenticate(token)
         except UnknownKeyError:
-            await self._issuers[_parse(token)[1]["iss"]].keys.refresh()
+            await self._issuers[_issuer_url(_parse(token)[1])].keys.refresh()
         except TokenError:
             return  # The caller's own call of `authenticate` reports it.
 
@@ -75,19 +77,19 @@ class OidcAuthenticator:
         if (cached := self._verified.get(token)) and now < cached[1]:
             return cached[0]
         header, claims = _parse(token)
-        issuer = self._issuers.get(claims["iss"]) if isinstance(claims.get("iss"), str) else None
+        issuer = self._issuers.get(_issuer_url(claims))
         if issuer is None:
             return None
         issuer.keys.check_signature(token, header)
-        expires, not_before, given = claims.get("exp"), claims.get("nbf", 0), claims.get("aud")
-        if not isinstance(expires, int | float) or not now < expires:
+        standard = parse_standard_claims(claims)
+        if now >= standard.expires_s:
             raise TokenError("oidc: the token has expired or has no expiry")
-        if not isinstance(not_before, int | float) or not not_before <= now + NOT_BEFORE_LEEWAY_S:
+        if standard.not_before_s > now + NOT_BEFORE_LEEWAY_S:
             raise TokenError("oidc: the token is not valid yet")
-        if not any(item in issuer.audiences for item in (given if isinstance(given, list) else [given])):
+        if not any(item in issuer.audiences for item in standard.audiences):
             raise TokenError(f"oidc: expected an audience in {issuer.audiences}")
         user = issuer.mapper.build_user(claims)
-        self._verified[token] = user, min(expires, now + CACHE_TTL_S)
+        self._verified[token] = user, min(standard.expires_s, now + CACHE_TTL_S)
         if len(self._verified) > MAX_CACHED_TOKENS:
             self._verified.popitem(last=False)
         return user
@@ -98,10 +100,23 @@ def _parse(token: str) -> tuple[JsonObject, JsonObject]:
     if len(token) > MAX_ID_TOKEN_CHARS:
         return {}, {}
     try:
-        parts = jwt.decode_complete(token, options={"verify_signature": False})
+        parts = jwt.PyJWS().decode_complete(token, options={"verify_signature": False})
+        claims = json.loads(parts["payload"].decode(), parse_constant=_reject_constant)
     except (jwt.PyJWTError, ValueError, RecursionError):
         return {}, {}
-    return parts["header"], parts["payload"]
+    return (parts["header"], claims) if isinstance(claims, dict) else ({}, {})
+
+
+def _reject_constant(name: str) -> NoReturn:
+    raise ValueError(f"{name} is not JSON")
+
+
+def _issuer_url(claims: JsonObject) -> str:
+    """Return the issuer that a token names, or an empty string. Google's tokens may omit the scheme."""
+    url = next((value for name, value in reversed(claims.items()) if name.casefold() == "iss"), "")
+    if url == "accounts.google.com":
+        return f"https://{url}"
+    return url if isinstance(url, str) else ""
 
 
 async def _refresh_periodically(keys: IssuerKeys) -> None:

@@ -68,7 +68,7 @@ class ClaimMapper:
         for rule in self._claim_rules:
             if not rule.get("claim"):
                 self._check_rule("claims", rule, claims)
-            elif claims.get(rule["claim"]) != rule.get("requiredValue", ""):
+            elif _string_claim(claims, rule["claim"]) != rule.get("requiredValue", ""):
                 raise TokenError(f"oidc: the required claim {rule['claim']} is missing or has another value")
         for rule in self._user_rules:
             self._check_rule("user", rule, {"username": name, "uid": uid, "groups": groups, "extra": extra})
@@ -85,7 +85,7 @@ class ClaimMapper:
         if mapping.get("expression"):
             value = self._evaluate("claims", mapping["expression"], claims)
         else:
-            value = claims.get(mapping["claim"]) if mapping.get("claim") else ""
+            value = _string_claim(claims, mapping["claim"]) if mapping.get("claim") else ""
         if not isinstance(value, str):
             raise TokenError(f"oidc: the {name} is missing or is not a string")
         return value
@@ -99,13 +99,23 @@ class ClaimMapper:
         distributed = claims.get("_claim_names")
         if claim not in claims and isinstance(distributed, dict) and claim in distributed:
             raise TokenError(f"oidc: {claim} is a distributed claim, which is not supported")
-        return [mapping["prefix"] + group for group in _as_strings(claims.get(claim), f"the claim {claim}")]
+        if claim not in claims and "_claim_names" in claims and "_claim_sources" not in claims:
+            raise TokenError("oidc: the token has _claim_names but no _claim_sources")
+        groups = claims.get(claim)
+        if isinstance(groups, list):
+            groups = ["" if group is None else group for group in groups]
+        return [mapping["prefix"] + group for group in _as_strings(groups, f"the claim {claim}")]
 
     def _evaluate_strings(self, text: str, claims: JsonObject) -> list[str]:
         value = self._evaluate("claims", text, claims)
         if isinstance(value, list):  # The CEL library wraps the items of some lists.
             value = [item.value() if hasattr(item, "value") else item for item in value]
         return [item for item in _as_strings(value, f"the result of {text!r}") if item]
+
+
+def _string_claim(claims: JsonObject, name: str) -> object:
+    """Return a claim that should be a string, or None if it is absent. Go decodes null as an empty string."""
+    return "" if name in claims and claims[name] is None else claims.get(name)
 
 
 def _as_strings(value: object, description: str) -> list[str]:

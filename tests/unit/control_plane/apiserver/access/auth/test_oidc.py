@@ -27,6 +27,26 @@ from tests.unit.control_plane.apiserver.edges.rpc.https_port import connect
 RSA_KEY = rsa.generate_private_key(65537, 2048)
 EC_KEY = ec.generate_private_key(ec.SECP256R1())
 HOST = real_host()
+WELL_FORMED = [
+    *({"exp": value} for value in ("99999999999", "1e11", 99999999999.5)),
+    *({"nbf": value} for value in (None, "1", -1)),
+    *({name: None} for name in ("nonce", "groups", "_claim_sources")),
+    {"iat": "1", "jti": 1},
+    {"aud": [None, "kube"]},
+    {"groups": ["a", None]},
+    {"_claim_names": {"other": "a"}, "_claim_sources": {"a": {}}},
+]
+MALFORMED = [
+    *({"exp": value} for value in (float("inf"), "Infinity", "1e999", 1e30, 10**400, " 99999999999", None, [1e11])),
+    *({name: value} for name in ("nbf", "iat") for value in (True, "x", "", {})),
+    *({name: 1} for name in ("nonce", "at_hash", "EXP", "ISS", "Sub", "_claim_names", "_claim_sources")),
+    *({"_claim_names": value} for value in ({}, {"other": "a"}, {"other": 1})),
+    *({"_claim_sources": {"a": value}} for value in (1, {"endpoint": 1})),
+    {"iat": None},
+    {"nbf": "99999999999"},
+    {"other": float("nan")},
+    {"aud": [1, "kube"]},
+]
 
 
 class Issuer(HTTPServer):
@@ -137,7 +157,7 @@ def test_rest_grpc_and_token_reviews_accept_tokens_of_rotated_keys(with_rest, is
         ({"email_verified": "true"}, "not verified"),
         ({"team": "b"}, "required claim team"),
         ({"groups": [1]}, "list of strings"),
-        ({"_claim_names": {"groups": "source"}}, "distributed"),
+        ({"_claim_names": {"groups": "source"}, "_claim_sources": {"source": {}}}, "not supported"),
     ],
 )
 def test_invalid_tokens_are_rejected(issuer, change, reason) -> None:
@@ -223,3 +243,19 @@ def test_invalid_settings_are_rejected_by_name(issuer) -> None:
     ):
         with pytest.raises(ValueError, match=name):
             build(issuer.file(**entry))
+
+
+def test_claim_types_are_checked_as_by_kube_apiserver(issuer) -> None:
+    oidc = build(issuer.flags | {"oidc_groups_claim": "groups"})
+    asyncio.run(oidc.fetch_missing_keys(issuer.token()))
+
+    def is_accepted(change) -> bool:
+        claims = {"iss": issuer.url, "aud": "kube", "sub": "jane", "exp": 1e11, **change}
+        token = jwt.PyJWS().encode(json.dumps(claims).encode(), RSA_KEY, "RS256", {"kid": issuer.key_id})
+        try:
+            return oidc.authenticate(token) is not None
+        except TokenError:
+            return False
+
+    assert [change for change in WELL_FORMED if not is_accepted(change)] == []
+    assert [change for change in MALFORMED if is_accepted(change)] == []
