@@ -118,7 +118,8 @@ def _link_names(volume: str, payload: Payload) -> None:
             os.unlink(path)
     for name, user in names.items():
         path = os.path.join(volume, name)
-        if not os.path.islink(path):
+        # As upstream, a directory that was created for an absent subPath stays when its key appears.
+        if not os.path.lexists(path):
             os.symlink(os.path.join(DATA_LINK_NAME, name), path)
             if user:
                 os.lchown(path, user, -1)

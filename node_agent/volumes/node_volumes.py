@@ -237,12 +237,11 @@ class NodeVolumes:
             if not base or name not in volumes:
                 raise VolumeError(name, f'volume "{name}" is not set up')
             source = find_volume_plugin(volumes[name]).source_field
-            written = source in READ_ONLY_SOURCES
-            read_only = written or bool(entry.get("readOnly")) or is_read_only(volumes[name])
+            read_only = source in READ_ONLY_SOURCES or bool(entry.get("readOnly")) or is_read_only(volumes[name])
             host_path = base
             relative = self._sub_path(entry, env)
             if relative:
-                host_path = self._expose(pod, container, name, index, base, relative, create=not written)
+                host_path = self._expose(pod, container, name, index, base, relative, create=source != "image")
             where = str(entry["mountPath"])
             if not where.startswith("/"):
                 where = posixpath.join("/", where)
@@ -297,7 +296,9 @@ class NodeVolumes:
         try:
             subpath.bind_subpath(base, relative, target, create=create)
         except subpath.SubPathError as error:
-            raise VolumeError(volume, f"failed to prepare subPath for volumeMount: {error}") from None
+            step = "create subPath directory" if isinstance(error, subpath.CannotCreate) else "prepare subPath"
+            message = f'failed to {step} for volumeMount "{volume}" of container "{container["name"]}": {error}'
+            raise VolumeError(volume, message) from None
         return target
 
     def read_file(self, pod: JsonObject, volume: str, path: str) -> bytes | None:

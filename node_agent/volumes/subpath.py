@@ -6,6 +6,7 @@ links, and the open file is bind-mounted (upstream pkg/volume/util/subpath, CVE-
 
 from __future__ import annotations
 
+import contextlib
 import os
 import stat
 
@@ -21,6 +22,10 @@ class SubPathError(Exception):
 
 class MissingPath(SubPathError):
     """A path inside a volume does not exist."""
+
+
+class CannotCreate(SubPathError):
+    """The directory for an absent subPath cannot be created, for example on a read-only filesystem."""
 
 
 def open_inside(base: str, relative: str, *, create: bool) -> int:
@@ -41,7 +46,7 @@ def open_inside(base: str, relative: str, *, create: bool) -> int:
                     raise SubPathError(f"subPath {relative!r} leads out of the volume")
                 os.close(stack.pop())
                 continue
-            step = _step(stack[-1], part, relative, create=create)
+            step = _step(stack[-1], part, relative, root if create else None)
             if stat.S_ISLNK(os.fstat(step).st_mode):
                 target = os.readlink("", dir_fd=step)
                 os.close(step)
@@ -59,24 +64,28 @@ def open_inside(base: str, relative: str, *, create: bool) -> int:
             os.close(descriptor)
 
 
-def _step(folder: int, part: str, relative: str, *, create: bool) -> int:
+def _step(folder: int, part: str, relative: str, volume: int | None) -> int:
+    """Open one component. If it is absent and `volume` is given, create it with the mode of that directory."""
     flags = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
     try:
         return os.open(part, flags, dir_fd=folder)
     except FileNotFoundError:
-        if not create:
+        if volume is None:
             raise MissingPath(f"subPath {relative!r} does not exist") from None
     try:
         os.mkdir(part, 0o750, dir_fd=folder)
     except FileExistsError:
         # A container created it first. It is the container's, so its mode and group stay.
         return os.open(part, flags, dir_fd=folder)
+    except OSError as error:
+        raise CannotCreate(f"subPath {relative!r}: {error.strerror}") from None
     # O_DIRECTORY fails if a container has replaced the new directory with a file or a link.
     folder_fd = os.open(part, flags | os.O_DIRECTORY, dir_fd=folder)
     try:
-        real = os.stat(folder)
+        real = os.stat(volume)
         os.chmod(f"/proc/self/fd/{folder_fd}", stat.S_IMODE(real.st_mode))
-        os.chown(f"/proc/self/fd/{folder_fd}", -1, real.st_gid)
+        with contextlib.suppress(PermissionError):  # An NFS export with root_squash allows mkdir but not chown.
+            os.chown(f"/proc/self/fd/{folder_fd}", -1, os.stat(folder).st_gid)
     except OSError:
         os.close(folder_fd)
         raise

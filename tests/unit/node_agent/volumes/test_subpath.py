@@ -6,7 +6,8 @@ from pathlib import Path
 import pytest
 
 from argosy.node_agent.pod.machine_interfaces import VolumeError
-from argosy.node_agent.volumes import mounts
+from argosy.node_agent.volumes import atomic, mounts
+from argosy.node_agent.volumes.source import ProjectedFile
 from argosy.node_agent.volumes.subpath import SubPathError, open_inside
 from tests.unit.node_agent.volumes.volume_cases import Node, needs_root, pod_with_volume
 
@@ -81,3 +82,34 @@ def test_an_empty_variable_does_not_expose_the_whole_volume(tmp_path: Path) -> N
     mount = {"name": pod["spec"]["volumes"][0]["name"], "mountPath": "/data", "subPathExpr": "$(TENANT)"}
     with pytest.raises(VolumeError, match="missing value for TENANT"):
         node.volumes.mounts(pod, {"name": "main", "volumeMounts": [mount]}, {"TENANT": ""})
+
+
+@pytest.mark.root
+@needs_root
+@pytest.mark.parametrize(
+    "source",
+    [
+        {"configMap": {"name": "absent", "optional": True}},
+        {"secret": {"secretName": "absent", "optional": True}},
+        {"downwardAPI": {}},
+        {"projected": {"sources": []}},
+    ],
+)
+def test_an_absent_sub_path_becomes_a_directory_that_does_not_block_updates(tmp_path: Path, source) -> None:
+    node = Node(tmp_path)
+    pod = pod_with_volume(source)
+    try:
+        node.set_up(pod)
+        assert os.listdir(node.path(pod, {"subPath": "late/deep"})) == []
+        payload = dict.fromkeys(("late", "other"), ProjectedFile(b"1", 0o644))
+        atomic.write_payload(str(node.path(pod)), payload, None, 0)
+        assert (node.path(pod) / "other").read_text() == "1"
+    finally:
+        node.tear_down()
+
+
+def test_a_created_sub_path_has_the_mode_of_the_volume(tmp_path: Path) -> None:
+    tmp_path.chmod(0o777)
+    (tmp_path / "private").mkdir(0o700)
+    os.close(open_inside(str(tmp_path), "private/new", create=True))
+    assert (tmp_path / "private/new").stat().st_mode & 0o777 == 0o777
