@@ -75,6 +75,7 @@ class Process:
                 frame = pb.ExecFrame.FromString(message)
                 if frame.channel == ERROR_CHANNEL:
                     self._status = remotecommand.parse_status(frame.data)
+                    self._end()  # The server ends the call once the input has ended.
                 elif frame.channel in (STDOUT, STDERR) and frame.data:
                     yield frame.channel, frame.data
         except errors.ApiError:

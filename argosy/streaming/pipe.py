@@ -7,11 +7,18 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
+import socket
+from collections.abc import Coroutine
 from typing import Final, Protocol
 
 from argosy.tasks import background
 
 CHUNK_BYTES: Final = 64 << 10
+LINGER_QUIET_S: Final = 2.0
+"""After a session has ended, a client that sends nothing for this long is disconnected."""
+LINGER_TIMEOUT_S: Final = 30.0
+"""After a session has ended, even a client that keeps sending is disconnected after this long."""
 
 
 class Pipe(Protocol):
@@ -66,6 +73,36 @@ class StreamPipe:
     def writer(self) -> asyncio.StreamWriter:
         return self._writer
 
+    def detach(self) -> Pipe:
+        """Return a replacement for this pipe that can still be read after a write has failed. It cannot use TLS."""
+        if self._writer.is_closing():
+            return self
+        own = socket.socket(fileno=os.dup(self._writer.get_extra_info("socket").fileno()))
+        own.setblocking(False)
+        self._writer.close()
+        return _DetachedPipe(own, self)
+
+
+class _DetachedPipe:
+    """A pipe directly over a socket, because an asyncio transport drops its unread data when a write fails."""
+
+    def __init__(self, own: socket.socket, previous: Pipe) -> None:
+        self._socket = own
+        self._previous = previous
+        """The closed pipe, which holds the data that arrived before the socket was taken over."""
+
+    async def read(self) -> bytes:
+        return await self._previous.read() or await asyncio.get_running_loop().sock_recv(self._socket, CHUNK_BYTES)
+
+    async def write(self, data: bytes) -> None:
+        await asyncio.get_running_loop().sock_sendall(self._socket, data)
+
+    async def close_write(self) -> None:
+        self._socket.shutdown(socket.SHUT_WR)
+
+    def close(self) -> None:
+        self._socket.close()
+
 
 def hijack_connection(transport: asyncio.Transport, previous: asyncio.BaseProtocol) -> StreamPipe:
     """Take over a connection that an HTTP server accepted, and return it as a raw stream.
@@ -96,16 +133,56 @@ async def relay(one: Pipe, two: Pipe) -> None:
 
     async def forward(source: Pipe, target: Pipe) -> None:
         with contextlib.suppress(OSError):
-            while data := await source.read():
-                await target.write(data)
+            await _copy(source, target)
             await target.close_write()
 
-    tasks = [background.spawn(forward(one, two), "stream relay"), background.spawn(forward(two, one), "stream relay")]
+    with contextlib.closing(two), contextlib.closing(one):
+        await _run_until_one_ends(forward(one, two), forward(two, one))
+
+
+async def relay_session(client: Pipe, backend: Pipe) -> None:
+    """Relay like `relay`, but deliver the backend's last bytes even if it ends while the client is still sending.
+
+    Closing a socket with unread input resets the connection, which destroys the output in flight. So the client's
+    input is discarded until it closes, which it does once it has read the end of the session.
+    """
+
+    async def send_input() -> None:
+        with contextlib.suppress(OSError):
+            await _copy(client, backend)
+        with contextlib.suppress(OSError):
+            await _discard(client, None)
+
+    async def send_output() -> None:
+        with contextlib.suppress(OSError):
+            await _copy(backend, client)
+
+    with contextlib.closing(client):
+        with contextlib.closing(backend):
+            await _run_until_one_ends(send_input(), send_output())
+        with contextlib.suppress(OSError):  # This includes TimeoutError.
+            async with asyncio.timeout(LINGER_TIMEOUT_S):
+                await _discard(client, LINGER_QUIET_S)
+
+
+async def _copy(source: Pipe, target: Pipe) -> None:
+    while data := await source.read():
+        await target.write(data)
+
+
+async def _discard(source: Pipe, quiet_s: float | None) -> None:
+    """Read until EOF. Raises TimeoutError if nothing arrives for `quiet_s`."""
+    while True:
+        async with asyncio.timeout(quiet_s):
+            if not await source.read():
+                return
+
+
+async def _run_until_one_ends(*directions: Coroutine[None, None, None]) -> None:
+    tasks = [background.spawn(direction, "stream relay") for direction in directions]
     try:
         await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
     finally:
         for task in tasks:
             task.cancel()
         await asyncio.gather(*tasks, return_exceptions=True)
-        one.close()
-        two.close()

@@ -32,7 +32,7 @@ from argosy.node_agent.runtime.interface import RuntimeFailure
 from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
-from argosy.streaming.pipe import hijack_connection, relay
+from argosy.streaming.pipe import hijack_connection, relay_session
 from argosy.tasks import background
 from argosy.wire.server_tls import optional_client_auth_context
 
@@ -317,7 +317,7 @@ class KubeletServer:
                 if name in UPGRADE_HEADERS or name == "sec-websocket-accept"
             }
             await client.write(http1.encode_response_headers(101, "Switching Protocols", kept))
-            await relay(client, response.pipe())
+            await relay_session(client, response.pipe().detach())
         finally:
             client.close()
             response.close()

@@ -76,7 +76,7 @@ def test_exec_and_logs(client: SyncClient) -> None:
 
 def test_exec_reports_the_exit_of_a_command_that_leaves_its_input_unread(client: SyncClient) -> None:
     # The pause lets the pipes fill up. The result must be the same if they do not.
-    done = client.pods.exec("web", ["sh", "-c", "usleep 200000; echo bye; exit 3"], stdin=bytes(300_000), **WEB)
+    done = client.pods.exec("web", ["sh", "-c", "usleep 200000; echo bye; exit 3"], stdin=bytes(20_000_000), **WEB)
     assert (done.stdout, done.exit_code) == (b"bye\n", 3)
 
 

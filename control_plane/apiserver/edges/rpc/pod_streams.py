@@ -94,6 +94,8 @@ class GrpcPodStreams:
             async with contextlib.aclosing(running.output()) as output:
                 async for channel, data in output:
                     yield pb.ExecFrame(channel=channel, data=data).SerializeToString()
+            if running.options.stdin:
+                await asyncio.wait((incoming,), timeout=DRAIN_TIMEOUT_S)  # See `_drain_requests` for the reason.
         finally:
             incoming.cancel()
             await asyncio.gather(incoming, return_exceptions=True)

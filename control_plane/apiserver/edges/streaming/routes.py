@@ -37,7 +37,7 @@ from argosy.control_plane.apiserver.edges.streaming.request_state import (
 from argosy.objects import errors as status
 from argosy.objects.types import JsonObject
 from argosy.streaming import http1, remotecommand
-from argosy.streaming.pipe import hijack_connection, relay
+from argosy.streaming.pipe import hijack_connection, relay, relay_session
 from argosy.streaming.remotecommand import (
     ERROR_CHANNEL,
     PORT_FORWARD_PROTOCOL,
@@ -215,6 +215,9 @@ async def _command(
         await _translate(socket, running, base64_coded="base64" in protocol, plain_status="v" not in protocol)
     finally:
         await running.close()
+    # With no other reader left, this discards input until the client confirms the close. Closing earlier would reset
+    # the connection and destroy the output in flight.
+    await socket.close()
     return socket
 
 
@@ -253,7 +256,6 @@ async def _translate(
                     found = orjson.loads(data)
                     data = b"" if found.get("status") == "Success" else str(found.get("message", "")).encode()
                 await show(channel, data)
-        await socket.close()
 
     tasks = [asyncio.ensure_future(incoming()), asyncio.ensure_future(outgoing())]
     try:
@@ -350,7 +352,7 @@ async def _relay_upgrade(
         kept = {name: value for name, value in upstream.headers if name in FORWARDED_UPGRADE_HEADERS}
         await client.write(http1.encode_response_headers(101, "Switching Protocols", kept))
         audit_response_started(request, 101)
-        await relay(client, upstream.pipe())
+        await relay_session(client, upstream.pipe())
     finally:
         client.close()
         upstream.close()

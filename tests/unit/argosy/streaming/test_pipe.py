@@ -1,0 +1,40 @@
+"""Tests that a relayed session delivers its last output although its input is unread."""
+
+from __future__ import annotations
+
+import asyncio
+import socket
+
+import pytest
+import uvloop
+
+from argosy.streaming import pipe
+from argosy.streaming.pipe import StreamPipe, relay_session
+
+
+async def connect() -> tuple[StreamPipe, socket.socket]:
+    with socket.create_server(("127.0.0.1", 0)) as server:
+        near = StreamPipe(*await asyncio.open_connection(*server.getsockname()))
+        return near, server.accept()[0]
+
+
+@pytest.mark.parametrize("run", [asyncio.run, uvloop.run])
+def test_output_survives_a_backend_that_resets_while_the_client_sends(run, monkeypatch) -> None:
+    monkeypatch.setattr(pipe, "LINGER_QUIET_S", 60)
+
+    async def test() -> None:
+        client, user = await connect()
+        attached, runtime = await connect()
+        backend = attached.detach()
+        await backend.write(b"unread")
+        with runtime:
+            runtime.sendall(b"exit code")
+        with pytest.raises(ConnectionError):
+            await backend.write(bytes(20 << 20))
+        relaying = asyncio.create_task(relay_session(client, backend))
+        with user:
+            await asyncio.to_thread(user.sendall, bytes(20 << 20))
+            assert await asyncio.to_thread(user.recv, 100) == b"exit code"
+        await relaying
+
+    run(test())
