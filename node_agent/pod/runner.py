@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from argosy import logs
+from argosy.api_types.quantities import equal_by_value
 from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.actions import ContainerHealth, ContainerToKill, PodActions, compute_actions
 from argosy.node_agent.pod.claim_interface import ClaimError
@@ -52,7 +53,7 @@ class PodRunner:
         self._starter = ContainerStarter(local.context, local.stopper)
         self._crashes = backoff.Backoff()
         """The crash backoff by container name. A restart for a resize does not count."""
-        self._crashed_specs: dict[str, tuple[object, object]] = {}
+        self._crashed_specs: dict[str, JsonObject] = {}
         """The image and resources that each backoff applies to. A change ends it (upstream `GetBackoffKey`)."""
         self._started: dict[str, float] = {}
         """Start times by container name, so that a container that the runtime has lost also counts as crashed."""
@@ -312,8 +313,8 @@ class PodRunner:
             local.status.waiting[name] = WaitingState(HELD_REASON, HELD_MESSAGE)
             return IDLE_RESYNC_S
         now = self._context.host.clock.now()
-        spec = (container.get("image"), container.get("resources"))
-        if self._crashed_specs.get(name, spec) != spec:
+        spec = {"image": container.get("image"), "resources": container.get("resources")}
+        if not equal_by_value(spec, self._crashed_specs.get(name, spec), "core.Container"):
             self._crashes.forget(name)
         self._crashed_specs[name] = spec
         latest = pod_state.latest_container(name)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns, workload
 from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
 from argosy.kinds.label_rules import validate_selector
@@ -73,7 +74,9 @@ def prepare_create(obj: JsonObject) -> None:
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
     """Keep a DaemonSet's old status, and increment its template generation if the pod template changed."""
     preserve_status(new, old)
-    changed = meta.spec(new).get("template") != meta.spec(old).get("template")
+    changed = not equal_by_value(
+        meta.spec(new).get("template"), meta.spec(old).get("template"), "core.PodTemplateSpec"
+    )
     number = template_generation(old) + changed
     if number or TEMPLATE_GENERATION_ANNOTATION in meta.annotations(new):
         _set_template_generation(new, number)

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns, volume_claim_spec, workload
 from argosy.kinds.kind import (
     AGE_COLUMN,
@@ -167,7 +168,8 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     before = old.get("spec") or {}
     for field in MUTABLE_SPEC_FIELDS:
         changed.pop(field, None)
-    if changed == {key: value for key, value in before.items() if key not in MUTABLE_SPEC_FIELDS}:
+    fixed = {key: value for key, value in before.items() if key not in MUTABLE_SPEC_FIELDS}
+    if equal_by_value(changed, fixed, "apps.StatefulSetSpec"):
         return []
     quoted = [f"'{field}'" for field in MUTABLE_SPEC_FIELDS]
     allowed = f"{', '.join(quoted[:-1])} and {quoted[-1]}"

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import align_quantities
 from argosy.kinds import columns, workload
 from argosy.kinds.batch.job_status import validate_status_update
 from argosy.kinds.batch.job_validation import (
@@ -112,7 +113,8 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     An Indexed Job's completions can change together with its parallelism. A suspended Job without pods can change its
     pod template's scheduling constraints and resources.
     """
-    after, before = new.get("spec") or {}, old.get("spec") or {}
+    after = meta.spec(new)
+    before = align_quantities(meta.spec(old), after, "batch.JobSpec")
     errors: list[FieldError] = []
     if after.get("completions") != before.get("completions"):
         completions = after.get("completions")

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns, resource_lists, storage_validation, warnings
 from argosy.kinds.core.persistent_volume import format_phase
 from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
@@ -152,7 +153,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
         path = f"metadata.annotations[{storage.BETA_CLASS_ANNOTATION}]"
         errors.append(invalid_value(path, annotated or "", "field is immutable"))
     left, right = _comparable(new, old)
-    if left != right:
+    if not equal_by_value(left, right, "core.PersistentVolumeClaimSpec"):
         errors.append(forbidden_field("spec", IMMUTABLE_SPEC_MESSAGE))
     errors += _validate_reduced_size(new, old) + _validate_attributes_class(new, old)
     mode = meta.spec(new).get("volumeMode")

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns
 from argosy.kinds.condition_rules import validate_conditions
 from argosy.kinds.devices import device_rules, resource_claim_spec
@@ -53,7 +54,7 @@ def validate_create(obj: JsonObject) -> list[FieldError]:
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject any change to a ResourceClaim's spec."""
-    if meta.spec(new) != meta.spec(old):
+    if not equal_by_value(meta.spec(new), meta.spec(old), "resource.ResourceClaimSpec"):
         return [invalid_value("spec", meta.spec(new), "field is immutable")]
     return []
 
@@ -83,7 +84,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
         detail = "new entries may not be added while `deallocationRequested` or `deletionTimestamp` are set"
         errors.append(forbidden_field("status.reservedFor", detail))
     if allocation is not None and before.get("allocation") is not None:
-        if allocation != before["allocation"]:
+        if not equal_by_value(allocation, before["allocation"], "resource.AllocationResult"):
             errors.append(invalid_value("status.allocation", allocation, "field is immutable"))
     elif allocation is not None:
         errors += _validate_allocation(allocation, RequestReferences(meta.spec(new)))

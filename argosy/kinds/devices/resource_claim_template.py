@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.kinds.devices import resource_claim_spec
 from argosy.kinds.devices.device_rules import GROUP
 from argosy.kinds.kind import Kind
@@ -27,7 +28,7 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject any change to a ResourceClaimTemplate's spec. If the changed spec is also invalid, report those errors
     too.
     """
-    if meta.spec(new) == meta.spec(old):
+    if equal_by_value(meta.spec(new), meta.spec(old), "resource.ResourceClaimTemplateSpec"):
         return []
     return [*validate_create(new), invalid_value("spec", meta.spec(new), "field is immutable")]
 

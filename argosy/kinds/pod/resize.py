@@ -6,6 +6,7 @@ The rules and messages follow pkg/registry/core/pod/strategy.go (`dropNonResizeU
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import align_quantities
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.pod_qos import QOS_RESOURCES, qos_class
@@ -131,7 +132,8 @@ def _node_supports_resize(pod: JsonObject) -> bool:
 
 def validate_resize(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate an in-place pod resize, which may change only CPU and memory and must keep the pod's QoS class."""
-    after, before = meta.spec(new), meta.spec(old)
+    before = meta.spec(old)
+    after = align_quantities(meta.spec(new), before, "core.PodSpec")
     if _has_pod_level_resources(before) or _has_pod_level_resources(after):
         return [forbidden_field("", "pods with pod-level resources cannot be resized")]
     if meta.is_mirror(old):

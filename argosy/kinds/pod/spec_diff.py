@@ -12,6 +12,7 @@ import re
 from functools import lru_cache
 from typing import NamedTuple
 
+from argosy.api_types.quantities import align_quantities
 from argosy.objects.types import JsonObject
 
 _ZEROS = {"": "", "#": 0, "!": False, "?": None}
@@ -70,7 +71,8 @@ def _lines(spec: JsonObject) -> list[str]:
 
 
 def are_specs_equal(old: JsonObject, new: JsonObject) -> bool:
-    """Return whether two PodSpecs are equivalent, treating unset fields and empty lists or maps as equal."""
+    """Return whether two PodSpecs are equivalent. Unset equals empty, and quantities are compared by value."""
+    new = align_quantities(new, old, "core.PodSpec")
     return _without_empty(_go_form(old, "PodSpec")) == _without_empty(_go_form(new, "PodSpec"))
 
 

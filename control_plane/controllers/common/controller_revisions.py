@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Sequence
 from typing import Any, Final
 
+from argosy.api_types.quantities import align_quantities
 from argosy.client import Resource
 from argosy.control_plane.controllers.common.equality import semantically_equal
 from argosy.control_plane.controllers.common.guarded_delete import delete_with_uid_check
@@ -88,7 +89,15 @@ def owner_template_hash(owner: JsonObject, collisions: int) -> str:
 
 def holds_current_template(owner: JsonObject, revision: JsonObject) -> bool:
     """Return whether a ControllerRevision stores the current pod template of the StatefulSet or DaemonSet `owner`."""
-    return semantically_equal(revision_template(revision), meta.spec(owner).get("template") or {})
+    return _is_current(revision_template(revision), owner)
+
+
+def _is_current(template: JsonObject, owner: JsonObject) -> bool:
+    current = meta.spec(owner).get("template") or {}
+    if owner.get("kind") == "DaemonSet":
+        return semantically_equal(align_quantities(template, current, "core.PodTemplateSpec"), current)
+    # Upstream compares a StatefulSet's serialized templates, in which 1024Mi equals 1Gi but 1073741824 does not.
+    return semantically_equal(align_quantities(template, current, "core.PodTemplateSpec", key=str), current)
 
 
 def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:
@@ -99,7 +108,7 @@ def _matches_with_defaults(owner: JsonObject, revision: JsonObject) -> bool:
     """
     holder = {"template": meta.copy_object(revision_template(revision))}
     default_template(holder)
-    return semantically_equal(holder["template"], meta.spec(owner).get("template") or {})
+    return _is_current(holder["template"], owner)
 
 
 def new_revision(owner: JsonObject, hash_label: str, revision_number: int, collisions: int) -> JsonObject:

@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import NamedTuple
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.controllers.common.equality import strip_empty_values
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment.strategy import surge_and_unavailable
@@ -78,8 +79,8 @@ def filter_active(sets: Sequence[JsonObject]) -> list[JsonObject]:
 
 
 def is_same_template(a: JsonObject, b: JsonObject) -> bool:
-    """Return whether two pod templates are equal, ignoring the pod-template-hash label."""
-    return _without_hash(a) == _without_hash(b)
+    """Return whether two pod templates are equal, ignoring the pod-template-hash label and quantity notation."""
+    return equal_by_value(_without_hash(a), _without_hash(b), "core.PodTemplateSpec")
 
 
 def _without_hash(template: JsonObject) -> object:
@@ -94,7 +95,12 @@ def split_new_and_old(
     """Return (the ReplicaSet with the current template, all others). If several match, the oldest is the new one."""
     template = meta.spec(deployment)["template"]
     ordered = sort_by_creation(sets)
-    new = next((each for each in ordered if is_same_template(meta.spec(each)["template"], template)), None)
+    matching = [each for each in ordered if is_same_template(meta.spec(each)["template"], template)]
+    if len(matching) > 1:
+        # Releases up to 0.4.0 rolled out a change of notation. Choosing the oldest would roll it back.
+        latest = _without_hash(meta.spec(max(matching, key=revision_number))["template"])
+        matching = [each for each in matching if _without_hash(meta.spec(each)["template"]) == latest]
+    new = next(iter(matching), None)
     return new, [each for each in ordered if new is None or meta.uid(each) != meta.uid(new)]
 
 

@@ -12,6 +12,7 @@ from collections.abc import Iterable
 from typing import Final
 
 from argosy import logs
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.controllers.base import Context, Controller, Loop
 from argosy.discovery import NEWCOMERS, ApiResource, discover
 from argosy.informer import Handler, Informer
@@ -214,7 +215,7 @@ class ResourceQuotaController(Controller):
         hard = meta.spec(obj).get("hard") or {}
         used = await self._count(obj, hard)
         status = {"hard": dict(hard), "used": used}
-        if meta.status(obj) == status:
+        if equal_by_value(status, meta.status(obj), "core.ResourceQuotaStatus"):
             self._waits_since.pop(key, None)
             return None
         if quota.is_usage_lower(obj, used) and (wait_s := self._decrease_delay_s(key)) > 0:

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.access.auth.authorization import forbidden_error
 from argosy.control_plane.apiserver.access.auth.impersonation import NODE_NAME_EXTRA_KEY
@@ -26,7 +27,8 @@ def authorize_status_changes(
     `decide` is the authorizer. `action` is the status update request as a whole, which has already been authorized.
     """
     found = []
-    if claims.allocation(new) != claims.allocation(old) or claims.consumers(new) != claims.consumers(old):
+    is_same_allocation = equal_by_value(claims.allocation(new), claims.allocation(old), "resource.AllocationResult")
+    if not is_same_allocation or claims.consumers(new) != claims.consumers(old):
         binding = action._replace(subresource="binding", namespace="", name="")
         if not decide(binding).allowed:
             needs = (

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
@@ -28,7 +29,7 @@ def _add_ephemeral(context: HandlerContext, sent: JsonObject, old: JsonObject) -
             detail = f'existing ephemeral containers "{item.get("name")}" may not be removed\n'
             failure = errors.forbidden_field("spec.ephemeralContainers", detail)
             raise errors.invalid("", "Pod", meta.name(old), [failure])
-        if by_name[item.get("name")] != item:
+        if not equal_by_value(by_name[item.get("name")], item, "core.EphemeralContainer"):
             detail = f'existing ephemeral containers "{item.get("name")}" may not be changed\n'
             failure = errors.forbidden_field("spec.ephemeralContainers", detail)
             raise errors.invalid("", "Pod", meta.name(old), [failure])

@@ -9,6 +9,8 @@ from typing import Final
 
 import orjson
 
+from argosy.api_types.messages import message_for_kind
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.apiserver.types.memo import BoundedCache
 from argosy.host import Host
 from argosy.kinds.kind import Kind
@@ -271,12 +273,20 @@ def bump_generation(new: JsonObject, old: JsonObject, kind: Kind, subresource: s
     if not kind.has_generation:
         return
     counted = kind.custom and not kind.has_status  # Without the subresource, status is an ordinary field.
-    changed = _specification(old, counted) != _specification(new, counted)
+    changed = not _are_equivalent(_specification(new, counted), _specification(old, counted), kind)
     if kind.generation_metadata_field and subresource != "status":
         part = kind.generation_metadata_field
         changed = changed or (old["metadata"].get(part) or {}) != (new["metadata"].get(part) or {})
     generation = meta.generation(old)
     new["metadata"]["generation"] = generation + 1 if changed else max(generation, 1)
+
+
+def _are_equivalent(new: JsonObject, old: JsonObject, kind: Kind) -> bool:
+    """Return whether two objects are equal, comparing the quantities of a built-in kind by value."""
+    if new == old:
+        return True
+    message = None if kind.custom else message_for_kind(kind.api_version, kind.kind)
+    return message is not None and equal_by_value(new, old, message.name)
 
 
 def _specification(obj: JsonObject, status: bool = False) -> JsonObject:

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.objects import meta, storage
@@ -30,7 +31,8 @@ class NodeVolumeRestrictions:
             raise attributes.forbidden_error("may only update PVC status")
         if attributes.operation is not AdmissionOperation.UPDATE:
             raise attributes.forbidden_error(f'unexpected operation "{attributes.operation.value}"')
-        if _without_resize_status(attributes.obj or {}) != _without_resize_status(attributes.old or {}):
+        new = _without_resize_status(attributes.obj or {})
+        if not equal_by_value(new, _without_resize_status(attributes.old or {}), "core.PersistentVolumeClaim"):
             detail = f'node "{node}" is not allowed to update fields other than status.capacity and status.conditions'
             raise attributes.forbidden_error(detail)
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -36,7 +37,8 @@ class RuntimeClassAdmission(AdmissionPlugin):
         if name and entry is None:
             raise attributes.forbidden_error(f'pod rejected: RuntimeClass "{name}" not found')
         overhead = (entry.obj.get("overhead") or {}).get("podFixed") if entry is not None else None
-        if spec.get("overhead") not in (None, overhead):
+        given = spec.get("overhead")
+        if given is not None and not equal_by_value({"podFixed": given}, {"podFixed": overhead}, "node.Overhead"):
             detail = (
                 "Pod's Overhead doesn't match RuntimeClass's defined Overhead"
                 if overhead
