@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import math
 import mmap
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -84,8 +85,10 @@ class Interceptor:
             return True
         return False
 
-    def release_due(self) -> None:
-        """Run or fail the calls whose delay has passed."""
+    def release_due(self) -> float:
+        """Run or fail the calls whose delay has passed, and return the seconds until the next one is due."""
+        if not self._held:
+            return math.inf
         now_s = self._host.clock.monotonic()
         for tid in [tid for tid, hit in self._held.items() if hit.due_s <= now_s]:
             hit = self._held.pop(tid)
@@ -95,10 +98,12 @@ class Interceptor:
                 ptrace.resume(tid, ptrace.SYSCALL)
                 if hit.errno or hit.statfs_address:
                     self._returning[tid] = hit
+        return min((hit.due_s for hit in self._held.values()), default=math.inf) - now_s
 
-    def list_due_times(self) -> list[float]:
-        """Return when each delayed call is to be released, on the monotonic clock."""
-        return [hit.due_s for hit in self._held.values()]
+    def report_overload(self) -> None:
+        """Add a warning that tracing has become a bottleneck."""
+        message = "the pod makes so many system calls that tracing them slows it down beyond the fault's effect"
+        self._warn("overload", message, lambda _rule: True)
 
     def report_mapping(self, container: Container, path: str) -> None:
         """Add a warning to the rules whose effect a container avoids by mapping this file into memory."""

@@ -63,8 +63,8 @@ class Tracer:
             self._threads[tid] = container
             self._seized.add(tid)
 
-    def handle_stops(self) -> bool:
-        """Handle every thread that has stopped or ended, and return whether there was any."""
+    def handle_stops(self) -> None:
+        """Handle every thread that has stopped or ended."""
         # Collecting them first keeps a busy thread from starving those that waitpid lists after it.
         changes = []
         with contextlib.suppress(ChildProcessError):
@@ -79,7 +79,6 @@ class Tracer:
                     self._handle_stop(tid, os.WSTOPSIG(status), status >> 16)
             else:
                 self._forget(tid)
-        return bool(changes)
 
     def _handle_stop(self, tid: int, signal_number: int, event: int) -> None:
         self._adopt(tid)

@@ -27,6 +27,9 @@ IDLE_POLL_S: Final = 1.0
 LINGER_S: Final = 0.001
 """How long no thread must stop for the worker to count as idle."""
 REQUEST_TIMEOUT_S: Final = 5.0
+LOAD_WINDOW_S: Final = 2.0
+MAX_LOAD: Final = 0.4
+"""The share of a window spent on stopped threads above which the faults get a warning."""
 DRAIN_S: Final = 0.5
 """How long the worker waits at its end for failed calls to return. Those of a paused container do not."""
 _WAKING_SIGNALS: Final = (signal.SIGCHLD, signal.SIGIO, signal.SIGTERM)
@@ -43,6 +46,8 @@ class Worker:
         self._interceptor = Interceptor(host)
         self._tracer = Tracer(shim_pid, self._interceptor, find_container)
         self._injections: list[Injection] = []
+        self._window_start_s = host.clock.monotonic()
+        self._working_s = 0.0
 
     def run(self, injections: list[Injection]) -> None:
         """Hold the injections until all have expired, the pod has ended, or SIGTERM arrives."""
@@ -53,28 +58,38 @@ class Worker:
         self._update(injections)
         while self._injections and not self._tracer.has_ended:
             is_busy = self._trace()
+            self._check_load()
             self._respond()
             self._update([] if self._wait(is_busy) == signal.SIGTERM else self._injections)
         end_s = self._clock.monotonic() + DRAIN_S
         while not self._interceptor.is_idle and self._clock.monotonic() < end_s:
             self._trace()
-            signal.sigtimedwait([signal.SIGCHLD], BUSY_POLL_S)
 
     def _trace(self) -> bool:
         """Handle stopped threads for up to `BUSY_POLL_S`, and return whether there may be more."""
         end_s = self._clock.monotonic() + BUSY_POLL_S
-        while (now_s := self._clock.monotonic()) < end_s:
-            self._interceptor.release_due()
-            if not self._tracer.handle_stops():
-                timeout_s = min([end_s, *self._interceptor.list_due_times()]) - now_s
-                if timeout_s > 0 and not signal.sigtimedwait([signal.SIGCHLD], min(timeout_s, LINGER_S)):
-                    return False
+        while (started_s := self._clock.monotonic()) < end_s:
+            self._tracer.handle_stops()
+            timeout_s = min(self._interceptor.release_due(), LINGER_S)
+            self._working_s += self._clock.monotonic() - started_s
+            if not signal.sigtimedwait([signal.SIGCHLD], timeout_s):
+                return False
         return True
+
+    def _check_load(self) -> None:
+        elapsed_s = self._clock.monotonic() - self._window_start_s
+        if elapsed_s >= LOAD_WINDOW_S:
+            if self._working_s > elapsed_s * MAX_LOAD:
+                self._interceptor.report_overload()
+            self._window_start_s += elapsed_s
+            self._working_s = 0.0
 
     def _wait(self, is_busy: bool) -> int:
         """Wait until there is something to do, and return the number of the signal that arrived, or 0."""
         now_s = self._clock.monotonic()
-        due_s = min([now_s + IDLE_POLL_S, *self._interceptor.list_due_times(), *map(deadline_of, self._injections)])
+        due_s = min(
+            [now_s + IDLE_POLL_S, now_s + self._interceptor.release_due(), *map(deadline_of, self._injections)]
+        )
         timeout_s = 0.0 if is_busy or self._tracer.needs_scan else max(0.0, due_s - now_s)
         arrived = signal.sigtimedwait(_WAKING_SIGNALS, timeout_s)
         return arrived.si_signo if arrived else 0

@@ -18,7 +18,7 @@ import pytest
 from argosy.host import real_host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
-from argosy.node_agent.faults.volume import calls, processes, ptrace
+from argosy.node_agent.faults.volume import calls, processes, ptrace, worker
 from argosy.node_agent.faults.volume.effect import VolumeFaults
 from argosy.node_agent.faults.volume.rules import ALLOCATE, Container, Rule
 
@@ -248,6 +248,12 @@ def test_mappings_are_reported_whether_they_are_old_or_new(pod: Pod) -> None:
     pod.run("(kept := mmap.mmap(fd, 1))")
     assert "memory-mapped" in pod.apply(a=EIO | {"methods": frozenset({"write"})})["a"].warning
     assert list(pod.apply(b=EIO, c={**EIO, "path": "/data/*.wal"})) == ["b"]
+
+
+def test_a_tracer_that_slows_the_pod_down_says_so(pod: Pod, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(worker, "LOAD_WINDOW_S", 0.05)
+    pod.send("all(os.stat('/usr/bin/env') for _ in iter(int, 1))")
+    wait_until(lambda: "tracing them slows it down" in pod.apply(a=EIO).get("a", Outcome()).warning)
 
 
 def test_another_tracer_is_an_error_until_it_detaches(pod: Pod) -> None:
