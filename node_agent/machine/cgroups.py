@@ -175,7 +175,7 @@ class NodeCgroups:
     def cap_pods_memory(self, memory_bytes: int) -> None:
         """Limit the pods' memory further than `set_pods_memory_limit` did, without moving the eviction threshold.
 
-        Nothing changes if they already use about as much, because cgroup v2 would kill them. Raises OSError or KeyError.
+        Nothing changes if they use about as much, since cgroup v2 would kill them. Raises OSError on failure.
         """
         mount, file = ("unified", "memory.max") if self.is_v2 else ("memory", "memory.limit_in_bytes")
         if memory_bytes > self._unreclaimable_bytes(self._base) + KERNEL_SLACK_BYTES:
