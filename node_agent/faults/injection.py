@@ -72,6 +72,13 @@ class Lapse(Struct, frozen=True):
     ended_s: float | None = None
 
 
+class Deviation(Struct, frozen=True):
+    """A warning that a fault's effect on a pod differed from its spec."""
+
+    subject: Subject
+    text: str
+
+
 class Request(Struct):
     """A request to the injector."""
 
@@ -86,7 +93,8 @@ class Response(Struct):
     active: list[Injection] = []
     errors: dict[str, str] = {}
     """Why injections are not in effect, by ID."""
-    warnings: dict[str, str] = {}
+    warnings: list[Deviation] = []
+    """Like the lapses, these include those of injections that have ended."""
     lapses: list[Lapse] = []
     unhealed: list[Subject] = []
     """Whose effects are no longer wanted, but could not be undone yet."""

@@ -191,7 +191,7 @@ class PodFaultManager:
                 self.kill_if_paused(subject.pod_uid, container_id)
         await self._inject(plan)
         await asyncio.gather(*(self._kill(plan, subject) for subject in plan.kills))
-        self._reporter.report(faults, plan.results, self._response.lapses, escaping)
+        self._reporter.report(faults, plan.results, self._response, escaping)
 
     async def _inject(self, plan: _Plan) -> None:
         wanted = [each for items in (*plan.injections.values(), plan.while_starting) for each in items]

@@ -17,12 +17,13 @@ from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Effect, Outcome
 from argosy.node_agent.faults.effects import EFFECTS, EffectKind
-from argosy.node_agent.faults.injection import OLD_JOURNAL, STATE_FILE, Injection, Lapse, Response
+from argosy.node_agent.faults.injection import OLD_JOURNAL, STATE_FILE, Deviation, Injection, Lapse, Response
 from argosy.node_agent.volumes.local import freezer
 
 log = logs.get("node_agent.faults")
 
-MAX_LAPSES: Final = 1000
+MAX_RECORDS: Final = 1000
+"""How many of the latest lapses and warnings are kept."""
 MAX_UNCHECKED_S: Final = 3.0
 _UNSUPPORTED: Final = Outcome(error="this node's release does not support the effect")
 
@@ -32,6 +33,7 @@ class _State(msgspec.Struct):
     active: list[Injection] = []
     unhealed: list[Injection] = []
     errors: dict[str, str] = {}
+    warnings: list[Deviation] = []
     lapses: list[Lapse] = []
     kinds: list[str] = []
     """The kinds of effect that may have left something to undo."""
@@ -45,7 +47,6 @@ class Reconciler:
         self._directory = directory
         self._kinds = kinds
         self._effects: dict[str, Effect] = {}
-        self._warnings: dict[str, str] = {}
         self._state = _State(boot_id, kinds=["pause", "network"] if (directory / OLD_JOURNAL).exists() else [])
         self._checked_s = host.clock.now()
         with contextlib.suppress(FileNotFoundError, msgspec.DecodeError):
@@ -59,7 +60,7 @@ class Reconciler:
     def response(self) -> Response:
         """Return the current state."""
         unhealed = [each.subject for each in self._state.unhealed]
-        return Response(self._state.active, self._state.errors, self._warnings, self._state.lapses, unhealed)
+        return Response(self._state.active, self._state.errors, self._state.warnings, self._state.lapses, unhealed)
 
     def apply(self, injections: list[Injection] | None = None) -> None:
         """Make exactly these injections active, or with None check and repair those that are."""
@@ -85,10 +86,11 @@ class Reconciler:
         # An effect also ends with its pod or container, which is neither an error nor a lapse.
         state.active = [each for each in state.active if not any(outcomes[each.id]) or self._is_current(each)]
         state.errors = {each.id: error for each in state.active if (error := outcomes[each.id].error)}
-        self._warnings = {each.id: warning for each in state.active if (warning := outcomes[each.id].warning)}
+        warned = [Deviation(each.subject, text) for each in state.active if (text := outcomes[each.id].warning)]
+        state.warnings = list(dict.fromkeys([*state.warnings, *warned]))[-MAX_RECORDS:]
         lapsed = {each.subject: why for each in state.active if each.id in held and (why := outcomes[each.id].lapse)}
         state.lapses += [Lapse(each, why, self._checked_s, self._host.clock.now()) for each, why in lapsed.items()]
-        del state.lapses[:-MAX_LAPSES]
+        del state.lapses[:-MAX_RECORDS]
         self._checked_s = started_s
         self._save()
 

@@ -1,4 +1,4 @@
-"""Writes a node's results to `status.nodes` of each PodFault, and keeps its lapses until they are recorded."""
+"""Writes a node's results to `status.nodes` of each PodFault, and repeats lapses and warnings until they are recorded."""
 
 from __future__ import annotations
 
@@ -16,7 +16,7 @@ from argosy.node_agent.faults.subjects import has_ended
 from argosy.node_agent.node.informers import AnyInformer
 from argosy.objects import meta
 from argosy.objects.chaos import pod_faults
-from argosy.objects.chaos.lapses import MAX_LAPSES
+from argosy.objects.chaos.lapses import MAX_LAPSES, MAX_WARNINGS
 from argosy.objects.chaos.pod_faults import APPLIED, FAILED, UNAFFECTED, WAITING
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
@@ -32,7 +32,6 @@ class Result(NamedTuple):
 
     state: str
     message: str = ""
-    warning: str = ""
 
 
 NOT_RUNNING: Final = Result(WAITING, "it is not running")
@@ -50,7 +49,7 @@ def _result_of(injections: Sequence[Injection], response: Response) -> Result:
         return Result(FAILED, error)
     if not any(each.id in ids for each in response.active):
         return NOT_RUNNING
-    return Result(APPLIED, warning=next(filter(None, map(response.warnings.get, ids)), ""))
+    return Result(APPLIED)
 
 
 class FaultReporter:
@@ -66,6 +65,8 @@ class FaultReporter:
         """The version of each fault that the results are for, by UID."""
         self._ended: dict[str, dict[Lapse, None]] = {}
         """The lapses that have ended, by fault UID."""
+        self._warnings: dict[str, dict[str, str]] = {}
+        """The UID of a pod that each warning is about, by fault UID and text."""
         self._ongoing: dict[Subject, Lapse] = {}
         self._changed = asyncio.Event()
 
@@ -76,13 +77,13 @@ class FaultReporter:
     def reported_result(self, fault: JsonObject, pod_uid: str) -> Result | None:
         """Return the result for one pod that a fault's status holds, if any."""
         found = next((each for each in self.reported(fault) if each["uid"] == pod_uid), None)
-        return Result(found["state"], found.get("message", ""), found.get("warning", "")) if found else None
+        return Result(found["state"], found.get("message", "")) if found else None
 
     def report(
         self,
         faults: Iterable[JsonObject],
         results: Mapping[Subject, Result],
-        lapses: Iterable[Lapse],
+        response: Response,
         escaping: Mapping[Subject, str],
     ) -> None:
         """Report the results of applying these versions of the faults. `escaping` says why pods escape them now."""
@@ -97,9 +98,13 @@ class FaultReporter:
         over = [replace(each, ended_s=now_s) for subject, each in self._ongoing.items() if subject not in reasons]
         self._ongoing = {each: self._ongoing.get(each) or Lapse(each, why, now_s) for each, why in reasons.items()}
         self._ended = {uid: self._ended.get(uid, {}) for uid in self._synced}
-        for lapse in (*lapses, *over):
+        for lapse in (*response.lapses, *over):
             if len(ended := self._ended.get(lapse.subject.fault_uid, {})) < MAX_LAPSES:
                 ended[lapse] = None
+        self._warnings = {uid: self._warnings.get(uid, {}) for uid in self._synced}
+        for warning in response.warnings:
+            if len(warnings := self._warnings.get(warning.subject.fault_uid, {})) < MAX_WARNINGS:
+                warnings[warning.text] = warning.subject.pod_uid
         self._changed.set()
 
     async def run(self) -> None:
@@ -126,6 +131,10 @@ class FaultReporter:
             item = self._to_json(lapse)
             if lapse.ended_s is None or (item not in recorded and len(recorded) < MAX_LAPSES):
                 entries.setdefault(item["uid"], {"state": UNAFFECTED}).setdefault("lapses", []).append(item)
+        warned = meta.status(fault).get("warnings") or []
+        for text, pod_uid in self._warnings[uid].items():
+            if text not in warned and len(warned) < MAX_WARNINGS:
+                entries.setdefault(pod_uid, {"state": UNAFFECTED}).setdefault("warning", text)
         return [{"uid": pod_uid, **entries[pod_uid]} for pod_uid in sorted(entries)]
 
     def _to_json(self, lapse: Lapse) -> JsonObject:

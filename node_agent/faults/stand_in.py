@@ -70,7 +70,7 @@ async def _sync(faults: list[JsonObject], reporter: FaultReporter, injector: Inj
                 results[subject] = earlier
     response = await injector.apply([each for items in kept.values() for each in items])
     results |= results_of(kept, response)
-    reporter.report(faults, results, response.lapses, {})
+    reporter.report(faults, results, response, {})
 
 
 async def main(directory: str, access: NodeAccess) -> None:

@@ -9,6 +9,7 @@ from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 EVENT_REASON: Final = "FaultLapsed"
+MAX_WARNINGS: Final = 10
 MAX_LAPSES: Final = 100
 """The most lapses that one fault's status lists. The earliest are kept."""
 

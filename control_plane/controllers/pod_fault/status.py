@@ -3,15 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.chaos import lapses, pod_faults
 from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, NO_PODS, PENDING, WAITING
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
-
-MAX_WARNINGS: Final = 10
 
 
 def entry_of(pod: JsonObject) -> JsonObject:
@@ -53,7 +50,7 @@ def record_history(fault: JsonObject, now_s: float) -> JsonObject:
     ]
     new = [report["warning"] for report in reports_of(fault).values() if report.get("warning")]
     warnings = dict.fromkeys([*(meta.status(fault).get("warnings") or ()), *new])
-    return {"lapses": recorded, "warnings": list(warnings)[:MAX_WARNINGS]}
+    return {"lapses": recorded, "warnings": list(warnings)[: lapses.MAX_WARNINGS]}
 
 
 def describe_history(history: JsonObject) -> str:

@@ -103,3 +103,10 @@ def test_unknown_effect_is_an_error(node: Node) -> None:
     assert "does not support" in injector.response().errors["b"]
     injector.apply([])
     assert injector.response().unhealed == []
+
+
+def test_warning_outlasts_its_injection(node: Node) -> None:
+    injector = node.start_injector()
+    node.outcomes = {"a": Outcome(warning="too fast")}
+    injector.apply([])
+    assert [each.text for each in injector.response().warnings] == ["too fast"]

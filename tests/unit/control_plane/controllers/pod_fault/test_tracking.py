@@ -4,8 +4,9 @@ import asyncio
 
 import pytest
 
+from argosy.deploy.chaos.pods.waiting import wait_until_healed
 from argosy.node_agent.faults.gate import GATE_TIMEOUT_S
-from argosy.node_agent.faults.injection import Injection, Lapse
+from argosy.node_agent.faults.injection import Deviation, Injection, Lapse
 from argosy.node_agent.faults.reporter import FaultReporter
 from argosy.node_agent.faults.stand_in import stand_in
 from argosy.node_agent.node.informers import build_pod_fault_informer
@@ -136,3 +137,15 @@ async def test_lapses_are_recorded_once_and_outlast_their_pod(world: World) -> N
     found = (await world.status())["lapses"]
     assert [each["reason"] for each in found if each["endedAt"]] == ["the worker died", "iptables failed"]
     await world.heal()
+
+
+@scene(with_world)
+async def test_healing_returns_the_warnings_and_lapses_of_a_faults_last_moment(world: World) -> None:
+    await world.add_pod("web-0")
+    await world.inject(PARTITION)
+    subject = world.injector.active[0].subject
+    deleted = await world.faults.delete("f")
+    world.injector.warnings = [Deviation(subject, "first"), Deviation(subject, "second")]
+    world.injector.lapses = [Lapse(subject, "the worker died", 1.0, 2.0)]
+    status = meta.status(await wait_until_healed(world.cluster.client, deleted))
+    assert status["warnings"] == ["first", "second"] and len(status["lapses"]) == 1

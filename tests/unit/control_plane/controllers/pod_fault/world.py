@@ -5,7 +5,7 @@ from collections.abc import Awaitable, Callable
 
 from argosy.client import Client
 from argosy.control_plane.apiserver.state.request import User
-from argosy.node_agent.faults.injection import Injection, Lapse, Response
+from argosy.node_agent.faults.injection import Deviation, Injection, Lapse, Response
 from argosy.node_agent.hollow.hollow_agent import build_hollow_kubelet
 from argosy.node_agent.runtime.fake import FakeRuntime
 from argosy.objects import meta
@@ -20,6 +20,7 @@ class RecordingInjector:
     def __init__(self) -> None:
         self.active: list[Injection] = []
         self.lapses: list[Lapse] = []
+        self.warnings: list[Deviation] = []
         self.error = ""
         self.history: list[list[Injection]] = []
 
@@ -28,7 +29,7 @@ class RecordingInjector:
         if injections is not None:
             self.active = injections
             self.history.append(injections)
-        return Response(self.active, {each.id: self.error for each in self.active}, lapses=self.lapses)
+        return Response(self.active, {each.id: self.error for each in self.active}, self.warnings, self.lapses)
 
 
 class World:
