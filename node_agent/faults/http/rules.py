@@ -62,6 +62,7 @@ class Rules:
     def __init__(self, rng: Rng) -> None:
         self._rng = rng
         self._by_injection: dict[str, list[Rule]] = {}
+        self.has_new_warning = asyncio.Event()
 
     def update(self, injections: Sequence[Injection]) -> None:
         """Make exactly these injections active. Those that were active first act first."""
@@ -88,7 +89,13 @@ class Rules:
     def warn(self, traffic: Traffic, text: str) -> None:
         """Record a warning for each rule on these connections that has none yet."""
         for rule in self._on(traffic):
-            rule.warning = rule.warning or f"on port {traffic.port}, {text}"
+            self.warn_about(rule, text)
+
+    def warn_about(self, rule: Rule, text: str) -> None:
+        """Record a warning for one rule, unless it has one."""
+        if not rule.warning:
+            rule.warning = f"on port {rule.options['port']}, {text}"
+            self.has_new_warning.set()
 
     def warnings(self) -> dict[str, str]:
         """Return a warning for each injection that has any, by ID."""

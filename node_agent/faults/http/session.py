@@ -59,7 +59,7 @@ class Session:
                 self.is_idle = True
         except* (_Finished, h11.ProtocolError):  # The receiver of a truncated body notices that by its framing.
             is_orderly = True
-        except* (OSError, ValueError):
+        except* (OSError, ValueError):  # A target that is not a URL raises ValueError.
             is_orderly = False
         finally:
             close = socket.socket.close if is_orderly or self.is_idle else reset
@@ -224,7 +224,7 @@ class Session:
             message.set_body(edits.merge_json(body, rule.options["body"]))
         except (ValueError, RecursionError):
             limit = f"{MAX_PATCHED_BYTES >> 20} MiB"
-            rule.warning = f"httpPatch aborted a message whose body is not uncompressed JSON of at most {limit}"
+            self._rules.warn_about(rule, f"httpPatch aborted a body that is not uncompressed JSON of at most {limit}")
             raise _Finished from None
 
     async def _tunnel(self, protocol: str) -> _Finished:

@@ -20,6 +20,7 @@ from argosy.node_agent.faults.http.mailbox import Assignment, Mailbox, Report, u
 from argosy.node_agent.faults.http.proxy import Proxy
 from argosy.node_agent.faults.http.rules import Rules, Traffic
 from argosy.pod_network.kernel import KernelError
+from argosy.tasks.background import spawn
 
 POLL_S: Final = 0.1
 CHECK_RULES_S: Final = 2.0
@@ -45,16 +46,26 @@ class Worker:
 
     async def run(self) -> None:
         """Serve until no fault is left or the rules are lost. Raises OSError or KernelError on failure."""
-        checked_s = self._clock.monotonic()
+        guard = spawn(self._wait_for_lost_rules(), "http-fault-rules")
         while self._sync():
-            await asyncio.sleep(POLL_S)
-            if self._clock.monotonic() > checked_s + CHECK_RULES_S:
-                if not await asyncio.to_thread(self._interception.is_intact):
-                    self._mailbox.report_exit(has_lost_rules=True)
-                    return
-                checked_s = self._clock.monotonic()
+            if guard.done():
+                guard.result()
+                self._mailbox.report_exit(has_lost_rules=True)
+                return
+            with contextlib.suppress(TimeoutError):  # A warning is reported at once, as a test may be about to end.
+                await asyncio.wait_for(self._rules.has_new_warning.wait(), POLL_S)
+            self._rules.has_new_warning.clear()
+        guard.cancel()
         await self._proxy.drain()
         await asyncio.to_thread(self._interception.remove)  # Meanwhile the loop lets new connections pass.
+
+    async def _wait_for_lost_rules(self) -> None:
+        while True:
+            await asyncio.sleep(CHECK_RULES_S)
+            checked = self._intercepted
+            # A check means nothing if the rules were replaced while it ran.
+            if not await asyncio.to_thread(self._interception.is_intact) and checked is self._intercepted:
+                return
 
     def _sync(self) -> bool:
         """Apply the assignment and report on it. Return whether any fault is active."""
