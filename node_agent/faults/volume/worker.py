@@ -28,8 +28,8 @@ LINGER_S: Final = 0.001
 """How long no thread must stop for the worker to count as idle."""
 REQUEST_TIMEOUT_S: Final = 5.0
 LOAD_WINDOW_S: Final = 2.0
-MAX_LOAD: Final = 0.4
-"""The share of a window spent on stopped threads above which the faults get a warning."""
+MAX_LOAD: Final = 0.25
+"""The share of a CPU that the worker may use within a window before its faults get a warning."""
 DRAIN_S: Final = 0.5
 """How long the worker waits at its end for failed calls to return. Those of a paused container do not."""
 _WAKING_SIGNALS: Final = (signal.SIGCHLD, signal.SIGIO, signal.SIGTERM)
@@ -47,7 +47,7 @@ class Worker:
         self._tracer = Tracer(shim_pid, self._interceptor, find_container)
         self._injections: list[Injection] = []
         self._window_start_s = host.clock.monotonic()
-        self._working_s = 0.0
+        self._window_start_cpu_s = 0.0
 
     def run(self, injections: list[Injection]) -> None:
         """Hold the injections until all have expired, the pod has ended, or SIGTERM arrives."""
@@ -68,10 +68,9 @@ class Worker:
     def _trace(self) -> bool:
         """Handle stopped threads for up to `BUSY_POLL_S`, and return whether there may be more."""
         end_s = self._clock.monotonic() + BUSY_POLL_S
-        while (started_s := self._clock.monotonic()) < end_s:
+        while self._clock.monotonic() < end_s:
             self._tracer.handle_stops()
             timeout_s = min(self._interceptor.release_due(), LINGER_S)
-            self._working_s += self._clock.monotonic() - started_s
             if not signal.sigtimedwait([signal.SIGCHLD], timeout_s):
                 return False
         return True
@@ -79,10 +78,12 @@ class Worker:
     def _check_load(self) -> None:
         elapsed_s = self._clock.monotonic() - self._window_start_s
         if elapsed_s >= LOAD_WINDOW_S:
-            if self._working_s > elapsed_s * MAX_LOAD:
+            usage = os.times()
+            cpu_s = usage.user + usage.system
+            if cpu_s - self._window_start_cpu_s > elapsed_s * MAX_LOAD:
                 self._interceptor.report_overload()
             self._window_start_s += elapsed_s
-            self._working_s = 0.0
+            self._window_start_cpu_s = cpu_s
 
     def _wait(self, is_busy: bool) -> int:
         """Wait until there is something to do, and return the number of the signal that arrived, or 0."""

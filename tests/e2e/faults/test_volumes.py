@@ -56,6 +56,7 @@ def test_faults_reach_exec_sessions_and_the_first_io_of_a_replacement(cluster: C
         cluster.chaos.pod.disk_full("app", volume_path="/date", **HERE)
     with cluster.chaos.pod.disk_full("app", **DATA):
         assert "No space left on device" in shell(cluster, "app", "echo x >/data/new")
+        assert "100%" in cluster.exec("app", "df", "/data", **HERE)
         assert shell(cluster, "app", "echo x >/dev/shm/new && rm -f /data/first && stat -fc %a /data") == "0"
     with cluster.chaos.pod.io_error("app=app", **DATA):
         cluster.kubectl("delete", "pod", "app", "-n", NAMESPACE)

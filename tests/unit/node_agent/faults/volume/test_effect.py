@@ -252,6 +252,7 @@ def test_mappings_are_reported_whether_they_are_old_or_new(pod: Pod) -> None:
 
 def test_a_tracer_that_slows_the_pod_down_says_so(pod: Pod, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(worker, "LOAD_WINDOW_S", 0.05)
+    monkeypatch.setattr(worker, "MAX_LOAD", 0.01)
     pod.send("all(os.stat('/usr/bin/env') for _ in iter(int, 1))")
     wait_until(lambda: "tracing them slows it down" in pod.apply(a=EIO).get("a", Outcome()).warning)
 
