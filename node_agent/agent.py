@@ -134,14 +134,11 @@ class NodeAgent:
             )
         )
         self.evictions = EvictionManager(config, self.context, self.registration, machine.facts)
+        context = self.context
         planner = Planner(
-            self.context.settings,
-            machine.pod_cgroup_dirs,
-            bool(config.other_cni),
-            machine.lacks_cgroups,
-            self.context.shims,
+            context.settings, machine.pod_cgroup_dirs, bool(config.other_cni), machine.lacks_cgroups, context.shims
         )
-        self._faults.attach(self.context, self.pods.workers, planner)
+        self._faults.attach(context, self.pods.workers, planner)
         self._pod_cidrs: list[str] = []
         self._network_error = ""
         self._pod_cidrs_changed = asyncio.Event()
