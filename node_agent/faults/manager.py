@@ -37,6 +37,7 @@ log = logs.get("node_agent.faults")
 
 RESYNC_S: Final = 1.0
 KILL_TIMEOUT_S: Final = 20.0
+_CONTAINER_GONE: Final = Result(WAITING, "the container that the fault selected is not running")
 
 
 @dataclass
@@ -221,7 +222,8 @@ class PodFaultManager:
                 if worker and _may_run(worker):
                     plan.results[subject] = Result(PEER)
             for subject in list_subjects(fault, self._node):
-                plan.results[subject] = NOT_RUNNING
+                is_pinned = meta.spec(fault)["target"].get("containerIDs")
+                plan.results[subject] = _CONTAINER_GONE if is_pinned else NOT_RUNNING
                 try:
                     self._plan_pod(plan, fault, subject)
                 except NotApplicable as error:

@@ -1,4 +1,4 @@
-"""Writes a node's results to `status.nodes` of each PodFault, and repeats lapses and warnings until they are recorded."""
+"""Writes a node's results to each PodFault's status, and repeats lapses and warnings until recorded."""
 
 from __future__ import annotations
 

@@ -18,6 +18,7 @@ import msgspec
 import argosy
 from argosy.base import syscalls
 from argosy.base.processes import read_start_ticks
+from argosy.daemon.fork import set_proc_cmdline
 
 KILL_TIMEOUT_S: Final = 10.0
 
@@ -75,7 +76,7 @@ class Workers:
         gate, opener = os.pipe()
         try:
             if (pid := os.fork()) == 0:
-                _run_when_recorded(gate, work, descriptors)
+                _run_when_recorded(gate, work, descriptors, self._directory.name)
             self._records[key] = _Record(key, pid, read_start_ticks(pid))
             self._path(key).write_bytes(msgspec.json.encode(self._records[key]))
             os.write(opener, b"1")
@@ -104,10 +105,11 @@ class Workers:
         return self._directory / f"{hashlib.sha256(key.encode()).hexdigest()[:32]}.worker"
 
 
-def _run_when_recorded(gate: int, work: Callable[[], object], kept: Collection[int]) -> None:
+def _run_when_recorded(gate: int, work: Callable[[], object], kept: Collection[int], kind: str) -> None:
     """Detach this forked process, run `work` unless the parent failed to record the process, and exit."""
     try:
         os.setsid()
+        set_proc_cmdline([__name__, kind])  # In `ps`, it must not look like the injector.
         os.dup2(os.open(os.devnull, os.O_RDONLY), 0)
         # Otherwise the worker would keep the injector's lock and sockets open.
         for descriptor in set(map(int, os.listdir("/proc/self/fd"))) - {0, 1, 2, gate, *kept}:

@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
-from tests.host.clusters import Cluster, pod
+import functools
+
+from tests.fault_matrix import DISTURBANCES, Matrix
+from tests.host.clusters import SLOW_S, Cluster, pod
 
 MIB = 1 << 20
 
@@ -26,3 +29,18 @@ def assert_cgroup_faults_take_effect(cluster: Cluster) -> None:
         vm.run("argosy chaos heal")
         vm.wait_for(f"! (set -e; {is_in_effect})")
     vm.run("kubectl delete pod target --now")
+
+
+def assert_faults_hold_through_disturbances(cluster: Cluster) -> None:
+    """Run the fault matrix for the faults that use cgroups or netem, and one each on volumes and HTTP."""
+    names = ("partition", "delay", "pause", "cpu", "memory", "io-error", "http-abort")
+    run = functools.partial(cluster.vm.run, quiet=True, timeout_s=SLOW_S)
+    matrix = Matrix(run, cluster.names[0], "node-1", "node-1", names=names, interval_s=3, timeout_s=SLOW_S / 3)
+    try:
+        matrix.start()
+        for disturbance in DISTURBANCES:
+            getattr(matrix, disturbance)()
+            assert matrix.check() == set(), disturbance
+        matrix.heal_without_the_kubelet()
+    finally:
+        matrix.stop()

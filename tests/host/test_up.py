@@ -35,6 +35,10 @@ def test_pod_faults_that_use_cgroups_take_effect(demo: Cluster) -> None:
     pod_faults.assert_cgroup_faults_take_effect(demo)
 
 
+def test_pod_faults_hold_through_disturbances(demo: Cluster) -> None:
+    pod_faults.assert_faults_hold_through_disturbances(demo)
+
+
 def test_service_install_takes_every_process_without_restarting_one(demo: Cluster) -> None:
     pids = demo.vm.run(PIDS)
     assert any("/session-" in group for group in demo.processes().values())

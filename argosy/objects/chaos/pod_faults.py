@@ -19,7 +19,7 @@ PENDING, ACTIVE, NO_PODS, FAILED, FINISHED = "Pending", "Active", "NoPods", "Fai
 WAITING, APPLIED = "Waiting", "Applied"
 """The states of one pod, besides PENDING and FAILED."""
 PEER, UNAFFECTED = "Peer", "Unaffected"
-"""The states in which a node reports a running peer, and a pod of which only lapses or warnings remain to be recorded."""
+"""The states in which a node reports a running peer, and a pod that has only lapses or warnings left."""
 
 ONE_SHOT: Final = ("kill", "containerKill")
 SHAPING: Final = ("delay", "loss", "duplicate", "corrupt", "reorder", "bandwidth")

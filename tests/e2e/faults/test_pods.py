@@ -105,11 +105,11 @@ def test_paused_pod_stops_answering_and_can_still_be_deleted_gracefully(servers:
 def container_processes(cluster: Cluster, pod: str) -> list[Path]:
     """Return the /proc directories of the stress workers in a pod's container."""
     container = cluster.get("pod", pod, "-n", NAMESPACE)["status"]["containerStatuses"][0]["containerID"]
-    return [path for path in injectors() if container.rpartition("/")[2] in read(path / "cgroup")]
+    return [path for path in stress_workers() if container.rpartition("/")[2] in read(path / "cgroup")]
 
 
-def injectors() -> list[Path]:
-    return [path for path in Path("/proc").glob("[0-9]*") if "node_agent.faults.injector" in read(path / "cmdline")]
+def stress_workers() -> list[Path]:
+    return [path for path in Path("/proc").glob("[0-9]*") if "faults.workers\0stress" in read(path / "cmdline")]
 
 
 def read(path: Path) -> str:
