@@ -6,6 +6,7 @@ import http.server
 import os
 import signal
 import socket
+import sys
 import threading
 import time
 from typing import NamedTuple
@@ -179,3 +180,8 @@ def test_a_host_without_the_tools_gets_an_error(ends, faults, monkeypatch):
     with monkeypatch.context() as patch:
         patch.setenv("PATH", "/nonexistent")
         assert "HTTP faults need iptables" in faults.apply([unavailable(ends[0])])["80"].error
+
+
+def test_an_installation_without_h11_gets_an_error(ends, faults, monkeypatch):
+    monkeypatch.setitem(sys.modules, "h11", None)
+    assert "h11 is missing" in faults.apply([unavailable(ends[0])])["80"].error
