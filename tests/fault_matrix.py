@@ -189,7 +189,7 @@ class Matrix:
 
     def _pids(self, pattern: str) -> list[str]:
         """Return the PIDs of the node's processes whose command lines match."""
-        is_on_node = f"grep -qs '/{self.node_cluster or self.cluster}/{self.node}/' /proc/$pid/cgroup"
+        is_on_node = f"grep -qsE '/{self.node_cluster or self.cluster}/{self.node}(/|$)' /proc/$pid/cgroup"
         return self.run(f"for pid in $(pgrep -f -- '{pattern}'); do ! {is_on_node} || echo $pid; done").split()
 
     def _kill(self, pattern: str) -> None:
