@@ -218,9 +218,10 @@ class WatchHub:
         `variant` holds the watch's options: (include previous values, omit puts, omit deletes).
         """
         prev_kv, no_put, no_delete = variant
-        chunks: list[list[bytes]] = []
-        size = CHUNK_BYTES
+        chunks: list[list[bytes]] = [[]]
+        size = 0
         revision = 0
+        revision_start = 0
         for item in items:
             if no_delete if item.version == 0 else no_put:
                 continue
@@ -232,13 +233,18 @@ class WatchHub:
                 if before is not None:
                     content += protobuf.encode_delimited(_PREV_KV, before.encoded)
             event = protobuf.encode_delimited(_EVENT, content)
-            if size >= CHUNK_BYTES and item.mod_revision != revision:
-                chunks.append([])
-                size = 0
-            chunks[-1].append(event)
+            chunk = chunks[-1]
+            if item.mod_revision != revision:
+                revision = item.mod_revision
+                revision_start = len(chunk)
+            chunk.append(event)
             size += len(event)
-            revision = item.mod_revision
-        return chunks
+            if size > CHUNK_BYTES and revision_start:
+                # A large revision travels alone, so that others do not push it over a client's message limit.
+                chunks[-1:] = chunk[:revision_start], chunk[revision_start:]
+                size = sum(map(len, chunks[-1]))
+                revision_start = 0
+        return chunks if size else []
 
     def catch_up(self, watcher: Watcher) -> list[bytes]:
         """Read the next batch of past events for a watcher that is behind, and return them as serialized watch

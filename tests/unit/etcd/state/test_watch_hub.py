@@ -189,3 +189,16 @@ async def test_progress_notification_reaches_watches_that_never_had_an_event() -
         store.watch_hub.send_progress()
     assert [(answer.watch_id, answer.header.revision) for answer in await drain_responses(stream)] == [(0, 4), (1, 4)]
     store.close()
+
+
+@scene(real_time)
+async def test_a_large_revision_is_sent_whole_and_alone() -> None:
+    store = InProcessEtcd(real_host())
+    for key in (b"a", b"b", b"c", b"d", b"e"):
+        store.apply(CommandKind.PUT, pb.PutRequest(key=key, value=bytes(900_000)).SerializeToString())
+    store.apply(CommandKind.DELETE_RANGE, pb.DeleteRangeRequest(key=b"a", range_end=b"e").SerializeToString())
+    stream = store.watch_hub.open_stream()
+    stream.create_watch(pb.WatchCreateRequest(key=b"a", range_end=b"z", start_revision=6, prev_kv=True))
+    for count in (0, 1, 4):
+        assert len(pb.WatchResponse.FromString(await stream.next_response()).events) == count
+    store.close()
