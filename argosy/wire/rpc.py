@@ -25,6 +25,8 @@ M = TypeVar("M", bound="Message")
 log = logs.get("argosy.wire.rpc")
 
 MAX_MESSAGE_BYTES = 64 << 20
+DEFAULT_CLIENT_MESSAGE_BYTES = 4 << 20
+"""The largest message that gRPC libraries receive by default."""
 
 Metadata = Mapping[str, "str | bytes"]
 """gRPC metadata. Keys are lower case, and a value is bytes exactly when its key ends in `-bin`. A server
@@ -68,9 +70,19 @@ class RpcError(Exception):
         self.message = message
         self.metadata: Metadata = metadata or {}
 
+    def shorten(self, size: int) -> RpcError:
+        """Return this error with about `size` characters of detail, for a client that cannot receive all of it."""
+        metadata = {key: value for key, value in self.metadata.items() if len(value) <= size}
+        return RpcError(self.code, shorten_text(self.message, size), metadata)
+
     def as_in_go(self) -> str:
         """Format the error as grpc-go does, which is the form that clients and users recognize."""
         return f"rpc error: code = {self.code.go_name} desc = {self.message}"
+
+
+def shorten_text(text: str, max_chars: int) -> str:
+    """Return the start of a text, with a note if the rest was left out."""
+    return text if len(text) <= max_chars else f"{text[:max_chars]}... (truncated)"
 
 
 def requests_failed(error: Exception) -> RpcError:
@@ -107,6 +119,8 @@ class Call:
     peer_certificate: bytes = b""
     """PEM of the verified client certificate; empty without mTLS."""
     time_left_s: float | None = None
+    send_headers: Callable[[], None] = field(default=lambda: None, compare=False, repr=False)
+    """Sends a stream's response headers before its first message, so that the client knows that it was accepted."""
 
 
 Unary = Callable[[bytes, Call], Awaitable[bytes]]

@@ -5,4 +5,5 @@ watches. For the same reason, busy clients dial with `caller`.
 
 `server` listens, `connection` handles one client's frames and flow control, and `stream` handles one call.
 `client_connection` is the client's side of both. `headers` handles HPACK, and `frames` has the constants of RFC 9113.
+`validation` has its rules for single frames and header lists.
 """

@@ -8,12 +8,12 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING, ClassVar, Final
 
 from argosy.wire.http2 import frames
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.exchange import Http2Stream
-from argosy.wire.http2.frames import Http2Error
+from argosy.wire.http2.frames import Http2Error, StreamError
 from argosy.wire.http2.headers import HeadersTooLarge, ResponseHeaders
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
 
@@ -33,6 +33,7 @@ _RESETS: Final = {
     frames.REFUSED_STREAM: Code.UNAVAILABLE,
     frames.CANCEL: Code.CANCELLED,
     frames.ENHANCE_YOUR_CALM: Code.RESOURCE_EXHAUSTED,
+    frames.INADEQUATE_SECURITY: Code.PERMISSION_DENIED,
 }
 """The status for each RST_STREAM code (gRPC's `PROTOCOL-HTTP2.md`, Errors). All others are INTERNAL."""
 _CODE_BY_HTTP_STATUS: Final = {
@@ -83,7 +84,8 @@ class ClientCall(Http2Stream):
     def send_unary_request(self, headers: bytes, message: bytes) -> None:
         """Send the headers and the only request message, in one write if flow control allows."""
         connection, size = self._connection, len(message) + _PREFIX_BYTES
-        if size > connection.max_frame_bytes or size > connection.window or size > self.window:
+        is_large = size + len(headers) > connection.max_frame_bytes or size > connection.window or size > self.window
+        if is_large or connection.owes_table_update:
             self.send_headers(headers)
             self.send_message(message)
             self.close_send()
@@ -101,11 +103,6 @@ class ClientCall(Http2Stream):
         )
         connection.flush_if_batch_full()
 
-    def send_headers(self, headers: bytes) -> None:
-        """Send the call's HPACK-encoded request headers, leaving the stream open for messages."""
-        connection = self._connection
-        connection.write(frames.encode_header_block(self.id, 0, headers, connection.max_frame_bytes))
-
     def send_message(self, message: bytes) -> None:
         """Queue one request message with gRPC's length prefix, unless the call can no longer send."""
         if not self._answered:
@@ -113,7 +110,7 @@ class ClientCall(Http2Stream):
 
     def close_send(self) -> None:
         """Half-close the stream, because no more requests follow."""
-        self.end_stream(frames.encode_frame(frames.DATA, frames.END_STREAM, self.id))
+        self.end_stream()
 
     def finish(self) -> None:
         """Record that the last request has been sent."""
@@ -141,11 +138,12 @@ class ClientCall(Http2Stream):
         at, total = 0, len(content)
         while total - at >= _PREFIX_BYTES:
             size = int.from_bytes(content[at + 1 : at + _PREFIX_BYTES], "big")
-            if content[at] or size > MAX_MESSAGE_BYTES:
-                text = f"Received message larger than max ({size} vs. {MAX_MESSAGE_BYTES})"
+            if content[at]:
+                self.fail(Code.INTERNAL, "received a compressed message, but compression was not requested")
+                return
+            if size > MAX_MESSAGE_BYTES:
                 self.fail(
-                    Code.RESOURCE_EXHAUSTED,
-                    text if not content[at] else "received a compressed message, but compression was not requested",
+                    Code.RESOURCE_EXHAUSTED, f"Received message larger than max ({size} vs. {MAX_MESSAGE_BYTES})"
                 )
                 return
             start, stop = at + _PREFIX_BYTES, at + _PREFIX_BYTES + size
@@ -178,12 +176,12 @@ class ClientCall(Http2Stream):
     def receive_headers(self, part: ResponseHeaders, end: bool) -> None:
         """Handle a header block: the response's headers, its trailers, or a trailers-only response."""
         self._ended = end
-        if not end and part.status in (b"200", b""):
+        if not end and ((part.status in (b"200", b"") and not part.has_other_type) or part.status.startswith(b"1")):
             return
         if part.code is None:  # A proxy's error page may follow, which is not a gRPC message.
             self.fail(
                 _CODE_BY_HTTP_STATUS.get(part.status, Code.UNKNOWN),
-                f"expected a gRPC response, got HTTP {part.status.decode()}",
+                f"expected a gRPC response, got HTTP {part.status.decode('latin-1')}",
             )
         elif part.code:
             self.end_call(RpcError(Code(part.code), part.message, part.metadata))
@@ -193,9 +191,9 @@ class ClientCall(Http2Stream):
             self.end_call(None)
 
     def handle_reset(self, code: int) -> None:
-        """Fail the call because the server sent RST_STREAM."""
+        """Fail the call because its stream was reset."""
         self._answered = self._ended = True
-        self.fail(_RESETS.get(code, Code.INTERNAL), f"the server reset the call with code {code}")
+        self.fail(_RESETS.get(code, Code.INTERNAL), f"the call was reset with code {code}")
 
     def abandon(self) -> None:
         """Fail the call with UNAVAILABLE, because its connection was lost."""
@@ -219,8 +217,9 @@ class ClientCall(Http2Stream):
         self._error = error
         if not (self._answered and self._ended):
             self._answered = self._ended = True
+            self._connection.reset_stream(self.id, frames.CANCEL)
+        if self._pending or self._room is not None:
             self._pending.clear()
-            self._connection.write(frames.encode_rst_stream(self.id, frames.CANCEL))
             self.wake_sender()
         self._connection.remove_stream(self)
         self._notify()
@@ -243,10 +242,13 @@ class PingPolicy:
 class ClientConnection(Connection):
     """A client's connection, which reuses the framing and flow control of the server's `Connection`."""
 
+    _peer_preface = b""
+    _extra_settings: ClassVar[dict[int, int]] = {frames.ENABLE_PUSH: 0}
+
     def __init__(self, service: ConnectionOwner, pings: PingPolicy) -> None:
         super().__init__(service)
         self._pings = pings
-        self._preface_received = True
+        self._goaway_id = 0  # A server opens no streams.
         self._max_streams = MAX_STREAM_ID
         self._waiting_calls: deque[asyncio.Future[None]] = deque()
         self._probing = False
@@ -346,23 +348,22 @@ class ClientConnection(Connection):
         try:
             part = self._header_decoder.decode(block)
         except HeadersTooLarge:
-            raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large") from None
+            raise StreamError(frames.ENHANCE_YOUR_CALM, "the headers are too large") from None
         call = self._streams.get(stream_id)
         if isinstance(call, ClientCall):
             call.receive_headers(part, bool(flags & frames.END_STREAM))
+        else:
+            self._require_opened(stream_id)
 
     def _handle_other_frame(self, kind: int, flags: int, stream_id: int, payload: bytes) -> None:
-        if kind == frames.RST_STREAM:
-            call = self._streams.get(stream_id)
-            if isinstance(call, ClientCall):
-                call.handle_reset(int.from_bytes(payload, "big"))
-        elif kind == frames.GOAWAY:
+        if kind == frames.GOAWAY:
             self._closing = True
             self._pings.are_rare |= payload[8:] == b"too_many_pings"
             last = int.from_bytes(payload[:4], "big") & MAX_STREAM_ID
             for number, stream in list(self._streams.items()):
                 if number > last:
                     stream.abandon()
+            self._wake_waiting_calls(len(self._waiting_calls))  # They need another connection.
             if not self._streams:
                 self.close()
         else:
@@ -374,3 +375,4 @@ class ClientConnection(Connection):
             self._max_streams = dict(frames.parse_settings(payload)).get(
                 frames.MAX_CONCURRENT_STREAMS, self._max_streams
             )
+            self._wake_waiting_calls(len(self._waiting_calls))

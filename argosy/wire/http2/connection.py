@@ -15,37 +15,39 @@ from __future__ import annotations
 
 import asyncio
 import ssl
-from typing import TYPE_CHECKING, Any, Final, NoReturn
+from typing import TYPE_CHECKING, Any, ClassVar, Final
 
 from argosy import logs
-from argosy.wire.http2 import frames
+from argosy.wire.http2 import frames, validation
 from argosy.wire.http2.exchange import WRITE_BATCH_BYTES, Http2Stream
-from argosy.wire.http2.frames import Http2Error
+from argosy.wire.http2.frames import Http2Error, StreamError
 from argosy.wire.http2.headers import (
+    EMPTY_TABLE_UPDATE,
+    MAX_DECODED_BYTES,
     MAX_HEADER_LIST_BYTES,
     CachingHeaderDecoder,
     HeadersTooLarge,
     encode_error_response,
 )
+from argosy.wire.http2.request_slots import LargeRequestSlots
 from argosy.wire.http2.window_probes import BdpPingDelayer
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
 if TYPE_CHECKING:
     from argosy.wire.http2.connection_owner import ConnectionOwner
 
-MAX_LARGE_REQUESTS: Final = 8
-"""How many of a client's calls may be sending a first message larger than the initial window. Others wait."""
 MAX_LARGE_RESPONSES: Final = 4
 """How many calls with large responses (`Methods.long`) a client may have in flight. Others wait until it has read a
 response.
 """
 MAX_FRAME_BYTES: Final = 128 << 10
+MAX_HEADER_FRAMES: Final = 64
 CONNECTION_WINDOW_BYTES: Final = 16 << 20
 MAX_UNSENT_BYTES: Final = 64 << 20
 """A client's new calls are refused while it has more unread response data than this."""
 WRITE_BUFFER_BYTES: Final = 1 << 20
 MAX_CONTROL_FRAMES: Final = 10_000
-"""The most PING and SETTINGS acknowledgments that are queued while the client reads nothing."""
+"""The most acknowledgments, resets and rejections that are queued while the client reads nothing."""
 PREFACE_TIMEOUT_S: Final = 10.0
 PING_AFTER_IDLE_S: Final = 10.0
 """A client that has been silent for this long is pinged."""
@@ -54,12 +56,17 @@ PING_TIMEOUT_S: Final = 10.0
 LINGER_S: Final = 1.0
 
 _PING: Final = frames.encode_frame(frames.PING, 0, 0, b"argosy-1")
+_TOO_LARGE: Final = encode_error_response(431, "Request Header Fields Too Large")
 
 log = logs.get("argosy.wire.http2.connection")
 
 
 class Connection(asyncio.Protocol):
     """The server side of one HTTP/2 connection."""
+
+    _peer_preface = frames.PREFACE
+    """What the peer must send before its first frame."""
+    _extra_settings: ClassVar[dict[int, int]] = {}
 
     def __init__(self, service: ConnectionOwner) -> None:
         self.loop = asyncio.get_running_loop()
@@ -70,6 +77,10 @@ class Connection(asyncio.Protocol):
         """The connection's send window, which all streams share."""
         self.initial_window = frames.DEFAULT_WINDOW_BYTES
         self.max_frame_bytes = frames.DEFAULT_FRAME_BYTES
+        self.peer_header_list_bytes: int | None = None
+        self.peer_table_bytes = frames.DEFAULT_TABLE_BYTES
+        self.owes_table_update = False
+        """Whether the peer has lowered its HPACK table size, which the next header block must confirm."""
         self.paused = False
         """Whether the transport's write buffer is full."""
         self.tasks = 0
@@ -87,13 +98,14 @@ class Connection(asyncio.Protocol):
         """The streams that have data but no send window, in the order in which they will resume."""
         self._waiting: dict[Http2Stream, None] = {}
         """The streams that resume when the connection is no longer `paused`."""
-        self._large_requests: dict[Http2Stream, None] = {}
-        """The streams that may receive a large message now. At most `MAX_LARGE_REQUESTS`, to bound memory."""
-        self._large_request_queue: dict[Http2Stream, None] = {}
-        """The streams that wait for a slot in `_large_requests`, in arrival order."""
+        self.large_request_slots = LargeRequestSlots()
         self.large_response_slots = asyncio.Semaphore(MAX_LARGE_RESPONSES)
         self._last_stream_id = 0
-        """The highest stream ID that the client opened. Late frames on a lower, closed one are not an error."""
+        """The highest stream ID that the client opened."""
+        self._last_reset_id = 0
+        """The highest stream ID that this side ended early. Frames for closed streams up to it are ignored."""
+        self._goaway_id: int | None = None
+        """The last stream ID to name in a GOAWAY, which must not grow once it has been sent."""
         self._receive_window = CONNECTION_WINDOW_BYTES
         """The connection's receive window, which all streams share."""
         self._block: tuple[int, int, list[bytes]] | None = None
@@ -140,6 +152,7 @@ class Connection(asyncio.Protocol):
             frames.MAX_CONCURRENT_STREAMS: self._max_streams,
             frames.MAX_FRAME_SIZE: MAX_FRAME_BYTES,
             frames.MAX_HEADER_LIST_SIZE: MAX_HEADER_LIST_BYTES,
+            **self._extra_settings,
         }
         self.write(frames.encode_settings(settings) + frames.encode_window_update(0, increase))
 
@@ -190,10 +203,12 @@ class Connection(asyncio.Protocol):
         """Return the asyncio transport's `get_extra_info(name)`, or None if there is no transport."""
         return self._transport.get_extra_info(name) if self._transport is not None else None
 
-    def send_goaway(self) -> None:
-        """Send GOAWAY for a shutdown. Running calls may finish, and new ones must go to another server."""
+    def send_goaway(self, code: int = frames.NO_ERROR, reason: str = "") -> None:
+        """Send GOAWAY. Without an error, running calls may finish, and new ones must go to another server."""
         self._closing = True
-        self.write(frames.encode_goaway(self._last_stream_id, frames.NO_ERROR))
+        if self._goaway_id is None:
+            self._goaway_id = self._last_stream_id
+        self.write(frames.encode_goaway(self._goaway_id, code, reason))
 
     def cancel_all(self) -> None:
         """Stop every open stream on this connection."""
@@ -266,13 +281,15 @@ class Connection(asyncio.Protocol):
             self._flush()
 
     def _read_preface(self, data: bytes) -> int:
-        wanted = frames.PREFACE
+        wanted = self._peer_preface
         if data[: len(wanted)] != wanted[: len(data)]:
             raise Http2Error(frames.PROTOCOL_ERROR, "this port requires HTTP/2")
-        if len(data) < len(wanted):
+        if len(data) < len(wanted) + frames.FRAME_HEADER_BYTES:
             self._partial = data
             return 0
         self._preface_received = True
+        if data[len(wanted) + 3] != frames.SETTINGS:
+            raise Http2Error(frames.PROTOCOL_ERROR, "the first frame must be SETTINGS")
         return len(wanted)
 
     def _frames(self, data: bytes, offset: int) -> int:
@@ -293,12 +310,16 @@ class Connection(asyncio.Protocol):
             offset = end
             if self._block is not None and kind != frames.CONTINUATION:
                 raise Http2Error(frames.PROTOCOL_ERROR, "another frame interrupted a header block")
-            if kind == frames.DATA:
-                self._data(flags, stream_id, payload)
-            elif kind == frames.HEADERS:
-                self._headers(flags, stream_id, payload)
-            else:
-                self._handle_other_frame(kind, flags, stream_id, payload)
+            try:
+                if kind == frames.DATA:
+                    self._data(flags, stream_id, payload)
+                elif kind == frames.HEADERS:
+                    self._headers(flags, stream_id, payload)
+                else:
+                    validation.check_control_frame(kind, flags, stream_id, payload)
+                    self._handle_other_frame(kind, flags, stream_id, payload)
+            except StreamError as error:
+                self._fail_stream(stream_id, error)
         return offset
 
     def _data(self, flags: int, stream_id: int, payload: bytes) -> None:
@@ -316,15 +337,21 @@ class Connection(asyncio.Protocol):
                 payload = frames.strip_padding(flags, payload)
                 stream.receive_window += len(payload)
             stream.receive(payload, bool(flags & frames.END_STREAM))
-        elif stream_id > self._last_stream_id or not stream_id % 2:
-            raise Http2Error(frames.PROTOCOL_ERROR, f"DATA on stream {stream_id}, which is not open")
+        else:
+            self._require_opened(stream_id)
+            if stream_id > self._last_reset_id:
+                raise StreamError(frames.STREAM_CLOSED, "DATA on a closed stream")
+
+    def _require_opened(self, stream_id: int) -> None:
+        if stream_id > self._last_stream_id or not stream_id % 2:
+            raise Http2Error(frames.PROTOCOL_ERROR, f"a frame on stream {stream_id}, which was never opened")
 
     def _headers(self, flags: int, stream_id: int, payload: bytes) -> None:
+        if not stream_id % 2:
+            raise Http2Error(frames.PROTOCOL_ERROR, f"stream IDs must be odd, got {stream_id}")
         payload = frames.strip_padding(flags, payload)
         if flags & frames.PRIORITY_FLAG:
-            if len(payload) < 5:
-                raise Http2Error(frames.FRAME_SIZE_ERROR, "HEADERS is too short for its priority fields")
-            payload = payload[5:]
+            payload = validation.strip_priority(stream_id, payload)
         if flags & frames.END_HEADERS:
             self._handle_header_block(stream_id, flags, payload)
         else:
@@ -335,59 +362,45 @@ class Connection(asyncio.Protocol):
             raise Http2Error(frames.PROTOCOL_ERROR, "unexpected CONTINUATION frame")
         _, first, parts = self._block
         parts.append(payload)
-        if sum(map(len, parts)) > MAX_HEADER_LIST_BYTES or len(parts) > 64:
-            self._reject_large_headers(stream_id)
+        if sum(map(len, parts)) > MAX_DECODED_BYTES or len(parts) > MAX_HEADER_FRAMES:
+            raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large")
         if flags & frames.END_HEADERS:
             self._block = None
             self._handle_header_block(stream_id, first, b"".join(parts))
 
     def _handle_header_block(self, stream_id: int, flags: int, block: bytes) -> None:
         """Handle a complete header block, which opens a stream or holds an open stream's trailers."""
+        ended = bool(flags & frames.END_STREAM)
+        if stream_id <= self._last_stream_id:
+            self._trailers(stream_id, block, ended)
+            return
+        self._last_stream_id = stream_id
         try:
             head = self._header_decoder.decode(block)
         except HeadersTooLarge:
-            self._reject_large_headers(stream_id)
-        stream = self._streams.get(stream_id)
-        if stream is not None:
-            if not flags & frames.END_STREAM:
-                raise Http2Error(frames.PROTOCOL_ERROR, "trailers must have END_STREAM set")
-            stream.receive(b"", True)
+            self._respond_at_once(stream_id, _TOO_LARGE, ended)
             return
-        if stream_id <= self._last_stream_id:
-            if flags & frames.END_STREAM:
-                return  # These are the trailers of a call that has already finished.
-            raise Http2Error(frames.STREAM_CLOSED, f"HEADERS on stream {stream_id}, which was closed")
-        if not stream_id % 2:
-            raise Http2Error(frames.PROTOCOL_ERROR, f"client stream IDs must be odd, got {stream_id}")
-        self._last_stream_id = stream_id
         if self._closing or self._is_overloaded():
-            self.write(frames.encode_rst_stream(stream_id, frames.REFUSED_STREAM))
-            return
-        self._open(stream_id, head, bool(flags & frames.END_STREAM))
-
-    def _reject_large_headers(self, stream_id: int) -> NoReturn:
-        """Answer a request whose headers are too large with status 431, and raise Http2Error to end the connection.
-
-        The connection cannot continue, because the partly decoded headers leave its HPACK table out of sync with the
-        client's.
-        """
-        if stream_id % 2 and stream_id > self._last_stream_id:
-            self._last_stream_id = stream_id
-            response = encode_error_response(431, "Request Header Fields Too Large")
-            self.write(
-                frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, response)
-            )
-        raise Http2Error(frames.ENHANCE_YOUR_CALM, "the headers are too large")
-
-    def _open(self, stream_id: int, headers: Any, ended: bool) -> None:
-        opened = self._service.accept_stream(self, stream_id, headers)
+            raise StreamError(frames.REFUSED_STREAM, "the connection is closing or has too many streams")
+        opened = self._service.accept_stream(self, stream_id, head)
         if isinstance(opened, bytes):
-            self.write(frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, stream_id, opened))
-            if not ended:
-                self.write(frames.encode_rst_stream(stream_id, frames.NO_ERROR))
-            return
-        self._streams[stream_id] = opened
-        opened.start(ended)
+            self._respond_at_once(stream_id, opened, ended)
+        else:
+            self._streams[stream_id] = opened
+            opened.start(ended)
+
+    def _trailers(self, stream_id: int, block: bytes, ended: bool) -> None:
+        fields = self._header_decoder.decode_fields(block)  # Even a discarded block may change the HPACK table.
+        if (stream := self._streams.get(stream_id)) is not None:
+            stream.receive_trailers(fields, ended)
+        elif stream_id > self._last_reset_id or not ended:
+            code = frames.STREAM_CLOSED if stream_id == self._last_stream_id else frames.PROTOCOL_ERROR
+            raise Http2Error(code, f"HEADERS on stream {stream_id}, which was closed or skipped")
+
+    def _respond_at_once(self, stream_id: int, block: bytes, ended: bool) -> None:
+        self._control(self.frame_headers(stream_id, frames.END_STREAM, block))
+        if not ended:
+            self.reset_stream(stream_id, frames.NO_ERROR)
 
     def _is_overloaded(self) -> bool:
         """Return whether the client has reached its limit of streams, handlers or unread response data."""
@@ -405,40 +418,31 @@ class Connection(asyncio.Protocol):
         if kind == frames.WINDOW_UPDATE:
             self._window_update(stream_id, payload)
         elif kind == frames.RST_STREAM:
-            stream = self._streams.pop(stream_id, None)
-            if stream is not None:
-                self._blocked.pop(stream, None)
-                stream.abandon()
-                self.release_large_slot(stream)
-                self._service.notify_closed()
-            elif stream_id > self._last_stream_id or not stream_id:
-                raise Http2Error(frames.PROTOCOL_ERROR, f"RST_STREAM on stream {stream_id}, which is not open")
+            self._require_opened(stream_id)
+            self._drop_stream(stream_id, frames.unpack_u32(payload)[0])
         elif kind == frames.PING:
-            if len(payload) != 8:
-                raise Http2Error(frames.FRAME_SIZE_ERROR, f"invalid PING length: {len(payload)} bytes")
             if not flags & frames.ACK and not self._probes.try_delay_ack(payload):
                 self._control(frames.encode_frame(frames.PING, frames.ACK, 0, payload))
         elif kind == frames.SETTINGS:
             self._settings(flags, payload)
         elif kind == frames.CONTINUATION:
             self._continuation(flags, stream_id, payload)
-        elif kind == frames.PUSH_PROMISE:
-            raise Http2Error(frames.PROTOCOL_ERROR, "a client must not send PUSH_PROMISE")
         # Ignore PRIORITY (advisory), GOAWAY (no more calls follow) and unknown frame types.
 
     def _window_update(self, stream_id: int, payload: bytes) -> None:
-        if len(payload) != 4:
-            raise Http2Error(frames.FRAME_SIZE_ERROR, f"invalid WINDOW_UPDATE length: {len(payload)} bytes")
         size = frames.unpack_u32(payload)[0] & 0x7FFFFFFF
         stream = self._streams.get(stream_id)
         if stream_id and stream is None:
+            self._require_opened(stream_id)
             return
         if not size:
-            raise Http2Error(frames.PROTOCOL_ERROR, "WINDOW_UPDATE with an increment of 0")
+            raise (StreamError if stream_id else Http2Error)(
+                frames.PROTOCOL_ERROR, "WINDOW_UPDATE with an increment of 0"
+            )
         if stream is not None:
             stream.window += size
             if stream.window > frames.MAX_WINDOW_BYTES:
-                raise Http2Error(frames.FLOW_CONTROL_ERROR, "a stream's window overflows")
+                raise StreamError(frames.FLOW_CONTROL_ERROR, "a stream's window overflows")
             if stream in self._blocked:
                 self._pump([stream])
         else:
@@ -451,16 +455,20 @@ class Connection(asyncio.Protocol):
         if flags & frames.ACK:
             return
         for key, value in frames.parse_settings(payload):
+            validation.check_setting(key, value)
             if key == frames.INITIAL_WINDOW_SIZE:
-                if value > frames.MAX_WINDOW_BYTES:
-                    raise Http2Error(frames.FLOW_CONTROL_ERROR, f"an initial window of {value} bytes is too large")
-                change, self.initial_window = value - self.initial_window, value
                 for stream in self._streams.values():
-                    stream.window += change
+                    stream.window += value - self.initial_window
+                    if stream.window > frames.MAX_WINDOW_BYTES:
+                        raise Http2Error(frames.FLOW_CONTROL_ERROR, "a stream's window overflows")
+                self.initial_window = value
             elif key == frames.MAX_FRAME_SIZE:
-                if not frames.DEFAULT_FRAME_BYTES <= value <= frames.MAX_FRAME_BYTES:
-                    raise Http2Error(frames.PROTOCOL_ERROR, f"invalid maximum frame size: {value} bytes")
                 self.max_frame_bytes = min(value, MAX_FRAME_BYTES)
+            elif key == frames.MAX_HEADER_LIST_SIZE:
+                self.peer_header_list_bytes = value
+            elif key == frames.HEADER_TABLE_SIZE:
+                self.owes_table_update |= value < self.peer_table_bytes
+                self.peer_table_bytes = value
         self._control(frames.encode_frame(frames.SETTINGS, frames.ACK, 0))
         self._pump(list(self._blocked))
 
@@ -473,13 +481,27 @@ class Connection(asyncio.Protocol):
                 )
         self.write(data)
 
+    def _fail_stream(self, stream_id: int, error: StreamError) -> None:
+        if stream_id > self._last_stream_id or not stream_id % 2:
+            raise error  # An idle stream cannot be reset, so the connection fails.
+        log.debug("reset a stream", peer=self.peer, reason=error.reason)
+        self.ignore_late_frames(stream_id)
+        self._control(frames.encode_rst_stream(stream_id, error.code))
+        self._drop_stream(stream_id, error.code)
+
+    def _drop_stream(self, stream_id: int, code: int) -> None:
+        if (stream := self._streams.get(stream_id)) is not None:
+            stream.handle_reset(code)
+            self._waiting.pop(stream, None)
+            self.remove_stream(stream)
+
     def _fail(self, error: Http2Error) -> None:
         log.info("a client violated the HTTP/2 protocol", peer=self.peer, reason=error.reason)
         self._closing = True
         self._block = None
         self._partial = b""
         if self._preface_received:
-            self.write(frames.encode_goaway(self._last_stream_id, error.code, error.reason))
+            self.send_goaway(error.code, error.reason)
         self._flush()
         self._broken = True
         streams, self._streams = list(self._streams.values()), {}
@@ -500,6 +522,22 @@ class Connection(asyncio.Protocol):
         if not self._reading and not self._flushing:
             self._flushing = True
             self.loop.call_soon(self._flush)
+
+    def frame_headers(self, stream_id: int, flags: int, block: bytes) -> bytes:
+        """Return the frames of a header block, which must be written before any other block."""
+        if self.owes_table_update:
+            self.owes_table_update = False
+            block = EMPTY_TABLE_UPDATE + block
+        return frames.encode_header_block(stream_id, flags, block, self.max_frame_bytes)
+
+    def reset_stream(self, stream_id: int, code: int) -> None:
+        """Send RST_STREAM with this error code."""
+        self.ignore_late_frames(stream_id)
+        self.write(frames.encode_rst_stream(stream_id, code))
+
+    def ignore_late_frames(self, stream_id: int) -> None:
+        """Accept frames that the peer sends before it learns that this side has ended the stream."""
+        self._last_reset_id = max(self._last_reset_id, stream_id)
 
     def _flush(self) -> None:
         self._flushing = False
@@ -526,6 +564,9 @@ class Connection(asyncio.Protocol):
 
     def _pump(self, streams: list[Http2Stream]) -> None:
         for stream in streams:
+            if self.window <= 0:
+                self._probes.mark_window_exhausted()
+                return  # The others keep their place ahead of the stream that used the window up.
             self._blocked.pop(stream, None)
             stream.send_pending()
 
@@ -537,40 +578,10 @@ class Connection(asyncio.Protocol):
         """Forget a stream that has ended, and release its permission to receive a large request, if it has one."""
         self._streams.pop(stream.id, None)
         self._blocked.pop(stream, None)
-        if self._large_requests:
-            self.release_large_slot(stream)
+        if self.large_request_slots.holders:
+            self.large_request_slots.release(stream)
         if self._service.stopping:
             self._service.notify_closed()
-
-    def acquire_large_slot(self, stream: Http2Stream) -> bool:
-        """Return whether a stream may now receive a message larger than the initial flow control window.
-
-        Only `MAX_LARGE_REQUESTS` streams may do so at once, to bound memory. Any other is queued, and its
-        `replenish_window` is called when its turn comes.
-        """
-        if stream in self._large_requests:
-            return True
-        if len(self._large_requests) >= MAX_LARGE_REQUESTS:
-            self._large_request_queue[stream] = None
-            return False
-        self._large_requests[stream] = None
-        return True
-
-    def is_waiting_for_slot(self, stream: Http2Stream) -> bool:
-        """Return whether a stream is queued for permission to receive a large request message."""
-        return stream in self._large_request_queue
-
-    def release_large_slot(self, stream: Http2Stream) -> None:
-        """End a stream's permission to receive a large request message, and pass it to a waiting stream.
-
-        This is called when the call has ended or its first message has arrived.
-        """
-        self._large_request_queue.pop(stream, None)
-        self._large_requests.pop(stream, None)
-        while self._large_request_queue and len(self._large_requests) < MAX_LARGE_REQUESTS:
-            following = next(iter(self._large_request_queue))
-            del self._large_request_queue[following]
-            following.replenish_window()
 
     def task_done(self) -> None:
         """Record that one of this connection's request handlers has finished."""

@@ -11,7 +11,9 @@ from abc import ABC, abstractmethod
 from collections import deque
 from typing import TYPE_CHECKING, Final
 
-from argosy.wire.http2 import frames
+from argosy.wire.http2 import frames, validation
+from argosy.wire.http2.frames import StreamError
+from argosy.wire.http2.headers import HeaderFields
 
 if TYPE_CHECKING:
     from argosy.wire.http2.connection import Connection
@@ -29,6 +31,7 @@ class Http2Stream(ABC):
         "_answered",
         "_connection",
         "_ended",
+        "_expected_bytes",
         "_has_moved",
         "_last",
         "_pending",
@@ -39,19 +42,21 @@ class Http2Stream(ABC):
         "window",
     )
 
-    def __init__(self, connection: Connection, stream_id: int) -> None:
+    def __init__(self, connection: Connection, stream_id: int, content_length: int | None = None) -> None:
         self.id = stream_id
         self.window = connection.initial_window
         """The stream's send window. It can be negative after the client shrinks its initial window."""
         self.receive_window = frames.DEFAULT_WINDOW_BYTES
         self._connection = connection
+        self._expected_bytes = content_length
+        """The part of the peer's Content-Length that has not arrived yet."""
         self._ended = False
         """Whether the peer has finished sending."""
         self._answered = False
         """Whether this side has finished sending."""
         self._pending: deque[memoryview] = deque()
         self._last: bytes | None = None
-        """The frame that ends the response, once it is known."""
+        """The trailers that end the stream, once its end is known. They are empty if it has none."""
         self._room: asyncio.Future[None] | None = None
         self._has_moved = False
         self._unread_from_s: float | None = None
@@ -64,15 +69,33 @@ class Http2Stream(ABC):
             self.receive(b"", True)
 
     def receive(self, data: bytes, end: bool) -> None:
-        """Handle a DATA frame's payload. Raises Http2Error if the stream is closed or its window is exceeded."""
+        """Handle a DATA frame's payload. Raises Http2Error if the stream may not receive it."""
         if self._ended:
-            raise frames.Http2Error(frames.STREAM_CLOSED, "DATA after END_STREAM")
+            raise StreamError(frames.STREAM_CLOSED, "DATA after END_STREAM")
         self.receive_window -= len(data)
         if self.receive_window < 0:
             raise frames.Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
+        if self._expected_bytes is not None:
+            self._expected_bytes -= len(data)
+            if self._expected_bytes < 0 or (end and self._expected_bytes):
+                raise StreamError(frames.PROTOCOL_ERROR, "the body's length differs from content-length")
         self._ended = end
         if not self._answered:
             self.consume_data(data, end)
+
+    def receive_trailers(self, fields: HeaderFields, end: bool) -> None:
+        """End the request, and discard its trailers. Raises StreamError if they are malformed."""
+        if self._ended:
+            raise StreamError(frames.STREAM_CLOSED, "HEADERS after END_STREAM")
+        if not end:
+            raise StreamError(frames.PROTOCOL_ERROR, "trailers must have END_STREAM set")
+        for name, value in fields:
+            validation.check_field(name, value)
+        self.receive(b"", True)
+
+    def handle_reset(self, code: int) -> None:
+        """Abandon the stream, because it was reset with this error code."""
+        self.abandon()
 
     @abstractmethod
     def consume_data(self, data: bytes, end: bool) -> None:
@@ -111,13 +134,13 @@ class Http2Stream(ABC):
             self._unread_from_s = now_s
         return self._unread_from_s is not None and now_s - self._unread_from_s >= UNREAD_TIMEOUT_S
 
-    def abort_response(self) -> None:
+    def abort_response(self, code: int = frames.INTERNAL_ERROR) -> None:
         """Reset the stream, so that the client can see that the response is incomplete."""
         if not self._answered:
             self._answered = self._ended = True
             self._pending.clear()
             self.wake_sender()
-            self._connection.write(frames.encode_rst_stream(self.id, frames.INTERNAL_ERROR))
+            self._connection.reset_stream(self.id, code)
             self._connection.remove_stream(self)
 
     # Sending
@@ -126,15 +149,20 @@ class Http2Stream(ABC):
         """The number of bytes that are queued on this stream but not yet sent."""
         return sum(map(len, self._pending))
 
+    def send_headers(self, block: bytes) -> None:
+        """Send HPACK-encoded headers, leaving the stream open."""
+        self._connection.write(self._connection.frame_headers(self.id, 0, block))
+
     def queue_data(self, data: bytes) -> None:
         """Queue data on this stream, and send as much of it as flow control allows."""
-        self._pending.append(memoryview(data))
-        self.send_pending()
+        if data and not self._answered:
+            self._pending.append(memoryview(data))
+            self.send_pending()
 
-    def end_stream(self, final_frame: bytes) -> None:
-        """End the stream with the complete frame `final_frame`, after the queued data."""
+    def end_stream(self, trailers: bytes = b"") -> None:
+        """End the stream after the queued data, with these HPACK-encoded trailers if there are any."""
         if not self._answered and self._last is None:
-            self._last = final_frame
+            self._last = trailers
             self.send_pending()
 
     @property
@@ -184,7 +212,10 @@ class Http2Stream(ABC):
                 pending[0] = first[size:]
         self.wake_sender()
         if self._last is not None and not self._answered:
-            connection.write(self._last)
+            if self._last:
+                connection.write(connection.frame_headers(self.id, frames.END_STREAM, self._last))
+            else:
+                connection.write(frames.encode_frame(frames.DATA, frames.END_STREAM, self.id))
             self.finish()
 
     def wake_sender(self) -> None:
@@ -201,4 +232,4 @@ class Http2Stream(ABC):
 
     def stop_peer_sending(self) -> None:
         """Send RST_STREAM with NO_ERROR, which tells the peer to stop sending on this stream."""
-        self._connection.write(frames.encode_rst_stream(self.id, frames.NO_ERROR))
+        self._connection.reset_stream(self.id, frames.NO_ERROR)

@@ -25,6 +25,8 @@ END_HEADERS: Final = 0x4
 PADDED: Final = 0x8
 PRIORITY_FLAG: Final = 0x20
 
+HEADER_TABLE_SIZE: Final = 1
+ENABLE_PUSH: Final = 2
 MAX_CONCURRENT_STREAMS: Final = 3
 INITIAL_WINDOW_SIZE: Final = 4
 MAX_FRAME_SIZE: Final = 5
@@ -40,8 +42,10 @@ REFUSED_STREAM: Final = 7
 CANCEL: Final = 8
 COMPRESSION_ERROR: Final = 9
 ENHANCE_YOUR_CALM: Final = 11
+INADEQUATE_SECURITY: Final = 12
 
 DEFAULT_WINDOW_BYTES: Final = 65_535
+DEFAULT_TABLE_BYTES: Final = 4096
 DEFAULT_FRAME_BYTES: Final = 16_384
 MAX_WINDOW_BYTES: Final = (1 << 31) - 1
 MAX_FRAME_BYTES: Final = (1 << 24) - 1
@@ -57,6 +61,10 @@ class Http2Error(Exception):
         super().__init__(reason)
         self.code = code
         self.reason = reason
+
+
+class StreamError(Http2Error):
+    """The peer broke the protocol on one stream, which is reset while the others go on (RFC 9113 §5.4.2)."""
 
 
 def encode_frame(kind: int, flags: int, stream_id: int, payload: bytes | memoryview = b"") -> bytes:

@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import base64
 import binascii
+import re
 from collections.abc import Callable, Iterable, Mapping
 from dataclasses import dataclass
 from functools import lru_cache
@@ -20,14 +21,22 @@ import hpack
 from hpack.hpack import decode_integer
 from hpack.table import HeaderTable
 
-from argosy.wire.http2 import huffman
-from argosy.wire.http2.frames import COMPRESSION_ERROR, PROTOCOL_ERROR, Http2Error
+from argosy.wire.http2 import huffman, validation
+from argosy.wire.http2.frames import COMPRESSION_ERROR, ENHANCE_YOUR_CALM, PROTOCOL_ERROR, Http2Error, StreamError
+from argosy.wire.rpc import RpcError
 
 H = TypeVar("H")
 HeaderField = tuple[bytes, bytes]
 HeaderFields = Iterable[HeaderField]
 
 MAX_HEADER_LIST_BYTES: Final = 64 << 10
+MAX_DECODED_BYTES: Final = 256 << 10
+"""Headers that are too large are still decoded up to this size, so that the connection's other streams survive."""
+EMPTY_TABLE_UPDATE: Final = b"\x20"
+"""Sets the size of the dynamic table to 0, which is within any limit (RFC 7541, 4.2)."""
+_TRAILER_OVERHEAD_BYTES: Final = 512
+"""Room for the response's headers, for each field's overhead, and for the frames that open a connection."""
+_OUTER_SPACE: Final = re.compile("^ | $")
 _MAX_CACHED: Final = 256
 _MAX_UNTIMED: Final = 32
 _MAX_CACHED_BLOCK_BYTES: Final = 4 << 10
@@ -70,6 +79,7 @@ class RequestHeaders(NamedTuple):
     """The complete response, as a header block, if the request is not gRPC or cannot be served; else empty."""
     allows_gzip: bool = False
     """Whether messages may be compressed with gzip."""
+    content_length: int | None = None
 
 
 class HpackDecoder(hpack.Decoder):
@@ -77,6 +87,8 @@ class HpackDecoder(hpack.Decoder):
 
     table_version = 0
     """Grows whenever the dynamic table may have changed, and with it the meaning of a header block."""
+    list_bytes = 0
+    """The size of the last decoded header list."""
 
     def decode_fields(self, data: bytes) -> list[HeaderField]:
         """Decode an HPACK header block into header fields whose names and values are bytes. Raises hpack.HPACKError
@@ -117,6 +129,7 @@ class HpackDecoder(hpack.Decoder):
             if size > self.max_header_list_size:
                 raise hpack.OversizedHeaderListError("too many headers")
             fields.append(field)
+        self.list_bytes = size
         return fields
 
     def _resize(self, data: bytes, at: int) -> int:
@@ -169,35 +182,47 @@ class CachingHeaderDecoder(Generic[H]):
     def __init__(self, parse: Callable[[HeaderFields], H]) -> None:
         """Create a decoder. `parse` converts a block's decoded header fields into the value that `decode` returns."""
         self._parse = parse
-        self._decoder = HpackDecoder(MAX_HEADER_LIST_BYTES)
+        self._decoder = HpackDecoder(MAX_DECODED_BYTES)
         self._cache: dict[bytes, H] = {}
 
     def decode(self, block: bytes) -> H:
         """Decode an HPACK header block and return its parsed form, from the cache if possible.
 
-        Raises HeadersTooLarge or Http2Error. After either error, the connection's HPACK table is unusable.
+        Raises HeadersTooLarge or StreamError if only the stream fails, and Http2Error if the connection does.
         """
         head = self._cache.get(block)
         if head is not None:
             return head
         before = self._decoder.table_version
-        try:
-            fields = self._decoder.decode_fields(block)
-        except hpack.OversizedHeaderListError:
-            raise HeadersTooLarge from None
-        except hpack.HPACKError as error:
-            raise Http2Error(COMPRESSION_ERROR, f"header block: {error}") from None
+        fields = self.decode_fields(block)
+        if self._decoder.list_bytes > MAX_HEADER_LIST_BYTES:
+            raise HeadersTooLarge
         head = self._parse(fields)
-        after = self._decoder.table_version
-        if before != after or len(self._cache) >= _MAX_CACHED:
-            self._cache.clear()
-        if before == after and len(block) <= _MAX_CACHED_BLOCK_BYTES:
+        if before == self._decoder.table_version and len(block) <= _MAX_CACHED_BLOCK_BYTES:
             self._cache[block] = head
         return head
 
+    def decode_fields(self, block: bytes) -> list[HeaderField]:
+        """Decode an HPACK header block without parsing it. Raises Http2Error if the table is unusable afterwards."""
+        before = self._decoder.table_version
+        try:
+            fields = self._decoder.decode_fields(block)
+        except hpack.OversizedHeaderListError:
+            raise Http2Error(ENHANCE_YOUR_CALM, "the headers are too large") from None
+        except hpack.HPACKError as error:
+            raise Http2Error(COMPRESSION_ERROR, f"header block: {error}") from None
+        if before != self._decoder.table_version or len(self._cache) >= _MAX_CACHED:
+            self._cache.clear()
+        return fields
+
+
+def is_grpc_content_type(value: bytes) -> bool:
+    """Return whether a content type is gRPC's, with any subtype. gRPC-Web is another protocol."""
+    return value[:17].lower() in (b"application/grpc", b"application/grpc+", b"application/grpc;")
+
 
 def parse_request_headers(fields: HeaderFields) -> RequestHeaders:
-    """Parse the headers of a gRPC request. Raises Http2Error if a pseudo-header is repeated."""
+    """Parse the headers of a gRPC request. Raises StreamError if they are malformed."""
     timeout: bytes | None = None
     others = []
     for field in fields:
@@ -214,21 +239,22 @@ def parse_request_headers(fields: HeaderFields) -> RequestHeaders:
         return RequestHeaders(
             head.path, head.metadata, None, RESPONSE_HEADERS + encode_trailers(_INTERNAL, problem, {})
         )
-    return RequestHeaders(head.path, head.metadata, timeout_s, b"", head.allows_gzip)
+    return RequestHeaders(head.path, head.metadata, timeout_s, b"", head.allows_gzip, head.content_length)
 
 
 @lru_cache(_MAX_UNTIMED)
 def _parse_without_timeout(fields: tuple[HeaderField, ...]) -> RequestHeaders:
     """Parse the headers other than grpc-timeout. This is cached, because Go clients vary only the timeout."""
+    content_length = validation.check_request(fields)
     pseudo: dict[bytes, bytes] = {}
     metadata: dict[str, str | bytes] = {}
     content_type = b""
     encoding = b"identity"
     for name, value in fields:
         if name.startswith(b":"):
-            if name in pseudo:
-                raise Http2Error(PROTOCOL_ERROR, "duplicate pseudo-header")
             pseudo[name] = value
+        elif validation.is_connection_specific(name, value):
+            raise StreamError(PROTOCOL_ERROR, f"the header {name.decode()} is not allowed in HTTP/2")
         elif name == b"content-type":
             content_type = value
         elif name == b"grpc-encoding":
@@ -236,23 +262,26 @@ def _parse_without_timeout(fields: tuple[HeaderField, ...]) -> RequestHeaders:
         elif name not in _HOP:
             key = name.decode("latin-1")
             if key.endswith("-bin"):
-                metadata[key] = _binary(value)
+                if (binary := _binary(value)) is None:
+                    trailers = encode_trailers(_INTERNAL, f"the metadata {key[:80]} is not valid base64", {})
+                    return RequestHeaders("", {}, None, RESPONSE_HEADERS + trailers)
+                metadata[key] = binary
             else:
                 text = value.decode("latin-1")
                 metadata[key] = f"{metadata[key]!s}\n{text}" if key in metadata else text
     path = pseudo.get(b":path", b"").decode("latin-1")
     if pseudo.get(b":method") != b"POST":
         return RequestHeaders(path, metadata, None, encode_error_response(405, "gRPC requires the POST method"))
-    if not content_type.startswith(b"application/grpc"):
+    if not is_grpc_content_type(content_type):
         return RequestHeaders(
             path, metadata, None, encode_error_response(415, "gRPC requires content-type application/grpc")
         )
     if encoding not in (b"identity", b"gzip"):
-        problem = f"compression {encoding.decode('latin-1')!r} is not supported; use gzip or identity"
+        problem = f"compression {encoding[:80].decode('latin-1')!r} is not supported; use gzip or identity"
         return RequestHeaders(
             path, metadata, None, RESPONSE_HEADERS + encode_trailers(_UNIMPLEMENTED, problem, _ACCEPTED)
         )
-    return RequestHeaders(path, metadata, None, allows_gzip=encoding == b"gzip")
+    return RequestHeaders(path, metadata, None, allows_gzip=encoding == b"gzip", content_length=content_length)
 
 
 @dataclass(frozen=True)
@@ -265,23 +294,28 @@ class ResponseHeaders:
     """The gRPC status code, or None in the headers that precede a message."""
     message: str
     metadata: Mapping[str, str | bytes]
+    has_other_type: bool = False
+    """Whether the block names a content type that is not gRPC's."""
 
 
 def parse_response_headers(fields: HeaderFields) -> ResponseHeaders:
     """Parse a gRPC response's header fields into its HTTP status, gRPC status code, message and metadata."""
     status, code, message = b"", None, ""
+    has_other_type = False
     metadata: dict[str, str | bytes] = {}
     for name, value in fields:
         if name == b":status":
             status = value
         elif name == b"grpc-status":
-            code = int(value) if value.isdigit() and int(value) <= _UNAUTHENTICATED else _UNKNOWN
+            code = int(value) if value.isdigit() and len(value) <= 2 and int(value) <= _UNAUTHENTICATED else _UNKNOWN
         elif name == b"grpc-message":
             message = unquote(value.decode("latin-1"))
+        elif name == b"content-type":
+            has_other_type = not is_grpc_content_type(value)
         elif name not in _HOP:
             key = name.decode("latin-1")
-            metadata[key] = _binary(value) if key.endswith("-bin") else value.decode("latin-1")
-    return ResponseHeaders(status, code, message, metadata)
+            metadata[key] = (_binary(value) or b"") if key.endswith("-bin") else value.decode("latin-1")
+    return ResponseHeaders(status, code, message, metadata, has_other_type)
 
 
 def encode_request_headers(
@@ -312,12 +346,16 @@ def _timeout_s(text: str) -> float | None:
     return int(digits) * _UNITS_S[unit]
 
 
-def _binary(value: bytes) -> bytes:
-    """Decode `-bin` metadata from padded or unpadded base64. Invalid input becomes empty bytes."""
+def _binary(value: bytes) -> bytes | None:
+    """Decode `-bin` metadata from padded or unpadded base64, or return None if it is invalid.
+
+    The last of repeated values counts, also if a proxy has joined them with commas.
+    """
+    value = value.rpartition(b",")[2].strip()
     try:
         return base64.b64decode(value + b"=" * (-len(value) % 4), validate=True)
     except binascii.Error:
-        return b""
+        return None
 
 
 def encode_literal(name: bytes, value: bytes) -> bytes:
@@ -351,8 +389,31 @@ def encode_trailers(code: int, message: str, metadata: Mapping[str, str | bytes]
     """Encode the trailers that end a call, including `metadata` with its binary values in base64."""
     parts = [encode_literal(b"grpc-status", b"%d" % code)]
     if message:
-        parts.append(encode_literal(b"grpc-message", quote(message, safe=" !\"#$&'()*+,/:;<=>?@[\\]^`{|}~").encode()))
+        text = quote(message, safe=" !\"#$&'()*+,/:;<=>?@[\\]^`{|}~", errors="replace")
+        # A header value must not start or end with a space (RFC 9113, 8.2.1).
+        parts.append(encode_literal(b"grpc-message", _OUTER_SPACE.sub("%20", text).encode()))
     return b"".join(parts) + _metadata(metadata)
+
+
+def trailer_limit_bytes(header_list_bytes: int | None, table_bytes: int) -> int:
+    """Return the size of the trailers that are safe to send to a peer with these settings."""
+    if header_list_bytes is None:
+        # nginx announces no limit, but its buffer holds 4 KiB. Unlike gRPC libraries, it turns HPACK's table off.
+        header_list_bytes = MAX_HEADER_LIST_BYTES if table_bytes else 8 << 10
+    # gRPC's C core starts to reject at half of the 16 KiB that it announces by default, and otherwise at 80 %.
+    usable = header_list_bytes // 2 if header_list_bytes <= 16 << 10 else header_list_bytes * 3 // 4
+    return max(usable - _TRAILER_OVERHEAD_BYTES, 0)
+
+
+def encode_error_trailers(error: RpcError, max_bytes: int) -> bytes:
+    """Encode a failed call's trailers, shortened to `max_bytes` so that the client still learns the status code."""
+    block = encode_trailers(error.code, error.message, error.metadata)
+    size = max_bytes
+    while len(block) > max_bytes and size:
+        size = size * 3 // 4
+        shorter = error.shorten(size)
+        block = encode_trailers(error.code, shorter.message, shorter.metadata)
+    return block if len(block) <= max_bytes else encode_trailers(error.code, "", {})
 
 
 def _metadata(metadata: Mapping[str, str | bytes]) -> bytes:

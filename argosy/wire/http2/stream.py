@@ -14,7 +14,13 @@ from argosy import logs
 from argosy.wire.http2 import frames
 from argosy.wire.http2.compression import decompress_message
 from argosy.wire.http2.exchange import Http2Stream
-from argosy.wire.http2.headers import OK_TRAILERS, RESPONSE_HEADERS, RequestHeaders, encode_trailers
+from argosy.wire.http2.headers import (
+    OK_TRAILERS,
+    RESPONSE_HEADERS,
+    RequestHeaders,
+    encode_error_trailers,
+    trailer_limit_bytes,
+)
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Direct, RpcError, Stream, Unary
 
 if TYPE_CHECKING:
@@ -22,7 +28,7 @@ if TYPE_CHECKING:
 
 WINDOW_BYTES: Final = 1 << 20
 """How much a client may send on a stream ahead of the handler, after the first message. A first message that exceeds
-HTTP/2's initial window needs one of the connection's slots (`Connection.acquire_large_slot`).
+HTTP/2's initial window needs one of the connection's slots (`request_slots`).
 """
 FIRST_MESSAGE_TIMEOUT_S: Final = 34.0
 """The time limit for receiving the first message, as for REST bodies. A stream may idle before it starts one."""
@@ -71,7 +77,7 @@ class ServerStream(Http2Stream):
         `direct` is an optional handler that can answer a unary call without a task. `max_bytes` limits a request
         message, and `has_large_response` marks a method whose response may be large.
         """
-        super().__init__(connection, stream_id)
+        super().__init__(connection, stream_id, headers.content_length)
         self._most_bytes = max_bytes
         self._late_from_s: float | None = None
         self._begun = False
@@ -82,14 +88,16 @@ class ServerStream(Http2Stream):
         self._unary = unary
         self._buffer: bytes | bytearray = b""
         self._messages: deque[bytes] = deque()
+        """The unread messages, still prefixed and compressed, so that flow control bounds their memory."""
         self._held_bytes = 0
         self._reader: asyncio.Future[None] | None = None
         self._started = False
         self._task: asyncio.Task[None] | None = None
         self._timer: asyncio.TimerHandle | None = None
         self._expired = False
+        if headers.timeout_s is not None:
+            self._timer = connection.loop.call_later(headers.timeout_s, self._expire)
         if stream is not None:
-            self._start_timer()
             self._start_handler(self._run_stream(stream))
 
     # Receiving
@@ -126,7 +134,6 @@ class ServerStream(Http2Stream):
                 self.fail(error)
                 return
         self._begun = True
-        self._start_timer()
         if self._direct is None or not self._try_direct_handler(self._direct, message):
             self._start_handler(self._run_unary(handler, message))
 
@@ -136,21 +143,14 @@ class ServerStream(Http2Stream):
             end = offset + _PREFIX_BYTES + size
             if len(self._buffer) < end:
                 break
-            message = bytes(self._buffer[offset + _PREFIX_BYTES : end])
-            if self._buffer[offset]:
-                try:
-                    message = decompress_message(message, self._most_bytes)
-                except RpcError as error:
-                    self._reject(error)
-                    return
-            self._messages.append(message)
-            self._held_bytes += len(message)
+            self._messages.append(bytes(self._buffer[offset:end]))
+            self._held_bytes += end - offset
             offset = end
         if self._answered:
             return
         if self._messages and not self._begun:
             self._begun = True
-            self._connection.release_large_slot(self)
+            self._connection.large_request_slots.release(self)
         self._buffer = self._buffer[offset:] if offset < len(self._buffer) else b""
         if self._ended and self._buffer:
             self.fail(RpcError(Code.INTERNAL, "the request stream ended in the middle of a message"))
@@ -166,8 +166,10 @@ class ServerStream(Http2Stream):
             return None
         (size,) = frames.unpack_u32(buffer, offset + 1)
         problem: RpcError | None = None
-        if buffer[offset] and not self._head.allows_gzip:
-            problem = RpcError(Code.UNIMPLEMENTED, "received a compressed message without a grpc-encoding header")
+        if buffer[offset] > 1:
+            problem = RpcError(Code.INTERNAL, f"a message's compressed flag must be 0 or 1, not {buffer[offset]}")
+        elif buffer[offset] and not self._head.allows_gzip:
+            problem = RpcError(Code.INTERNAL, "received a compressed message without a grpc-encoding header")
         elif size > self._most_bytes:
             text = f"Received message larger than max ({size} vs. {self._most_bytes})"
             problem = RpcError(Code.RESOURCE_EXHAUSTED, text)
@@ -187,7 +189,11 @@ class ServerStream(Http2Stream):
         Nothing is sent while much received data is unread, or while too many other calls are receiving large
         messages.
         """
-        if not self._begun and (self._fits_receive_window() or not self._connection.acquire_large_slot(self)):
+        if self._answered:
+            return
+        if not self._begun and (
+            self._fits_receive_window() or not self._connection.large_request_slots.acquire(self)
+        ):
             return
         if self._held_bytes < WINDOW_BYTES // 2 and self.receive_window < WINDOW_BYTES // 2 and not self._ended:
             size, self.receive_window = WINDOW_BYTES - self.receive_window, WINDOW_BYTES
@@ -197,7 +203,7 @@ class ServerStream(Http2Stream):
         """Return whether the client can finish sending its first request message within the current flow control
         window.
         """
-        if self._answered or len(self._buffer) < _PREFIX_BYTES:
+        if len(self._buffer) < _PREFIX_BYTES:
             return True
         (size,) = frames.unpack_u32(self._buffer, 1)
         return bool(size + _PREFIX_BYTES - len(self._buffer) <= self.receive_window)
@@ -217,7 +223,7 @@ class ServerStream(Http2Stream):
             self._stop_timer()
             return
         coming = not self._begun and (self._unary is not None or bool(self._buffer))
-        if not coming or self._answered or self._connection.is_waiting_for_slot(self):
+        if not coming or self._answered or self in self._connection.large_request_slots.waiting:
             self._late_from_s = None
         elif self._late_from_s is None:
             self._late_from_s = now_s + FIRST_MESSAGE_TIMEOUT_S
@@ -271,7 +277,8 @@ class ServerStream(Http2Stream):
 
     def _call(self) -> Call:
         head, connection = self._head, self._connection
-        return Call(head.path, head.metadata, connection.peer, connection.peer_certificate, head.timeout_s)
+        certificate = connection.peer_certificate
+        return Call(head.path, head.metadata, connection.peer, certificate, head.timeout_s, self._start_response)
 
     async def _run_unary(self, handler: Unary, message: bytes) -> None:
         try:
@@ -304,7 +311,14 @@ class ServerStream(Http2Stream):
                 message = self._messages.popleft()
                 self._held_bytes -= len(message)
                 self.replenish_window()
-                yield message
+                content = message[_PREFIX_BYTES:]
+                if message[0]:
+                    try:
+                        content = decompress_message(content, self._most_bytes)
+                    except RpcError as error:
+                        self._reject(error)  # The handler may be reading in a task whose errors it ignores.
+                        raise
+                yield content
             if self._ended:
                 return
             self._reader = self._connection.loop.create_future()
@@ -329,6 +343,8 @@ class ServerStream(Http2Stream):
 
     def _expire(self) -> None:
         self._expired = True
+        if self._pending:
+            self.abort_response(frames.CANCEL)  # Trailers would wait behind the data that the client is not reading.
         self.stop()
 
     def stop(self) -> None:
@@ -340,10 +356,6 @@ class ServerStream(Http2Stream):
     def _cancel(self) -> None:
         if self._task is not None:
             self._task.cancel()
-
-    def _start_timer(self) -> None:
-        if self._head.timeout_s is not None:
-            self._timer = self._connection.loop.call_later(self._head.timeout_s, self._expire)
 
     def _stop_timer(self) -> None:
         if self._timer is not None:
@@ -358,7 +370,8 @@ class ServerStream(Http2Stream):
             return
         connection = self._connection
         size = len(message) + _PREFIX_BYTES
-        if size > connection.max_frame_bytes or size > connection.window or size > self.window:
+        is_large = size > connection.max_frame_bytes or size > connection.window or size > self.window
+        if is_large or connection.owes_table_update or self._started:
             self._queue(message)
             self._end(OK_TRAILERS)
             return
@@ -384,12 +397,18 @@ class ServerStream(Http2Stream):
 
     def fail(self, error: RpcError) -> None:
         """End the call with an error."""
-        self._end(encode_trailers(int(error.code), error.message, error.metadata))
+        connection = self._connection
+        max_bytes = trailer_limit_bytes(connection.peer_header_list_bytes, connection.peer_table_bytes)
+        self._end(encode_error_trailers(error, max_bytes))
+
+    def _start_response(self) -> None:
+        if not self._started and not self._answered:
+            self._started = True
+            self.send_headers(RESPONSE_HEADERS)
 
     def _queue(self, message: bytes) -> None:
         if not self._started:
-            self._started = True
-            self._connection.write(frames.encode_frame(frames.HEADERS, frames.END_HEADERS, self.id, RESPONSE_HEADERS))
+            self._start_response()
         head = b"\0" + len(message).to_bytes(4, "big")
         if len(message) < ZERO_COPY_MIN_BYTES:
             self.queue_data(head + message)
@@ -398,10 +417,7 @@ class ServerStream(Http2Stream):
             self.queue_data(message)
 
     def _end(self, block: bytes) -> None:
-        flags = frames.END_HEADERS | frames.END_STREAM
-        self.end_stream(
-            frames.encode_frame(frames.HEADERS, flags, self.id, block if self._started else RESPONSE_HEADERS + block)
-        )
+        self.end_stream(block if self._started else RESPONSE_HEADERS + block)
 
     def finish(self) -> None:
         """Cancel the call's deadline timer and close the stream, once the response has been written."""

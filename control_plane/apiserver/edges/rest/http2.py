@@ -29,16 +29,18 @@ from multidict import CIMultiDict, CIMultiDictProxy
 from yarl import URL
 
 from argosy import logs
-from argosy.wire.http2 import frames
+from argosy.wire.http2 import frames, validation
 from argosy.wire.http2.connection import Connection
 from argosy.wire.http2.connection_owner import ConnectionOwner
 from argosy.wire.http2.exchange import UNREAD_TIMEOUT_S, Http2Stream
+from argosy.wire.http2.frames import StreamError
 from argosy.wire.http2.headers import (
     HeaderField,
     HeaderFields,
     RequestHeaders,
     encode_error_response,
     encode_literal,
+    is_grpc_content_type,
     parse_request_headers,
 )
 from argosy.wire.http2.server import accept_call
@@ -71,10 +73,6 @@ RestHandler = Callable[[web.BaseRequest], Awaitable[RestResponse]]
 
 STREAM_WINDOW_BYTES: Final = 256 << 10
 """A stream's receive window. The client gets only the initial window until the handler starts to read the body."""
-CONNECTION_HEADERS: Final = frozenset(
-    (b"connection", b"keep-alive", b"proxy-connection", b"transfer-encoding", b"upgrade")
-)
-"""Connection-specific headers, which HTTP/2 forbids (RFC 9113, 8.2.2)."""
 RESET_DELAY_S: Final = 0.25
 MAX_CONCURRENT_STREAMS: Final = 100
 """The limit on concurrent streams per connection, as upstream. Go clients open another connection beyond it."""
@@ -82,8 +80,8 @@ MAX_UNAUTHENTICATED_MESSAGE_BYTES: Final = 64 << 10
 """The size limit for a gRPC message from an unknown client, because a message is buffered before authorization."""
 MAX_HEADER_COUNT: Final = 128
 _CONTINUE: Final = encode_literal(b":status", b"100")
-_BAD_PSEUDO_HEADERS: Final = encode_error_response(400, "pseudo-headers must come first and must not be repeated")
-_BAD_METHOD_OR_PATH: Final = encode_error_response(400, "the request has no valid :method or :path")
+_BAD_PATH: Final = encode_error_response(400, "the request has no valid :path")
+_ANY_PATH: Final = (b":path", b"/")
 
 log = logs.get("apiserver.edges.rest.http2")
 
@@ -98,6 +96,7 @@ class ParsedHeaders:
     message: RawRequestMessage
     expects_continue: bool
     """True if the client waits for "100 Continue" before it sends the body."""
+    content_length: int | None
 
 
 @dataclass(frozen=True)
@@ -110,22 +109,25 @@ class SharedHeaders:
     headers: CIMultiDictProxy[str]
     raw_headers: tuple[HeaderField, ...]
     expects_continue: bool
+    content_length: int | None
 
 
 @lru_cache(256)
 def _parse_shared_headers(fields: tuple[HeaderField, ...]) -> SharedHeaders | bytes:
-    """Parse a request's headers other than `:path`. Return an encoded error response if they are invalid."""
+    """Parse a request's headers, ignoring the value of `:path`, or return the encoded response that rejects them.
+
+    Raises StreamError if they are malformed.
+    """
+    content_length = validation.check_request(fields)
     pseudo: dict[bytes, bytes] = {}
     headers: CIMultiDict[str] = CIMultiDict()
     raw: list[HeaderField] = []
     cookies: list[str] = []
     for name, value in fields:
         if name.startswith(b":"):
-            if name in pseudo or raw:
-                return _BAD_PSEUDO_HEADERS
             pseudo[name] = value
             continue
-        if name in CONNECTION_HEADERS or name != name.lower():
+        if validation.is_connection_specific(name, value):  # Go responds to these instead of resetting.
             return encode_error_response(400, "a header is not allowed in HTTP/2")
         raw.append((name, value))
         text = value.decode("utf-8", "surrogateescape")
@@ -133,8 +135,6 @@ def _parse_shared_headers(fields: tuple[HeaderField, ...]) -> SharedHeaders | by
             cookies.append(text)
         else:
             headers.add(name.decode("latin-1"), text)
-    if not pseudo.get(b":method"):
-        return _BAD_METHOD_OR_PATH
     if len(raw) > MAX_HEADER_COUNT:
         return encode_error_response(431, "too many headers")
     if cookies:
@@ -144,7 +144,9 @@ def _parse_shared_headers(fields: tuple[HeaderField, ...]) -> SharedHeaders | by
     expects = headers.get("Expect", "").lower() == "100-continue"
     if expects:
         del headers["Expect"]
-    return SharedHeaders(pseudo[b":method"].decode("latin-1"), CIMultiDictProxy(headers), tuple(raw), expects)
+    return SharedHeaders(
+        pseudo[b":method"].decode("latin-1"), CIMultiDictProxy(headers), tuple(raw), expects, content_length
+    )
 
 
 class RestConnection(Connection):
@@ -180,25 +182,24 @@ class Http2RestServer(ConnectionOwner):
         others: list[HeaderField] = []
         path: bytes | None = None
         for field in fields:
-            if field[0] == b"content-type" and field[1].partition(b"+")[0].partition(b";")[0] == b"application/grpc":
+            if field[0] == b"content-type" and is_grpc_content_type(field[1]):
                 return parse_request_headers(fields)
-            if field[0] != b":path":
-                others.append(field)
-            elif path is None and (not others or others[-1][0][:1] == b":"):
+            if field[0] == b":path" and field[1]:
                 path = field[1]
+                others.append(_ANY_PATH)
             else:
-                return _BAD_PSEUDO_HEADERS
+                others.append(field)
         common = _parse_shared_headers(tuple(others))
         if isinstance(common, bytes):
             return common
         target = (path or b"").decode("utf-8", "surrogateescape")
         if not target.startswith("/") or not target.isprintable() or " " in target:
-            return _BAD_METHOD_OR_PATH
+            return _BAD_PATH
         name, _, query = target.partition("?")
         url = URL.build(path=name, query_string=query.partition("#")[0], encoded=True)
         method, headers, raw = common.method, common.headers, common.raw_headers
         message = RawRequestMessage(method, target, HttpVersion11, headers, raw, False, None, False, False, url)
-        return ParsedHeaders(message, common.expects_continue)
+        return ParsedHeaders(message, common.expects_continue, common.content_length)
 
     def accept_stream(
         self, connection: Connection, stream_id: int, headers: ParsedHeaders | RequestHeaders | bytes
@@ -231,7 +232,7 @@ class RestStream(Http2Stream):
     __slots__ = ("_body", "_handle", "_head", "_link", "_task", "connection")
 
     def __init__(self, connection: RestConnection, stream_id: int, head: ParsedHeaders, handle: RestHandler) -> None:
-        super().__init__(connection, stream_id)
+        super().__init__(connection, stream_id, head.content_length)
         self.connection = connection
         self._head = head
         self._handle = handle
@@ -248,12 +249,14 @@ class RestStream(Http2Stream):
         """Start the request's handler in a task. `ended` means that the headers ended the stream, so there is no
         body.
         """
+        if ended and self._expected_bytes:
+            raise StreamError(frames.PROTOCOL_ERROR, "the request has a content-length but no body")
         loop = self._connection.loop
         self._ended = ended
         if not ended:
             self._body = StreamReader(cast("Any", self._link), frames.DEFAULT_WINDOW_BYTES, loop=loop)
             if self._head.expects_continue:
-                self._connection.write(frames.encode_frame(frames.HEADERS, frames.END_HEADERS, self.id, _CONTINUE))
+                self.send_headers(_CONTINUE)
         self._connection.tasks += 1
         self._task = loop.create_task(self._run())
         self._task.add_done_callback(self._done)
@@ -306,6 +309,7 @@ class RestStream(Http2Stream):
 
         The delay is for curl, which discards a response that arrives together with the reset.
         """
+        self._connection.ignore_late_frames(self.id)
         self._connection.loop.call_later(RESET_DELAY_S, super().stop_peer_sending)
 
     async def _run(self) -> None:
@@ -341,7 +345,9 @@ class RestStream(Http2Stream):
         """
         connection = self._connection
         fields += _field("Date", rfc822_formatted_time()) + encode_literal(b"content-length", b"%d" % len(body))
-        head = frames.encode_header_block(self.id, 0, fields, connection.max_frame_bytes)
+        head = connection.frame_headers(self.id, 0, fields)
+        if self._head.message.method == "HEAD":
+            body = b""
         if len(body) <= min(connection.max_frame_bytes, connection.window, self.window):
             connection.window -= len(body)
             connection.write(head + frames.encode_frame(frames.DATA, frames.END_STREAM, self.id, body))
@@ -349,7 +355,7 @@ class RestStream(Http2Stream):
         else:
             connection.write(head)
             self.queue_data(body)
-            self.end_stream(frames.encode_frame(frames.DATA, frames.END_STREAM, self.id))
+            self.end_stream()
 
     def _done(self, task: asyncio.Task[None]) -> None:
         self._connection.task_done()
@@ -392,7 +398,8 @@ def _field(name: str, value: str) -> bytes:
     The result is cached, since most responses have the same headers.
     """
     lower = name.lower().encode("latin-1")
-    return b"" if lower in CONNECTION_HEADERS else encode_literal(lower, value.encode("utf-8", "surrogateescape"))
+    allowed = validation.CONTROL_CHARACTER.sub(b" ", value.encode("utf-8", "surrogateescape")).strip()
+    return b"" if lower in validation.CONNECTION_HEADERS else encode_literal(lower, allowed)
 
 
 class ResponseWriter(AbstractStreamWriter):
@@ -411,8 +418,7 @@ class ResponseWriter(AbstractStreamWriter):
         stream = self._stream
         if stream.is_finished:
             raise ConnectionResetError("the client disconnected")
-        connection = stream.connection
-        connection.write(frames.encode_header_block(stream.id, 0, block, connection.max_frame_bytes))
+        stream.send_headers(block)
 
     async def write(self, chunk: bytes | bytearray | memoryview) -> None:
         """Send a chunk and wait until it is sent, so that a watcher that does not read blocks only its own watch."""
@@ -451,7 +457,7 @@ class ResponseWriter(AbstractStreamWriter):
         if chunk:
             self.output_size += len(chunk)
             stream.queue_data(chunk)
-        stream.end_stream(frames.encode_frame(frames.DATA, frames.END_STREAM, stream.id))
+        stream.end_stream()
         await stream.drain()
 
     async def drain(self) -> None:

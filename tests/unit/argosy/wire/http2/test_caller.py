@@ -107,6 +107,11 @@ def _page(status: bytes) -> bytes:
         (frames.encode_frame(frames.HEADERS, LAST, 1, encode_trailers(99, "", {})), Code.UNKNOWN),
         (frames.encode_frame(frames.HEADERS, LAST, 1, encode_literal(b":status", b"503")), Code.UNAVAILABLE),
         *((_page(status), Code.UNAVAILABLE) for status in (b"502", b"503", b"504")),
+        (frames.encode_header_block(1, 0, b"\x88" + encode_literal(b"content-type", b"text/html"), 99), Code.UNKNOWN),
+        (frames.encode_header_block(1, 0, encode_literal(b":status", b"103"), 99) + _page(b"503"), Code.UNAVAILABLE),
+        (frames.encode_header_block(1, 1, encode_trailers(5, "a" * 70_000, {}), 16_384), Code.RESOURCE_EXHAUSTED),
+        (frames.encode_frame(frames.DATA, 0, 1, b"\1\0\0\0\0"), Code.INTERNAL),
+        (frames.encode_rst_stream(1, frames.INADEQUATE_SECURITY), Code.PERMISSION_DENIED),
         (_page(b"500"), Code.UNKNOWN),
         (frames.encode_frame(frames.HEADERS, LAST, 1, OK_TRAILERS), Code.INTERNAL),
         (frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"\0\0\0\0\1x"), Code.INTERNAL),
@@ -116,6 +121,7 @@ def _page(status: bytes) -> bytes:
         (frames.encode_goaway(0, frames.NO_ERROR), Code.UNAVAILABLE),
         (frames.encode_frame(frames.PUSH_PROMISE, 0, 1, b"\0\0\0\2"), Code.UNAVAILABLE),
     ],
+    ids=lambda value: repr(value)[:60],
 )
 @scene(run)
 async def test_call_ended_without_a_response_gets_the_right_code(*, answer: bytes, code: Code) -> None:
@@ -270,3 +276,25 @@ def test_large_batch_of_calls_is_flushed_early() -> None:
         assert transport.write.call_count == 2
 
     asyncio.run(body())
+
+
+@pytest.mark.parametrize(
+    "release", [frames.encode_goaway(3, frames.NO_ERROR), frames.encode_settings({frames.MAX_CONCURRENT_STREAMS: 2})]
+)
+@scene(run)
+async def test_a_call_that_waits_for_a_stream_goes_on_when_the_server_allows(*, release: bytes) -> None:
+    async def script(peer: ScriptedConnection) -> None:
+        await peer.next(frames.DATA)
+        peer.send(frames.encode_settings({frames.MAX_CONCURRENT_STREAMS: 1, frames.HEADER_TABLE_SIZE: 0}))
+        peer.send_response(1, b"")
+        assert (await peer.next(frames.HEADERS))[3][0] == 0x20, "the lowered table size is confirmed"
+        while not (await peer.next(frames.DATA))[1] & frames.END_STREAM:
+            pass
+        peer.send(release)
+        await echo(peer)
+
+    async with ScriptedServer(script, echo) as caller:
+        await caller.unary("/t.T/Echo", b"")
+        unanswered = asyncio.create_task(caller.unary("/t.T/Echo", b""))
+        assert await asyncio.create_task(caller.unary("/t.T/Echo", b"two")) == b"two"
+        assert unanswered.cancel()

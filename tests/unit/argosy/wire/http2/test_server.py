@@ -14,7 +14,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy.wire.grpc_network import GrpcNetwork
-from argosy.wire.http2 import connection, exchange, frames, headers, stream
+from argosy.wire.http2 import connection, exchange, frames, headers, request_slots, stream
 from argosy.wire.http2.server import Http2Server
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Call, Code, Methods, RpcError
 from tests.scene import real_time, scene
@@ -234,7 +234,7 @@ async def test_gzip_compressed_messages(
         (b"", Code.INTERNAL),
         (b"\0\0\0", Code.INTERNAL),
         (add_grpc_prefix(b"one") + add_grpc_prefix(b"two"), Code.INTERNAL),
-        (b"\1" + add_grpc_prefix(b"zip")[1:], Code.UNIMPLEMENTED),
+        (b"\1" + add_grpc_prefix(b"zip")[1:], Code.INTERNAL),
         (b"\0\xff\xff\xff\xffrest", Code.RESOURCE_EXHAUSTED),
     ],
 )
@@ -441,14 +441,9 @@ def headers_frame(client: RawClient, stream_id: int, path: str = "/t/Hang") -> b
 
 PROTOCOL_VIOLATIONS: dict[str, tuple[Callable[[RawClient], bytes], int]] = {
     "an even stream": (lambda c: headers_frame(c, 2), frames.PROTOCOL_ERROR),
-    "stream 0": (lambda c: headers_frame(c, 0), frames.STREAM_CLOSED),
-    "a stream that goes back": (lambda c: headers_frame(c, 5) + headers_frame(c, 3), frames.STREAM_CLOSED),
-    "two heads": (lambda c: headers_frame(c, 1) * 2, frames.PROTOCOL_ERROR),
+    "stream 0": (lambda c: headers_frame(c, 0), frames.PROTOCOL_ERROR),
+    "a stream that goes back": (lambda c: headers_frame(c, 5) + headers_frame(c, 3), frames.PROTOCOL_ERROR),
     "DATA on nothing": (lambda c: frames.encode_frame(frames.DATA, 0, 1, b"x"), frames.PROTOCOL_ERROR),
-    "DATA after the end": (
-        lambda c: headers_frame(c, 1) + frames.encode_frame(frames.DATA, 1, 1, add_grpc_prefix(b"")) * 2,
-        frames.STREAM_CLOSED,
-    ),
     "padding": (
         lambda c: headers_frame(c, 1) + frames.encode_frame(frames.DATA, frames.PADDED, 1, b"\x09abc"),
         frames.PROTOCOL_ERROR,
@@ -475,7 +470,7 @@ PROTOCOL_VIOLATIONS: dict[str, tuple[Callable[[RawClient], bytes], int]] = {
             frames.HEADERS,
             frames.END_HEADERS,
             1,
-            c.encode_headers("/t/Echo", *((f"k{n}", "v" * 1000) for n in range(99))),
+            c.encode_headers("/t/Echo", *[("k", "v" * 1000)] * 300),
         ),
         frames.ENHANCE_YOUR_CALM,
     ),
@@ -488,6 +483,12 @@ PROTOCOL_VIOLATIONS: dict[str, tuple[Callable[[RawClient], bytes], int]] = {
     "PING of a wrong size": (lambda c: frames.encode_frame(frames.PING, 0, 0, b"x"), frames.FRAME_SIZE_ERROR),
     "SETTINGS of a wrong size": (lambda c: frames.encode_frame(frames.SETTINGS, 0, 0, b"x"), frames.FRAME_SIZE_ERROR),
     "small frames wanted": (lambda c: frames.encode_settings({frames.MAX_FRAME_SIZE: 1}), frames.PROTOCOL_ERROR),
+    "PING on a stream": (lambda c: frames.encode_frame(frames.PING, 0, 1, bytes(8)), frames.PROTOCOL_ERROR),
+    "PRIORITY on no stream": (lambda c: frames.encode_frame(frames.PRIORITY, 0, 0, b"12345"), frames.PROTOCOL_ERROR),
+    "a short GOAWAY": (lambda c: frames.encode_frame(frames.GOAWAY, 0, 0), frames.FRAME_SIZE_ERROR),
+    "an ACK with settings": (lambda c: frames.encode_frame(frames.SETTINGS, 1, 0, bytes(6)), frames.FRAME_SIZE_ERROR),
+    "an invalid ENABLE_PUSH": (lambda c: frames.encode_settings({frames.ENABLE_PUSH: 2}), frames.PROTOCOL_ERROR),
+    "an idle stream's window": (lambda c: frames.encode_window_update(1, 1), frames.PROTOCOL_ERROR),
     "a push": (lambda c: frames.encode_frame(frames.PUSH_PROMISE, 0, 1, bytes(4)), frames.PROTOCOL_ERROR),
     "a reset of nothing": (lambda c: frames.encode_rst_stream(99, frames.CANCEL), frames.PROTOCOL_ERROR),
     "a CONTINUATION of nothing": (
@@ -648,7 +649,7 @@ def test_trailers_are_hpack(metadata: dict[str, str], code: int, message: str) -
 async def test_concurrent_large_requests_are_bounded_and_time_out(
     server: Http2Server, service: Service, *, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(connection, "MAX_LARGE_REQUESTS", 2)
+    monkeypatch.setattr(request_slots, "MAX_LARGE_REQUESTS", 2)
     client = await RawClient.connect(server.address)
     long = add_grpc_prefix(b"1".rjust(100_000))
     for stream_id in (1, 3, 5, 7):

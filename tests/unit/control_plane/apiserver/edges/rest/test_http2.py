@@ -159,19 +159,24 @@ BROKEN = {
     "a path with a line": [(":method", "GET"), (":scheme", "https"), (":path", "/livez\r\nX: y")],
     "no method": [(":scheme", "https"), (":path", "/livez")],
     "an upgrade": [(":method", "GET"), (":scheme", "https"), (":path", "/livez"), ("upgrade", "websocket")],
+    "no body": [(":method", "GET"), (":scheme", "https"), (":path", "/livez"), ("content-length", "1")],
     "upper case": [(":method", "GET"), (":scheme", "https"), (":path", "/livez"), ("Accept", "*/*")],
     "a pseudo-header at the end": [(":method", "GET"), ("accept", "*/*"), (":path", "/livez")],
 }
 
 
-@pytest.mark.parametrize("fields", BROKEN.values(), ids=BROKEN)
+@pytest.mark.parametrize("name", BROKEN)
 @scene("with_clients")
-async def test_malformed_request_gets_400_and_the_connection_stays_open(api, connect, *, fields) -> None:
+async def test_malformed_request_is_rejected_and_the_connection_stays_open(api, connect, *, name) -> None:
+    fields = BROKEN[name]
     client = await connect(admin=False)
     client.send(
         frames.encode_frame(frames.HEADERS, frames.END_HEADERS | frames.END_STREAM, 1, client.encoder.encode(fields))
     )
-    assert (await client.read_response(1))[1][":status"] == "400"
+    if name.startswith(("a path", "an upgrade")):
+        assert (await client.read_response(1))[1][":status"] == "400"
+    else:
+        assert int.from_bytes((await client.read_until(frames.RST_STREAM, 1)).payload) == frames.PROTOCOL_ERROR
     client.ask(3, "/livez")
     assert await client.status(3) == (200, b"ok")
 
@@ -193,8 +198,8 @@ async def test_large_headers_use_continuation_frames(api, connect) -> None:
 
 @pytest.mark.parametrize("letter", "y#", ids=["short when packed", "long"])
 @scene("with_clients")
-async def test_overlong_url_gets_431_and_goaway(api, connect, *, letter) -> None:
-    """The status is the same as over HTTP/1.1. The connection closes because the HPACK table state is lost."""
+async def test_overlong_url_gets_431_and_the_connection_stays_open(api, connect, *, letter) -> None:
+    """The status is the same as over HTTP/1.1."""
     client = await connect()
     # Encode in byte-aligned pieces, because the library takes quadratic time.
     pack = client.encoder.huffman_coder.encode
@@ -204,7 +209,8 @@ async def test_overlong_url_gets_431_and_goaway(api, connect, *, letter) -> None
     block = client.encoder.encode([(":method", "GET"), (":scheme", "https")]) + b"\x04" + length + path
     client.send(frames.encode_header_block(1, frames.END_STREAM, block, frames.DEFAULT_FRAME_BYTES))
     assert (await client.read_response(1))[1][":status"] == "431"
-    assert (await client.goaway())[0] == frames.ENHANCE_YOUR_CALM
+    client.ask(3, "/livez")
+    assert await client.status(3) == (200, b"ok")
 
 
 @scene("with_clients")
