@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from typing import Any, Final
 
 import orjson
@@ -90,10 +90,16 @@ class AggregatedGrpcHandler:
         return answer.SerializeToString()
 
     async def watch(
-        self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None
+        self,
+        remote: AggregatedApi,
+        target: Any,
+        user: User,
+        options: ListOptions,
+        record: AuditRecord | None,
+        on_open: Callable[[], None],
     ) -> AsyncIterator[bytes]:
         """Watch an aggregated API, and yield each event as a serialized `WatchEvents` gRPC message."""
-        async for event in self._calls.watch(remote, target, user, options, record):
+        async for event in self._calls.watch(remote, target, user, options, record, on_open):
             kind = _EVENTS.get(str(event.get("type")))
             if kind is None:
                 raise errors.internal("an aggregated API sent a malformed watch event")

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator, Sequence
+from collections.abc import AsyncIterator, Callable, Sequence
 from dataclasses import replace
 from typing import Any, Final
 from urllib.parse import parse_qsl, quote, urlencode, urlsplit
@@ -139,7 +139,13 @@ class GrpcToRestProxy:
             options = replace(options, limit=limit, resource_version=version, resource_version_match=match)
 
     async def watch(
-        self, remote: AggregatedApi, target: Any, user: User, options: ListOptions, record: AuditRecord | None = None
+        self,
+        remote: AggregatedApi,
+        target: Any,
+        user: User,
+        options: ListOptions,
+        record: AuditRecord | None,
+        on_open: Callable[[], None],
     ) -> AsyncIterator[JsonObject]:
         """Yield watch events as JSON objects until the server ends the watch. Raises ApiError if the watch fails."""
         self._authorize("watch", target, user, record)
@@ -149,6 +155,7 @@ class GrpcToRestProxy:
         with self._parts.connector.hold_request_slot(remote):
             response = await self._open(remote, user, "GET", path, (), b"")
             try:
+                on_open()
                 async for event in _events(response):
                     yield event
             finally:

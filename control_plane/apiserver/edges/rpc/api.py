@@ -36,6 +36,7 @@ from argosy.control_plane.apiserver.edges.rpc.status import ErrorWithWarnings, p
 from argosy.control_plane.apiserver.edges.rpc.targets import validate_target
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult
+from argosy.control_plane.apiserver.pipeline.verbs.list_options import encode_continue_token
 from argosy.control_plane.apiserver.state.discovery import DiscoveryDocuments
 from argosy.control_plane.apiserver.state.list_json import list_json
 from argosy.control_plane.apiserver.state.request import (
@@ -53,11 +54,14 @@ from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
 from argosy.wire.grpc_health import HealthService
 from argosy.wire.grpc_reflection import ReflectionService
-from argosy.wire.rpc import Call, Methods, RpcError, Unary, count_within, parse_message
+from argosy.wire.rpc import DEFAULT_CLIENT_MESSAGE_BYTES, Call, Methods, RpcError, Unary, count_within, parse_message
 
 METHOD_PREFIX: Final = "/argosy.v1.Api/"
-TARGET_MESSAGE_BYTES: Final = 8 << 20
-"""The target size of a message with many objects, far below the transport's limit."""
+TARGET_MESSAGE_BYTES: Final = DEFAULT_CLIENT_MESSAGE_BYTES - (64 << 10)
+"""The most bytes of objects in a message whose size the server chooses. The rest is for other fields."""
+_ITEM_FRAMING_BYTES: Final = 5
+_PAGE_FIELDS_BYTES: Final = 8 << 10
+"""Room for a page's continue token and warnings."""
 _user_agent: ContextVar[str] = ContextVar("user agent of the current call", default="")
 log = logs.get("apiserver.edges.rpc.api")
 
@@ -268,6 +272,9 @@ class GrpcApi:
         )
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.list(remote, message.target, user, options, record)
+        if options.limit > 0 and not options.limit_bytes:
+            # Only a client that asks for pages is known to follow `continue`. Others would miss objects unawares.
+            options = replace(options, limit_bytes=TARGET_MESSAGE_BYTES)
         request = await self._request("list", message.target, user, options=options, audit_record=record)
         result = await self._handle(request)
         assert isinstance(result, ListResult)
@@ -283,14 +290,7 @@ class GrpcApi:
             ]
         else:
             items = [entry.in_version(served.conversion, version)[1] for entry in result.entries]
-        response = pb.ObjectList(
-            items=items,
-            resource_version=result.resource_version,
-            remaining_item_count=result.remaining_item_count or 0,
-            warnings=request.warnings,
-        )
-        setattr(response, "continue", result.continue_)
-        return response.SerializeToString()
+        return _encode_page(result, items, request)
 
     async def _create(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.CreateRequest, body)
@@ -383,7 +383,8 @@ class GrpcApi:
                 fail_early=True,
             )
             if remote := self._aggregated.find_api(message.target):
-                async for message_out in self._aggregated.watch(remote, message.target, user, options, record):
+                messages = self._aggregated.watch(remote, message.target, user, options, record, call.send_headers)
+                async for message_out in messages:
                     yield message_out
                 return
             request = await self._request("watch", message.target, user, options=options, audit_record=record)
@@ -393,6 +394,7 @@ class GrpcApi:
         assert isinstance(result, WatchResult)
         if record is not None:
             record.emit_response_started(200)
+        call.send_headers()
         counted = self._pipeline.request_metrics.event_counter(request)
         async with contextlib.aclosing(result.batches) as batches:  # type: ignore[type-var]
             if request.warnings:
@@ -424,7 +426,7 @@ class GrpcApi:
                     detail = f"{name} needs the flags --kubelet-certificate and --kubelet-key"
                     raise errors.status_error(501, "NotImplemented", detail)
                 response = streams.stream_log if name == "Log" else streams.exec
-                async for chunk in response(prepend(first, requests), user, record):
+                async for chunk in response(prepend(first, requests), user, record, call.send_headers):
                     yield chunk
             except ApiError as error:
                 raise to_rpc_error(error) from None
@@ -432,6 +434,28 @@ class GrpcApi:
                 raise to_rpc_error(errors.bad_request("the request is not a valid protobuf message")) from None
 
         return handle
+
+
+def _encode_page(result: ListResult, items: list[bytes], request: ApiRequest) -> bytes:
+    """Encode an ObjectList, leaving to the next page what exceeds `limit_bytes` after conversion and framing."""
+    token = result.continue_
+    remaining = result.remaining_item_count or 0
+    room = request.options.limit_bytes - min(_PAGE_FIELDS_BYTES, request.options.limit_bytes // 16)
+    can_continue = len(items) > 1 and result.resource_version  # A virtual resource has no version to continue at.
+    if can_continue and 0 < room < sum(map(len, items)) + _ITEM_FRAMING_BYTES * len(items):
+        count = count_within((len(item) + _ITEM_FRAMING_BYTES for item in items), room)
+        if not (request.options.label_selector or request.options.field_selector):
+            remaining += len(items) - count
+        token = encode_continue_token(int(result.resource_version), result.entries[count - 1].key)
+        items = items[:count]
+    response = pb.ObjectList(
+        items=items,
+        resource_version=result.resource_version,
+        remaining_item_count=remaining,
+        warnings=request.warnings,
+    )
+    setattr(response, "continue", token)
+    return response.SerializeToString()
 
 
 def _truncate_to_message(result: ListResult) -> ListResult:

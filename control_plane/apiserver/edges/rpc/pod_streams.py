@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Callable
 from typing import Any, Final
 
 import orjson
@@ -60,7 +60,7 @@ class GrpcPodStreams:
         return pod, node.obj if node is not None else None
 
     async def stream_log(
-        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None = None
+        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None, on_open: Callable[[], None]
     ) -> AsyncIterator[bytes]:
         """Yield the chunks of a container's log. Raises ApiError if the call is rejected or the kubelet fails."""
         message = pb.LogRequest.FromString(await anext(requests, b""))
@@ -68,16 +68,17 @@ class GrpcPodStreams:
         query = options_to_query(message.options_json)
         if component_pods.is_component_pod(pod):
             with contextlib.closing(self._component_logs.open_log(pod, pods.kubelet_log_path(pod, query))) as file:
+                on_open()
                 async for chunk in file.body():
                     yield pb.Chunk(data=chunk).SerializeToString()
             return
-        chunks = nodes.open_log(self._dialer, pod, node, query)
+        chunks = nodes.open_log(self._dialer, pod, node, query, on_open)
         async with contextlib.aclosing(chunks):
             async for chunk in chunks:
                 yield pb.Chunk(data=chunk).SerializeToString()
 
     async def exec(
-        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None = None
+        self, requests: AsyncIterator[bytes], user: User, record: AuditRecord | None, on_open: Callable[[], None]
     ) -> AsyncIterator[bytes]:
         """Run a command in a container for a gRPC Exec call, and yield its output as serialized ExecFrame messages.
 
@@ -89,6 +90,7 @@ class GrpcPodStreams:
         except errors.ApiError:
             await _drain_requests(requests)
             raise
+        on_open()
         incoming = background.spawn(_forward(requests, running), "exec input")
         try:
             async with contextlib.aclosing(running.output()) as output:

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -100,12 +100,16 @@ def spdy_headers(protocols: Sequence[str]) -> HeaderList:
 
 
 async def open_log(
-    dialer: KubeletDialer, pod: JsonObject, node: JsonObject | None, query: Mapping[str, Sequence[str]]
+    dialer: KubeletDialer,
+    pod: JsonObject,
+    node: JsonObject | None,
+    query: Mapping[str, Sequence[str]],
+    on_open: Callable[[], None] = lambda: None,
 ) -> AsyncGenerator[bytes, None]:
     """Yield a container's log as it arrives, or nothing if the pod has no node.
 
     `query` holds PodLogOptions as REST query parameters. Close the iterator to stop following. Raises ApiError if the
-    options are invalid, the Node is gone, or the kubelet rejects the request.
+    options are invalid, the Node is gone, or the kubelet rejects the request. `on_open` is called if it accepts.
     """
     path = pods.kubelet_log_path(pod, query)
     pods.check_node_exists(pod, node)
@@ -113,6 +117,7 @@ async def open_log(
         return
     response = await get_from_kubelet(dialer, node, pod, path, "log")
     try:
+        on_open()
         with contextlib.suppress(HttpFailure):
             async for chunk in response.body():
                 yield chunk

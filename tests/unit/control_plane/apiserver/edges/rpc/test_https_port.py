@@ -156,3 +156,36 @@ async def test_health_needs_no_credentials_and_reports_shutdown(api, client) -> 
     assert (await watch.read()).status == health_pb2.HealthCheckResponse.SERVING
     api.server.stop()
     assert (await watch.read()).status == health_pb2.HealthCheckResponse.NOT_SERVING
+
+
+@scene("with_grpc")
+async def test_a_long_error_reaches_a_default_client_and_spares_its_quiet_watch(_api, client) -> None:
+    watch = client.call("Watch", pb.WatchRequest(target=CONFIGMAPS, label_selector="a=b"), pb.WatchEvents)
+    await watch.initial_metadata()
+    for request in (create("a", data={f"key {number}": "" for number in range(300)}), create("語" * 20_000)):
+        error = await failure_of(client.call("Create", request))
+        status = orjson.loads(error.trailing_metadata()["argosy-status-bin"])
+        assert (error.code().name, status["reason"]) == ("INVALID_ARGUMENT", "Invalid")
+        assert status["details"]["causes"] and status["message"].endswith("(truncated)")
+    await client.call("Create", create("a", metadata={"name": "a", "labels": {"a": "b"}}))
+    assert len((await watch.read()).events) == 1
+
+
+@scene("with_grpc")
+async def test_many_objects_fit_the_default_message_limit(_api, client) -> None:
+    # The JSON of eight objects fits in 4 MiB, but not with its framing.
+    overhead = len((await client.call("Create", create("z", data={"a": ""}))).json)
+    for name in "abcdefghi":
+        await client.call("Create", create(name, data={"a": "x" * ((512 << 10) - overhead - 1)}))
+    for paging in ({"limit": 500}, {"limit_bytes": 4 << 20}):
+        first = await client.call("List", pb.ListRequest(target=CONFIGMAPS, **paging), pb.ObjectList)
+        following = pb.ListRequest(target=CONFIGMAPS, **paging, **{"continue": getattr(first, "continue")})
+        rest = await client.call("List", following, pb.ObjectList)
+        assert [orjson.loads(item)["metadata"]["name"] for item in (*first.items, *rest.items)] == list("abcdefghiz")
+        assert first.remaining_item_count == len(rest.items)
+    watch = client.call("Watch", pb.WatchRequest(target=CONFIGMAPS), pb.WatchEvents)
+    seen = 0
+    while seen < 10:
+        seen += len((await watch.read()).events)
+    deleted = orjson.loads((await client.call("Delete", pb.DeleteRequest(target=CONFIGMAPS))).json)
+    assert len(deleted["items"]) + deleted["metadata"]["remainingItemCount"] == 10
