@@ -19,7 +19,7 @@ from argosy.base.errors import describe_error
 from argosy.tasks import background
 from argosy.wire.http2.client_connection import ClientCall, ClientConnection, PingPolicy
 from argosy.wire.http2.connection import Connection
-from argosy.wire.http2.connection_owner import ConnectionOwner
+from argosy.wire.http2.connection_owner import CLOSE_TIMEOUT_S, ConnectionOwner
 from argosy.wire.http2.exchange import Http2Stream
 from argosy.wire.http2.headers import HeaderFields, ResponseHeaders, encode_request_headers, parse_response_headers
 from argosy.wire.http2.server import load_certificate
@@ -108,6 +108,8 @@ class Http2Channel(ConnectionOwner):
         for connection in list(self.connections):
             connection.cancel_all()
             connection.close()
+            connection.abort()  # TLS would wait for the server to confirm, perhaps past the loop's end.
+        await self._wait_until(lambda: not self.connections, CLOSE_TIMEOUT_S)
 
     # ConnectionOwner
 

@@ -298,3 +298,10 @@ async def test_a_call_that_waits_for_a_stream_goes_on_when_the_server_allows(*, 
         unanswered = asyncio.create_task(caller.unary("/t.T/Echo", b""))
         assert await asyncio.create_task(caller.unary("/t.T/Echo", b"two")) == b"two"
         assert unanswered.cancel()
+
+
+@scene(run)
+async def test_close_leaves_no_connection_for_the_event_loop_to_finish() -> None:
+    async with ScriptedServer(echo) as caller:
+        await caller.unary("/t.T/Echo", b"")
+    assert not caller.connections
