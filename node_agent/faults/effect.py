@@ -16,6 +16,8 @@ class Outcome(NamedTuple):
     """How the effect differs from what was asked for."""
     lapse: str = ""
     """Why the effect had ended since the previous call, although it was still wanted."""
+    intact_at_s: float = 0.0
+    """The Unix time at which a lapsed effect was last seen to hold, if that was before the previous call."""
 
 
 class Effect(Protocol):

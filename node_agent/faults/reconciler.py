@@ -88,8 +88,12 @@ class Reconciler:
         state.errors = {each.id: error for each in state.active if (error := outcomes[each.id].error)}
         warned = [Deviation(each.subject, text) for each in state.active if (text := outcomes[each.id].warning)]
         state.warnings = list(dict.fromkeys([*state.warnings, *warned]))[-MAX_RECORDS:]
-        lapsed = {each.subject: why for each in state.active if each.id in held and (why := outcomes[each.id].lapse)}
-        state.lapses += [Lapse(each, why, self._checked_s, self._host.clock.now()) for each, why in lapsed.items()]
+        lapsed = {
+            each.subject: outcomes[each.id] for each in state.active if each.id in held and outcomes[each.id].lapse
+        }
+        for subject, outcome in lapsed.items():
+            since_s = min(self._checked_s, outcome.intact_at_s or self._checked_s)
+            state.lapses.append(Lapse(subject, outcome.lapse, since_s, self._host.clock.now()))
         del state.lapses[:-MAX_RECORDS]
         self._checked_s = started_s
         self._save()

@@ -51,7 +51,7 @@ class HttpFaults:
             key: each for key, each in self._failures.items() if key in wanted and now_s < each.retry_at_s
         }
         self._heal([path.stem for path in self._directory.glob("*.assignment") if path.stem not in wanted])
-        lapses: dict[str, str] = {}
+        lapses: dict[str, Outcome] = {}
         for key in wanted.keys() - self._failures.keys():
             lapses |= self._find_lapses(key)
             self._assign(key, wanted[key])
@@ -64,7 +64,9 @@ class HttpFaults:
             error = self._check(key, assignment)
             warnings = self._report(key).warnings
             for each in assignment.injections:
-                outcomes[each.id] = Outcome(error, warnings.get(each.id, ""), lapses.get(each.id, ""))
+                outcomes[each.id] = lapses.get(each.id, Outcome())._replace(
+                    error=error, warning=warnings.get(each.id, "")
+                )
         return {name: outcome for name, outcome in outcomes.items() if any(outcome)}
 
     def _mailbox(self, key: str) -> Mailbox:
@@ -73,13 +75,13 @@ class HttpFaults:
     def _report(self, key: str) -> Report:
         return self._mailbox(key).report.read() or Report()
 
-    def _find_lapses(self, key: str) -> dict[str, str]:
+    def _find_lapses(self, key: str) -> dict[str, Outcome]:
         """Return why each injection that a proxy had applied has ended, or nothing if the proxy still runs."""
         if self._workers.pid(key):
             return {}
         report = self._report(key)
-        reason = "the pod's iptables rules were removed" if report.has_lost_rules else "the HTTP proxy exited"
-        return dict.fromkeys(report.handled, reason)
+        reason = "the pod's iptables rules were removed" if report.rules_seen_s else "the HTTP proxy exited"
+        return dict.fromkeys(report.handled, Outcome(lapse=reason, intact_at_s=report.rules_seen_s))
 
     def _assign(self, key: str, assignment: Assignment) -> None:
         mailbox = self._mailbox(key)

@@ -33,8 +33,8 @@ class Report(msgspec.Struct):
     warnings: dict[str, str] = {}
     error: str = ""
     """Why the proxy has given up."""
-    has_lost_rules: bool = False
-    """Whether the proxy has exited because something removed its rules."""
+    rules_seen_s: float = 0.0
+    """If the proxy has exited because something removed its rules, the Unix time at which it last saw them."""
 
 
 class Slot(Generic[T]):
@@ -68,7 +68,7 @@ class Mailbox:
         """The former assignment, until the proxy and its rules are gone."""
         self.report = Slot(prefix.with_suffix(".report"), Report)
 
-    def report_exit(self, *, error: str = "", has_lost_rules: bool = False) -> None:
+    def report_exit(self, *, error: str = "", rules_seen_s: float = 0.0) -> None:
         """Add to the report why the proxy exits early."""
         last = self.report.read() or Report()
-        self.report.write(Report(last.handled, last.warnings, error, has_lost_rules))
+        self.report.write(Report(last.handled, last.warnings, error, rules_seen_s))

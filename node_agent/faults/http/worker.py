@@ -49,8 +49,7 @@ class Worker:
         guard = spawn(self._wait_for_lost_rules(), "http-fault-rules")
         while self._sync():
             if guard.done():
-                guard.result()
-                self._mailbox.report_exit(has_lost_rules=True)
+                self._mailbox.report_exit(rules_seen_s=guard.result())
                 return
             with contextlib.suppress(TimeoutError):  # A warning is reported at once, as a test may be about to end.
                 await asyncio.wait_for(self._rules.has_new_warning.wait(), POLL_S)
@@ -59,13 +58,17 @@ class Worker:
         await self._proxy.drain()
         await asyncio.to_thread(self._interception.remove)  # Meanwhile the loop lets new connections pass.
 
-    async def _wait_for_lost_rules(self) -> None:
+    async def _wait_for_lost_rules(self) -> float:
+        """Wait until the rules are gone, and return when they were last seen."""
+        seen_s = self._clock.now()
         while True:
             await asyncio.sleep(CHECK_RULES_S)
+            now_s = self._clock.now()
             checked = self._intercepted
             # A check means nothing if the rules were replaced while it ran.
             if not await asyncio.to_thread(self._interception.is_intact) and checked is self._intercepted:
-                return
+                return seen_s
+            seen_s = now_s
 
     def _sync(self) -> bool:
         """Apply the assignment and report on it. Return whether any fault is active."""

@@ -172,7 +172,9 @@ def test_removed_rules_are_restored_and_reported(ends, faults):
     pod, peer = ends
     faults.apply([unavailable(pod)])
     pod.shell("iptables-nft -t mangle -F")
-    assert "rules were removed" in wait_until(lambda: faults.apply([unavailable(pod)]))["80"].lapse
+    removed_s = time.time()
+    outcome = wait_until(lambda: faults.apply([unavailable(pod)]))["80"]
+    assert "rules were removed" in outcome.lapse and 0 < outcome.intact_at_s < removed_s
     assert peer.get(pod.addresses[0]) == 503
 
 
