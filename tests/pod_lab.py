@@ -6,6 +6,7 @@ Pods `a` and `b` are on the node's bridge, and `far` is behind its other device.
 from __future__ import annotations
 
 import contextlib
+import itertools
 import os
 import socket
 import threading
@@ -29,6 +30,8 @@ ADDRESSES = {
 }
 UPLINK = ("10.9.2.1", "fd09:2::1")
 SERVICES = {"b": "10.8.0.3", "far": "10.8.0.4"}
+TARGET_PORTS = {53: 5353, 80: 8080}
+"""The ports that the Services change."""
 TIMEOUT_S = 30.0
 
 
@@ -69,10 +72,10 @@ class Lab:
         address = address or ADDRESSES[target][0]
         client = self.open("a", address, kind)
         server = self.open(target, address, kind)
-        server.bind(("", port))
+        server.bind(("", TARGET_PORTS.get(port, port) if address in SERVICES.values() else port))
         if kind == socket.SOCK_STREAM:
             server.listen()
-        client.connect((address, server.getsockname()[1]))
+        client.connect((address, port or server.getsockname()[1]))
         if kind == socket.SOCK_STREAM:
             server = self.sockets.enter_context(server.accept()[0])
             server.settimeout(TIMEOUT_S)
@@ -98,7 +101,10 @@ class Lab:
             routes = [f"route add default via {ip}" for ip in (UPLINK if pod == "far" else ADDRESSES["node"])]
             netns.run_ip_batch([*_configure("eth0", ADDRESSES[pod]), *routes], self.names[pod])
         for pod, address in SERVICES.items():
-            self.on_node(f"iptables -t nat -A PREROUTING -d {address} -j DNAT --to {ADDRESSES[pod][0]}")
+            rule = f"iptables -t nat -A PREROUTING -d {address}"
+            for protocol, (port, target) in itertools.product(("tcp", "udp"), TARGET_PORTS.items()):
+                self.on_node(f"{rule} -p {protocol} --dport {port} -j DNAT --to {ADDRESSES[pod][0]}:{target}")
+            self.on_node(f"{rule} -j DNAT --to {ADDRESSES[pod][0]}")
 
 
 def _configure(device: str, addresses: tuple[str, str]) -> list[str]:

@@ -154,8 +154,8 @@ def inspect_link_faults(cluster: LocalCluster) -> tuple[dict[str, str], dict[str
         return {}, {}
     if found.identity != expected.identity:
         return {}, {}  # The supervisor is recreating links, and reapplies the faults before anything uses them.
-    lapsed = {}
-    warnings = {}
+    lapsed: dict[str, str] = {}
+    warnings: dict[str, str] = {}
     for member in found.qdiscs:
         shaping = shapes[member]
         if found.qdiscs[member] != expected.qdiscs.get(member):

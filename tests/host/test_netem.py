@@ -32,10 +32,12 @@ def guest(vm: Vm) -> Vm:
     return vm
 
 
-@pytest.mark.parametrize("path", ["node_agent/faults/network/test_effect.py", "deploy/chaos/test_links.py"])
+@pytest.mark.parametrize(
+    "path", ["tests/unit/node_agent/faults/network/test_effect.py", "tests/unit/deploy/chaos/test_links.py"]
+)
 def test_faults_mean_the_same_with_netem(guest: Vm, path: str) -> None:
-    flags = f"-q --tb=short --disable-plugin-autoload --confcutdir=tests/unit/{path.partition('/')[0]}"
-    assert "skipped" not in guest.run(f"{PYTHON} -m pytest {flags} tests/unit/{path}", timeout_s=TIMEOUT_S)
+    flags = f"-q --tb=short --disable-plugin-autoload --confcutdir=tests/unit/{Path(path).parts[2]}"
+    assert "skipped" not in guest.run(f"{PYTHON} -m pytest {flags} {path}", timeout_s=TIMEOUT_S)
 
 
 def test_the_benchmark_of_a_delay_uses_netem(guest: Vm) -> None:

@@ -27,8 +27,6 @@ def falsify(packet: bytes, header_bytes: int, injection: Injection, rng: Rng) ->
     selects is returned unchanged.
     """
     protocol = packet[6 if packet[0] >> 4 == 6 else 9]
-    if packet[header_bytes : header_bytes + 2] != b"\0\x35":
-        return packet
     if protocol == socket.IPPROTO_TCP and len(packet) > header_bytes + _TCP_HEADER_BYTES:
         return _falsify_segment(packet, header_bytes, injection, rng)
     message = packet[header_bytes + _UDP_HEADER_BYTES :]

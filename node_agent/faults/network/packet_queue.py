@@ -43,6 +43,7 @@ class Packet(NamedTuple):
     id: int
     data: bytes
     size_bytes: int
+    mark: int
 
     @property
     def is_ipv6(self) -> bool:
@@ -150,4 +151,9 @@ def _parse(message: bytes) -> Packet | None:
     if _PAYLOAD not in values:
         return None
     size_bytes = int.from_bytes(values.get(_ORIGINAL_LENGTH, b"")) or len(values[_PAYLOAD])
-    return Packet(int.from_bytes(values[_PACKET_HEADER][:4]), values[_PAYLOAD], size_bytes)
+    return Packet(
+        int.from_bytes(values[_PACKET_HEADER][:4]),
+        values[_PAYLOAD],
+        size_bytes,
+        int.from_bytes(values.get(_MARK, b"")),
+    )

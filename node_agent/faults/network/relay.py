@@ -17,7 +17,7 @@ from argosy.host import Host, Rng, real_host
 from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import dns_responses, shapes
 from argosy.node_agent.faults.network.packet_queue import CONTENT_QUEUE, HEADERS_QUEUE, Packet, PacketQueue
-from argosy.node_agent.faults.network.rules import DUPLICATE_MARK
+from argosy.node_agent.faults.network.rules import DNS_BIT, DUPLICATE_MARK, SERVICE_PORT_BIT
 from argosy.shaping.ceiling import LoadMeter
 from argosy.shaping.delay_line import DelayLine
 from argosy.shaping.relay import RelayFiles, count_drops, serve
@@ -105,7 +105,7 @@ class PacketRelay:
             if fate.is_dropped:
                 queue.drop(packet.id)
                 return
-            if queue.has_content and "dnsError" in route.injection.effects:
+            if packet.mark & DNS_BIT and "dnsError" in route.injection.effects:
                 data = dns_responses.falsify(data, packet.header_bytes, route.injection, self._host.rng)
         if queue.has_content and fate.is_corrupted:
             data = flip_bit(data, packet.header_bytes, self._host.rng)
@@ -124,7 +124,10 @@ class PacketRelay:
                 each = route.injection
                 if now_s >= route.expiry_s or (has_exclusive and each.is_exclusive):
                     continue
-                if route.is_peer(other) and (not each.ports or packet.tcp_destination_port in each.ports):
+                has_port = (
+                    not each.ports or packet.mark & SERVICE_PORT_BIT or packet.tcp_destination_port in each.ports
+                )
+                if has_port and route.is_peer(other):
                     has_exclusive |= each.is_exclusive
                     yield route
 

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 import hashlib
 import ipaddress
+import itertools
 import math
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -24,10 +25,13 @@ from argosy.node_agent.faults.injection import Injection
 from argosy.node_agent.faults.network import shapes
 
 TABLE: Final = "argosy-faults"
-MARK_MASK: Final = 0xFF000000
+MARK_MASK: Final = 0xF3000000
 HEADERS_MARK: Final = 0xA1000000
 CONTENT_MARK: Final = 0xA3000000
 """Includes the bits of HEADERS_MARK, so that it wins if faults set both."""
+DNS_BIT: Final = 0x04000000
+SERVICE_PORT_BIT: Final = 0x08000000
+"""These two tell the relay what only conntrack knows, because a Service may have changed the packet's port."""
 DUPLICATE_MARK: Final = 0x0A000000
 """The mark of packets that the relay sends itself, which must not be selected again."""
 LOSS_RESOLUTION: Final = 1_000_000
@@ -75,7 +79,7 @@ def build_script(
         ]
         lines += _add_chain(table, f"before-{hook}", f"{hook} priority mangle - 1", before)
         # A tunnel's outer packet inherits the mark, and would be queued again.
-        after = [f"{_IS_FOR_RELAY} meta mark set meta mark & {MARK_MASK ^ 0xFFFFFFFF:#x}"]
+        after = [f"{_IS_FOR_RELAY} meta mark set meta mark & 0x00ffffff"]
         lines += _add_chain(table, f"after-{hook}", f"{hook} priority mangle + 1", after)
     return lines + (divert_to_netem(links) if links.exits else [])
 
@@ -107,8 +111,9 @@ def _select(injections: Sequence[Injection], links: NetemLinks) -> Iterator[str]
         # nft cannot look up a constant, so this expression computes one.
         is_live = f"meta mark & 0 | {number} @live"
         for direction in shapes.directions(each):
-            actions = _actions(each, priorities.get((each.id, direction), ""))
-            yield from (f"{match} {is_live} {action}" for match in _matches(each, direction) for action in actions)
+            priority = priorities.get((each.id, direction), "")
+            for match, (ports, bit) in itertools.product(_matches(each, direction), _port_matches(each)):
+                yield from (f"{match} {ports} {is_live} {action}" for action in _actions(each, priority, bit))
 
 
 def _matches(injection: Injection, direction: str) -> Iterator[str]:
@@ -118,19 +123,30 @@ def _matches(injection: Injection, direction: str) -> Iterator[str]:
         words = [f"{ip} {own} {address}"]
         if injection.peers is not None:
             words.append(f"{ip} {other} @{_set_name(injection.peers, address.version)}")
-        if injection.ports:
-            words.append(f"tcp dport {{ {', '.join(map(str, sorted(set(injection.ports))))} }}")
-        if "dnsError" in injection.effects:
-            words.append("meta l4proto { tcp, udp } th sport 53")
         yield " ".join(words)
 
 
-def _actions(injection: Injection, priority: str) -> list[str]:
+def _port_matches(injection: Injection) -> Iterator[tuple[str, int]]:
+    """Yield the matches for a port, as the packet has it or as its client dialed it, each with a mark bit."""
+    if "dnsError" in injection.effects:
+        for protocol in ("tcp", "udp"):
+            yield f"{protocol} sport 53", DNS_BIT
+            yield f"{protocol} sport != 53 ct direction reply ct original proto-dst 53", DNS_BIT
+    elif injection.ports:
+        ports = f"{{ {', '.join(map(str, sorted(set(injection.ports))))} }}"
+        yield f"tcp dport {ports}", 0
+        yield f"tcp dport != {ports} ct direction original ct original proto-dst {ports}", SERVICE_PORT_BIT
+    else:
+        yield "", 0
+
+
+def _actions(injection: Injection, priority: str, bit: int) -> list[str]:
     if shapes.only_drops(injection):
         steps = round(shapes.shape_of(injection).loss.percent * LOSS_RESOLUTION / 100)
         return ["drop" if steps >= LOSS_RESOLUTION else f"numgen random mod {LOSS_RESOLUTION} < {steps} drop"]
-    to_relay = f"meta mark set meta mark | {CONTENT_MARK:#x}" if shapes.needs_content(injection) else _TO_RELAY
-    return [f"{_HAS_CLASS} {to_relay}", f"meta priority set {priority}"] if priority else [to_relay]
+    mark = CONTENT_MARK if shapes.needs_content(injection) else HEADERS_MARK
+    to_relay = f"meta mark set meta mark | {mark | bit:#x}"
+    return [f"{_HAS_CLASS} {to_relay}", f"meta priority set {priority}"] if priority and not bit else [to_relay]
 
 
 def _priorities(links: NetemLinks) -> dict[tuple[str, str], str]:

@@ -111,11 +111,13 @@ def test_delays_add_up_unless_exclusive_and_select_by_peer_and_port(lab: Lab) ->
     near = lab.connect("b")
     far = lab.connect("far")
     web = lab.connect("far", kind=socket.SOCK_STREAM, port=80)
+    service = lab.connect("far", SERVICES["far"], socket.SOCK_STREAM, 80)
     exclusive = [on_pod(name, DELAY, is_exclusive=True, peers=ADDRESSES["b"]) for name in "xy"]
     assert lab.apply(*exclusive, on_pod("in", DELAY, "Ingress", "b"), on_pod("web", DELAY, ports=(80,))) == {}
     assert_delays(*near, 2)
     assert_delays(*far, 0)
     assert_delays(*web, 1)
+    assert_delays(*service, 1)
 
 
 def test_jitter_loss_duplicates_and_bandwidth(lab: Lab) -> None:
