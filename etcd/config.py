@@ -74,7 +74,7 @@ class Config:
     segment_bytes: int = option(8 << 20, help="size of a log segment")
     heartbeat_interval_s: float = option(
         0.1,
-        help="seconds between leader heartbeats; 6 to 13 misses start an election; same on all members",
+        help="seconds between leader heartbeats; 6 to 12 misses start an election; same on all members",
     )
     progress_notify_s: float = option(
         600.0, help="seconds between progress notifications for watches that request them"

@@ -205,6 +205,7 @@ class PeerAdmission:
         self._linked.pop(peer, None)
         self._standings.pop(peer, None)
         self._introductions.pop(peer, None)
+        self._raft.set_peer_has_pre_vote(peer, None)
         self._raft.on_disconnected(peer)
 
     def filter_message(self, peer: str, message: messages.PeerMessage) -> bool:
@@ -215,7 +216,9 @@ class PeerAdmission:
         msgspec.DecodeError if an introduction is malformed.
         """
         if isinstance(message, messages.Hello):
-            self._handle_introduction(peer, messages.decode_introduction(message))
+            introduction = messages.decode_introduction(message)
+            self._raft.set_peer_has_pre_vote(peer, introduction.pre_vote)
+            self._handle_introduction(peer, introduction)
             return False
         if isinstance(message, messages.RemovalNotice):
             self._handle_removal_notice(peer, message.voters)
@@ -224,6 +227,7 @@ class PeerAdmission:
             # The peer runs a release without identities: later releases send their introduction first.
             if self._is_outdated(peer, 0):
                 return False
+            self._raft.set_peer_has_pre_vote(peer, False)
             self._standings[peer] = AdmissionState.ADMITTED
             self._welcome(peer)
         return self._raft.is_started and self._standings[peer] is AdmissionState.ADMITTED
@@ -234,6 +238,7 @@ class PeerAdmission:
             *(identity.local_identity, identity.predates_identities, self._raft.is_started, identity.known_peers),
             *(messages.FEATURE_LEVEL, self._membership.table.version, self._membership.table_contacts()),
             *(self._marks.local_marks, self._marks.peer_marks),
+            pre_vote=True,
         )
         self._greet(peer, introduction)
 

@@ -58,6 +58,8 @@ class Introduction(msgspec.Struct):
     """The marks of the sender's data directory (argosy.etcd.storage.marks), or None if its release has no marks."""
     marked: Mapping[str, FreshnessMark] = {}
     """The latest mark that each other member has shown, by data directory identity."""
+    pre_vote: bool = False
+    """Whether the sender's release understands `RequestPreVote`."""
 
 
 class IdentityRequest(Message, tag="find"):
@@ -119,6 +121,21 @@ class ResponseVote(Message, tag="response_vote"):
     """A Raft message that grants the sender's vote to a candidate for `term`."""
 
     term: int
+
+
+class RequestPreVote(Message, tag="request_pre_vote"):
+    """Asks whether the peer would vote for the sender in `term`. It changes neither member's term."""
+
+    term: int
+    last_log_index: int
+    last_log_term: int
+    number: int
+
+
+class ResponsePreVote(Message, tag="response_pre_vote"):
+    """Grants the `RequestPreVote` with the same `number`. A refusal is not sent."""
+
+    number: int
 
 
 class NextNodeIdx(Message, tag="next_node_idx"):
@@ -213,6 +230,8 @@ PeerMessage = (
     | InstallSnapshot
     | RequestVote
     | ResponseVote
+    | RequestPreVote
+    | ResponsePreVote
     | NextNodeIdx
     | ApplyCommand
     | ApplyCommandResponse
@@ -232,12 +251,15 @@ RAFT_MESSAGE_TYPES = (
     InstallSnapshot,
     RequestVote,
     ResponseVote,
+    RequestPreVote,
+    ResponsePreVote,
     NextNodeIdx,
     ApplyCommand,
     ApplyCommandResponse,
     TimeoutNow,
 )
 
+LEADER_MESSAGE_TYPES = (AppendEntries, InstallSnapshot)
 NO_TICK_MESSAGE_TYPES = (AppendEntries, NextNodeIdx)
 """The message types that need no Raft tick when they change nothing."""
 

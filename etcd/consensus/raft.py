@@ -14,6 +14,7 @@ from argosy import logs
 from argosy.etcd.consensus import messages
 from argosy.etcd.consensus.fan_out import ReplicationFanOut
 from argosy.etcd.consensus.peers import PeerSender
+from argosy.etcd.consensus.pre_vote import PreVote
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.syncobj import (
     DENIED,
@@ -81,6 +82,7 @@ class Raft:
             self._guard.send,
         )
         self._guard.engine = self._engine
+        self._pre_vote = PreVote(self.name, self._engine, storage.wal, links, host.clock, heartbeat_s)
         self._fan_out = ReplicationFanOut(self._engine)
         self._lazy_flush: asyncio.TimerHandle | None = None
 
@@ -166,6 +168,8 @@ class Raft:
             engine.send_to_all()  # the followers may not know yet that this leader's removal is committed
         if engine.is_idle():
             return
+        if engine.is_pre_vote_due():
+            self._pre_vote.start_round()
         last_index, commit_index = wal.last_index, engine.commit_index
         engine.tick()
         if engine.is_alone or not engine.is_leader:
@@ -248,13 +252,28 @@ class Raft:
         """Record whether a peer runs a release too old to support membership changes, so that none are sent to it."""
         self._guard.set_peer_outdated(peer, is_outdated)
 
+    def set_peer_has_pre_vote(self, peer: str, has_pre_vote: bool | None) -> None:
+        """Record whether a peer's release has pre-vote. None means that this is not known."""
+        if has_pre_vote is None:
+            self._pre_vote.peer_has_pre_vote.pop(peer, None)
+        else:
+            self._pre_vote.peer_has_pre_vote[peer] = has_pre_vote
+
     def receive(self, peer: str, message: messages.PeerMessage) -> None:
         """Handle a Raft message from a peer."""
         if self._wal.failure is not None:
             return
         node = self._node(peer)
-        if isinstance(message, messages.ApplyCommand):
+        if isinstance(message, messages.LEADER_MESSAGE_TYPES):
+            self._pre_vote.on_leader_message(peer, message.term)
+        elif isinstance(message, messages.ApplyCommand):
             self._fan_out.record_forwarder(node)
+        elif isinstance(message, messages.RequestPreVote):
+            self._pre_vote.handle_request(peer, message)
+            return
+        elif isinstance(message, messages.ResponsePreVote):
+            self._pre_vote.handle_grant(node, message.number)
+            return
         try:
             self._guard.receive(node, message)
         except WalFailed as error:
@@ -277,8 +296,9 @@ class Raft:
         Only the voter whose name sorts first does so, once it is connected to a majority. Waiting is pointless,
         because a new cluster has no earlier leader and no logs to compare.
         """
-        if self.term == 0 and self.name == self._founder and self._engine.is_connected_to_majority():
-            self._engine.elect_now()
+        engine = self._engine
+        if self.term == 0 and self.name == self._founder and engine.is_majority_with(engine.connected_voters()):
+            engine.elect_now()
 
     def on_disconnected(self, peer: str) -> None:
         """Tell the Raft engine that a peer has disconnected. If it was the leader, bring the next election
@@ -286,6 +306,7 @@ class Raft:
         """
         if peer == self.leader:
             self._engine.hasten_election()
+            self._pre_vote.end_lease()
         self._guard.on_disconnected(peer)
         self._engine.on_disconnected(self._node(peer))
 

@@ -24,6 +24,7 @@ from pysyncobj import FAIL_REASON, SyncObj, SyncObjConf
 from pysyncobj.node import Node
 from pysyncobj.transport import Transport
 
+from argosy.etcd.consensus.timeouts import CHECK_QUORUM_HEARTBEATS, LINK_LOST_TIMEOUT_FRACTION, election_settings
 from argosy.etcd.storage.entries import MEMBER_CHANGE_ENTRY_TYPE, LogEntry
 from argosy.etcd.storage.snapshot import SnapshotManager
 from argosy.etcd.storage.wal import Wal
@@ -47,8 +48,8 @@ MAX_COMMAND_BYTES = 11 << 20
 _BATCH_BYTES = MAX_COMMAND_BYTES + 2
 """The most bytes sent in one message. An entry (its command plus one byte) must be shorter, or it is pickled."""
 _NEVER = 1 << 60
-LINK_LOST_TIMEOUT_FRACTION = 0.4
-"""The fraction of the election timeout to wait after the link to the leader has closed."""
+_AT_ONCE = 0.0
+"""The election deadline that skips the pre-vote. pysyncobj also sets it for the target of a leadership transfer."""
 _COMMAND: int = library._COMMAND_TYPE.REGULAR
 """The first byte of an entry that holds a command."""
 EMPTY_ENTRY = bytes((library._COMMAND_TYPE.NO_OP,))
@@ -182,6 +183,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
     """
 
     _SyncObj__raftCommitIndex: int
+    _SyncObj__transferInProgress: bool
     _SyncObj__leaderCommitIndex: int | None
     _SyncObj__raftLeader: RaftNode | None
 
@@ -218,7 +220,9 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         self.resigned_term = -1
         """The term in which this member stepped down as leader because it was removed."""
         is_alone = list(voters) == [own] and not learners
-        conf = _configuration(_times(is_alone, heartbeat_s), heartbeat_s, storage, callbacks.on_role_change)
+        conf = _configuration(
+            election_settings(is_alone, heartbeat_s), heartbeat_s, storage, callbacks.on_role_change
+        )
         super().__init__(own, [node for node in voters if node != own], conf, transport=_Sender(send))
         self._poller = _NoSockets()
         wal.get_commit_index = lambda: self.commit_index
@@ -249,7 +253,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
             # A follower that cannot start an election would otherwise keep a dead leader forever.
             self._SyncObj__raftState == _FOLLOWER
             and self._monotonic() > self._SyncObj__raftElectionDeadline
-            and not self._SyncObj__connectedToAnyone()
+            and not self._may_campaign()
         ):
             return ""
         return str(node.id)
@@ -259,9 +263,28 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         indexes = self._SyncObj__raftMatchIndex
         return bool(2 * (1 + sum([indexes[node] >= index for node in self._SyncObj__otherNodes])) > self._voters)
 
-    def is_connected_to_majority(self) -> bool:
-        """Return whether this member and its connected peers make up a majority of the Raft voters."""
-        return 2 * (1 + len(self._SyncObj__otherNodes & self._SyncObj__connectedNodes)) > self._voters
+    def connected_voters(self) -> set[RaftNode]:
+        """Return the other voters to which this member has a link."""
+        nodes: set[RaftNode] = self._SyncObj__otherNodes & self._SyncObj__connectedNodes
+        return nodes
+
+    def is_majority_with(self, nodes: set[RaftNode]) -> bool:
+        """Return whether this member and the voters among `nodes` make up a majority."""
+        return 2 * (1 + len(self._SyncObj__otherNodes & nodes)) > self._voters
+
+    def is_pre_vote_due(self) -> bool:
+        """Return whether the election timeout has expired on a member that needs the votes of others."""
+        if self._SyncObj__raftState == _LEADER or self._voters == 1:
+            return False
+        return bool(_AT_ONCE < self._SyncObj__raftElectionDeadline < self._monotonic()) and self._may_campaign()
+
+    def _may_campaign(self) -> bool:
+        """Return whether this member may start an election when it hears no leader.
+
+        It must first apply all entries known to be committed, because they may include a membership change.
+        """
+        can_win = self.is_sole_voter or (self._is_voter and bool(self.connected_voters()))
+        return can_win and self.applied_index >= self.commit_index
 
     @property
     def is_sole_voter(self) -> bool:
@@ -283,8 +306,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         Voters that recently acknowledged entries quickly are preferred. The list is shorter if too few voters are
         connected.
         """
-        linked = self._SyncObj__otherNodes & self._SyncObj__connectedNodes
-        return sorted(linked, key=lambda node: -self._in_time.get(node, 0))[: self._voters // 2]
+        return sorted(self.connected_voters(), key=lambda node: -self._in_time.get(node, 0))[: self._voters // 2]
 
     def is_idle(self) -> bool:
         """Return whether a tick would have nothing to do.
@@ -372,7 +394,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         self.followers = {*others, *guests}
         """The members to which this one sends its log when it is the leader."""
         self._snapshots.cluster_nodes = {own, *others, *guests}
-        self.conf.__dict__.update(times := _times(self.is_alone, self._heartbeat_s))
+        self.conf.__dict__.update(times := election_settings(self.is_alone, self._heartbeat_s))
         self.max_election_timeout_s = times["raftMaxTimeout"]
         """The maximum election timeout."""
         if self.is_leader and not self._is_voter:
@@ -474,8 +496,16 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         self._SyncObj__raftElectionDeadline = min(self._SyncObj__raftElectionDeadline, soon_s)
 
     def elect_now(self) -> None:
-        """Start an election at the next tick."""
-        self._SyncObj__raftElectionDeadline = 0.0
+        """Start an election at the next tick, without a pre-vote."""
+        self._SyncObj__raftElectionDeadline = _AT_ONCE
+
+    def become_pre_candidate(self) -> None:
+        """Give up on the leader, or on this member's own election, without changing the term."""
+        self.postpone_election()
+        self._SyncObj__transferInProgress = False
+        self._SyncObj__raftLeader = None
+        self._SyncObj__setState(_FOLLOWER)
+        self._SyncObj__onLeaderChanged()
 
     def transfer_leadership(self, to: RaftNode) -> bool:
         """Ask a member to take over leadership. Return False if it does not hold the whole log."""
@@ -503,16 +533,8 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         return None
 
     def _SyncObj__connectedToAnyone(self) -> bool:
-        """Return whether this member may start an election when it hears no leader.
-
-        It must first apply all entries known to be committed, because they may include a membership change.
-        """
-        others = self._SyncObj__otherNodes
-        return (
-            self._is_voter
-            and self.applied_index >= self.commit_index
-            and (not others or not others.isdisjoint(self._SyncObj__connectedNodes))
-        )
+        """Return whether to raise the term and request votes. pysyncobj asks once the election deadline is past."""
+        return (self.is_sole_voter or self._SyncObj__raftElectionDeadline == _AT_ONCE) and self._may_campaign()
 
     def _SyncObj__onBecomeLeader(self) -> None:
         """Make this member the Raft leader, by extending pysyncobj's method of the same name.
@@ -546,20 +568,6 @@ def _exceeds_batch(entries: Sequence[LogEntry]) -> bool:
     return sum([len(entry[0]) for entry in entries]) >= _BATCH_BYTES
 
 
-def _times(is_alone: bool, heartbeat_s: float) -> dict[str, float]:
-    """Return pysyncobj's heartbeat period and election timeouts in seconds, by setting name.
-
-    They are multiples of `heartbeat_s`, except that a single-member cluster (`is_alone`) gets short, fixed values.
-    """
-    if is_alone:
-        return {"appendEntriesPeriod": 0.01, "raftMinTimeout": 0.04, "raftMaxTimeout": 0.05}
-    return {
-        "appendEntriesPeriod": 0.9 * heartbeat_s,
-        "raftMinTimeout": 6 * heartbeat_s,
-        "raftMaxTimeout": 13 * heartbeat_s,
-    }
-
-
 def _configuration(
     times: dict[str, float], heartbeat_s: float, storage: RaftStorage, on_role: Callable[[], None]
 ) -> Any:
@@ -573,8 +581,8 @@ def _configuration(
         appendEntriesBatchSizeBytes=_BATCH_BYTES,
         logCompactionMinEntries=_NEVER,
         logCompactionMinTime=_NEVER,
-        leaderFallbackTimeout=20 * heartbeat_s,
-        connectionTimeout=20 * heartbeat_s,
+        leaderFallbackTimeout=CHECK_QUORUM_HEARTBEATS * heartbeat_s,
+        connectionTimeout=CHECK_QUORUM_HEARTBEATS * heartbeat_s,
         commandsWaitLeader=False,
         commandsQueueSize=256,
         onStateChanged=lambda old, new: on_role(),

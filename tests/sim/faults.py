@@ -89,11 +89,19 @@ async def cut_pair(world: World) -> None:
     await _cut(world, [(one, two)], world.rng.random() < 0.4)
 
 
+async def cut_leader_link(world: World) -> None:
+    """Partition the etcd leader from one follower, in one direction or both. The leader keeps its majority."""
+    leader = world.leader()
+    follower = world.rng.choice([name for name in STORES if name != leader])
+    await _cut(world, [(leader, follower)], world.rng.random() < 0.5)
+
+
 async def cut_stores(world: World) -> None:
-    """Partition an etcd member from another member or from an API server."""
+    """Partition an etcd member from another member or from an API server, and then the leader from a follower."""
     one = world.rng.choice(STORES)
     two = world.rng.choice([name for name in (*STORES, *world.apis) if name != one])
     await _cut(world, [(one, two)], world.rng.random() < 0.4)
+    await cut_leader_link(world)
 
 
 async def isolate(world: World) -> None:
@@ -132,6 +140,7 @@ async def delay(world: World) -> None:
     """Add latency to all of one host's messages."""
     host, latency_s = world.rng.choice(world.hosts), 0.02 + 0.4 * world.rng.random()
     world.trace.line("slow", host=host, latency_s=latency_s)
+    world.slow_hosts.append(host)
     for other in world.hosts:
         if other != host:
             world.network.set_latency(host, other, latency_s)
@@ -139,6 +148,7 @@ async def delay(world: World) -> None:
     for other in world.hosts:
         if other != host:
             world.network.set_latency(host, other, LATENCY_S)
+    world.slow_hosts.remove(host)
     world.trace.line("fast", host=host)
 
 

@@ -18,6 +18,7 @@ from argosy.control_plane.controllers.garbage_collection.controller import Garba
 from argosy.control_plane.controllers.job.cron_job import CronJobController
 from argosy.control_plane.controllers.statefulset.controller import StatefulSetController
 from argosy.etcd import sim_member
+from argosy.etcd.consensus.pre_vote import PreVote
 from argosy.etcd.consensus.raft import Raft
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.reads import LinearizableReads
@@ -114,6 +115,11 @@ def unconfirmed_reads() -> None:
     LinearizableReads._begin = alone  # type: ignore[method-assign]
 
 
+def no_pre_vote() -> None:
+    """Make a member raise its term as soon as its election timeout expires."""
+    PreVote.start_round = lambda self: self._engine.elect_now()  # type: ignore[method-assign]
+
+
 def lying_disk() -> None:
     """Make datasync do nothing."""
     disk._SimFile.datasync = lambda self: None  # type: ignore[method-assign]
@@ -198,6 +204,7 @@ ALL: dict[str, Bug] = {
         lone_majority, "acknowledged before", (faults.isolate_leader, faults.leader_crash), seeds=range(11, 21)
     ),
     "unconfirmed-reads": Bug(unconfirmed_reads, "was acknowledged", (faults.isolate_leader,)),
+    "no-pre-vote": Bug(no_pre_vote, "reached a majority", (faults.cut_leader_link,), seeds=range(2, 12)),
     "lying-disk": Bug(lying_disk, "WalCorrupt", (faults.all_stores_crash, faults.rolling_store_crash)),
     "kept-watch": Bug(leaked_watch, "without a call", seeds=range(3, 13), after_faults=2),
     "second-of-an-ordinal": Bug(duplicate_ordinal, "run at the same time", parts=(Workloads,), seeds=range(4, 14)),

@@ -40,6 +40,7 @@ from argosy.simulation.core.failures import reporting_failures
 from argosy.simulation.core.virtual import VirtualClock
 from argosy.wire.memory import MemoryNetwork
 from tests.sim import receipts
+from tests.sim.leadership import LeadershipChecker
 from tests.sim.ledger import Ledger
 from tests.sim.trace import Trace
 
@@ -121,6 +122,8 @@ class World:
         self.disks = {name: disks[name].copy() if disks else SimDisk() for name in STORES}
         self.disk_s = dict.fromkeys(STORES, sim_member.DEFAULT_DISK_LATENCY_S)
         """The disk write latency of each etcd member."""
+        self.slow_hosts: list[str] = []
+        """The hosts whose messages are delayed, once for each such fault."""
         self.clocks: dict[str, VirtualClock] = {}
         self.skews_s: dict[str, float] = {}
         self.members: dict[str, Member] = {}
@@ -131,6 +134,7 @@ class World:
         self.violations: list[str] = []
         self.ledger = Ledger(self.violation)
         self.receipts = receipts.AcknowledgedWrites()
+        self._leadership = LeadershipChecker(self._is_undisturbed, self.violation)
         self.leaders: dict[int, str] = {}
         """The leader of each Raft term."""
         self._seen_heads: dict[tuple[str, bytes], None] = {}
@@ -207,6 +211,7 @@ class World:
             self.trace.recording.process(name, ended)
 
     def _forget(self, name: str) -> None:
+        self._leadership.observe(self.members)
         self.members.pop(name, None)
         self.servers.pop(name, None)
 
@@ -309,8 +314,19 @@ class World:
         member = self.members[name]
         return member.is_open and member.raft.is_leader
 
+    def _is_undisturbed(self, one: str, two: str) -> bool:
+        """Return whether no fault affects these etcd members or the link between them."""
+        return not any(
+            (name, other) in self.network.cut_links
+            or name in self.slow_hosts
+            or self.disks[name].full
+            or self.disk_s[name] > sim_member.DEFAULT_DISK_LATENCY_S
+            for name, other in ((one, two), (two, one))
+        )
+
     async def _observe(self) -> None:
         while True:
+            self._leadership.observe(self.members)
             self.observe()
             await asyncio.sleep(OBSERVE_S)
 

@@ -9,6 +9,7 @@ from typing import Any
 
 import pytest
 
+from argosy.etcd.consensus.pre_vote import PreVote
 from argosy.etcd.consensus.raft_guard import RaftGuard
 from argosy.etcd.consensus.reconfiguration import Reconfiguration
 from argosy.etcd.consensus.syncobj import RaftEngine, RaftNode
@@ -168,7 +169,8 @@ SCENES = [
 
 @pytest.fixture
 def unchecked(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Disable reconfiguration checks, and make candidates request votes from learners too."""
+    """Disable reconfiguration checks and pre-vote, and make candidates request votes from learners too."""
+    monkeypatch.setattr(PreVote, "start_round", lambda self: self._engine.elect_now())
     monkeypatch.setattr(Reconfiguration, "_check", lambda *_: None)
     send = RaftGuard.send
 
