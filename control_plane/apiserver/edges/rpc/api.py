@@ -59,6 +59,8 @@ from argosy.wire.rpc import DEFAULT_CLIENT_MESSAGE_BYTES, Call, Methods, RpcErro
 METHOD_PREFIX: Final = "/argosy.v1.Api/"
 TARGET_MESSAGE_BYTES: Final = DEFAULT_CLIENT_MESSAGE_BYTES - (64 << 10)
 """The most bytes of objects in a message whose size the server chooses. The rest is for other fields."""
+_USUAL_PAGE_ITEMS: Final = 500
+"""A page of up to this many objects nearly always fits, so it is cheaper to measure it after reading it."""
 _ITEM_FRAMING_BYTES: Final = 5
 _PAGE_FIELDS_BYTES: Final = 8 << 10
 """Room for a page's continue token and warnings."""
@@ -272,9 +274,10 @@ class GrpcApi:
         )
         if remote := self._aggregated.find_api(message.target):
             return await self._aggregated.list(remote, message.target, user, options, record)
-        if options.limit > 0 and not options.limit_bytes:
-            # Only a client that asks for pages is known to follow `continue`. Others would miss objects unawares.
-            options = replace(options, limit_bytes=TARGET_MESSAGE_BYTES)
+        # Only a client that asks for pages is known to follow `continue`. Others would miss objects unawares.
+        max_bytes = options.limit_bytes or (TARGET_MESSAGE_BYTES if options.limit > 0 else 0)
+        if options.limit > _USUAL_PAGE_ITEMS:
+            options = replace(options, limit_bytes=max_bytes)
         request = await self._request("list", message.target, user, options=options, audit_record=record)
         result = await self._handle(request)
         assert isinstance(result, ListResult)
@@ -290,7 +293,7 @@ class GrpcApi:
             ]
         else:
             items = [entry.in_version(served.conversion, version)[1] for entry in result.entries]
-        return _encode_page(result, items, request)
+        return _encode_page(result, items, request, max_bytes)
 
     async def _create(self, body: bytes, user: User, record: AuditRecord | None) -> bytes:
         message = parse_request(pb.CreateRequest, body)
@@ -436,11 +439,11 @@ class GrpcApi:
         return handle
 
 
-def _encode_page(result: ListResult, items: list[bytes], request: ApiRequest) -> bytes:
-    """Encode an ObjectList, leaving to the next page what exceeds `limit_bytes` after conversion and framing."""
+def _encode_page(result: ListResult, items: list[bytes], request: ApiRequest, max_bytes: int) -> bytes:
+    """Encode an ObjectList, leaving to the next page what exceeds `max_bytes` after conversion and framing."""
     token = result.continue_
     remaining = result.remaining_item_count or 0
-    room = request.options.limit_bytes - min(_PAGE_FIELDS_BYTES, request.options.limit_bytes // 16)
+    room = max_bytes - min(_PAGE_FIELDS_BYTES, max_bytes // 16)
     can_continue = len(items) > 1 and result.resource_version  # A virtual resource has no version to continue at.
     if can_continue and 0 < room < sum(map(len, items)) + _ITEM_FRAMING_BYTES * len(items):
         count = count_within((len(item) + _ITEM_FRAMING_BYTES for item in items), room)

@@ -177,7 +177,7 @@ async def test_many_objects_fit_the_default_message_limit(_api, client) -> None:
     overhead = len((await client.call("Create", create("z", data={"a": ""}))).json)
     for name in "abcdefghi":
         await client.call("Create", create(name, data={"a": "x" * ((512 << 10) - overhead - 1)}))
-    for paging in ({"limit": 500}, {"limit_bytes": 4 << 20}):
+    for paging in ({"limit": 500}, {"limit": 5000}, {"limit_bytes": 4 << 20}):
         first = await client.call("List", pb.ListRequest(target=CONFIGMAPS, **paging), pb.ObjectList)
         following = pb.ListRequest(target=CONFIGMAPS, **paging, **{"continue": getattr(first, "continue")})
         rest = await client.call("List", following, pb.ObjectList)
