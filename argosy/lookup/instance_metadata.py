@@ -45,7 +45,7 @@ class InstanceIdentity:
     """A cloud machine's Node name, provider ID, instance type and location."""
 
     name: str
-    """The name of the machine's Node, which the autoscaler also uses for the instance."""
+    """The machine's name, from which its Node's name is derived."""
     provider_id: str
     placement: InstancePlacement
 
@@ -166,7 +166,7 @@ class _Azure(_Service):
             if event.get("EventType") not in ("Preempt", "Terminate"):
                 continue
             # Each machine in a scale set receives the events of all its machines.
-            if self._fields(await self._compute(), "name")[0] in event.get("Resources", ()):
+            if self._fields(await self._compute(), "name")[0].lower() in map(str.lower, event.get("Resources") or ()):
                 return f"scheduled event: {event['EventType']}"
         return ""
 

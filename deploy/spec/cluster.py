@@ -7,6 +7,7 @@ reboot, and `argosy up` without flags reuses it.
 from __future__ import annotations
 
 import contextlib
+import hashlib
 import json
 import os
 import re
@@ -48,6 +49,16 @@ SNAPSHOTS_FLAG: Final = "--volume-snapshots"
 
 class ConfigError(UserError):
     """The configuration is invalid, missing or unreadable. The message says why."""
+
+
+def node_name_for_machine(machine: str) -> str:
+    """Return a cloud machine's name if it is a valid node name, and otherwise a valid one that ends in its hash."""
+    try:
+        return check_node_name(machine)
+    except ValueError:
+        suffix = f"-h{hashlib.sha256(machine.encode()).hexdigest()[:10]}"
+        stem = re.sub(r"[^a-z0-9]+", "-", machine.lower())[: MAX_NODE_NAME_LENGTH - len(suffix)].strip("-")
+        return (stem or "node") + suffix
 
 
 def check_node_name(name: str) -> str:

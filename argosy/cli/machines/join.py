@@ -145,7 +145,7 @@ def _apply_cloud_metadata(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
     """
     import asyncio
 
-    from argosy.deploy.spec.cluster import check_node_name
+    from argosy.deploy.spec.cluster import check_node_name, node_name_for_machine
     from argosy.lookup import instance_metadata
     from argosy.wire.http import StreamHttpClient
 
@@ -155,7 +155,7 @@ def _apply_cloud_metadata(node: NodeConfig, cloud: str, url: str) -> NodeConfig:
     identity = asyncio.run(instance_metadata.create_metadata_client(cloud, StreamHttpClient(), url).identity())
     return replace(
         node,
-        name=check_node_name(node.name or identity.name),
+        name=check_node_name(node.name or node_name_for_machine(identity.name)),
         labels=(*map("=".join, identity.placement.node_labels().items()), *node.labels),
         flags=("--provider-id", identity.provider_id, "--cloud", cloud, "--metadata-url", url),
     )
