@@ -34,6 +34,8 @@ ROOTLESS_ID_COUNT: Final = 65536
 """The number of user and group IDs in a rootless cluster, which is as many as `useradd` assigns."""
 ROOTLESS_MARKER_FILE: Final = "/run/argosy-rootless"
 """The file that exists only in the mount namespace of a rootless cluster. It holds the cluster's state directory."""
+AUTOSCALER_PROBLEMS_ANNOTATION: Final = "argosy.dev/scaling-problems"
+"""The annotation of the node autoscaler's status ConfigMap that lists its problems for `argosy why`, one per line."""
 
 
 def is_in_rootless_cluster() -> bool:

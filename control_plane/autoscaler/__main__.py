@@ -10,6 +10,7 @@ import sys
 import uvloop
 
 from argosy import logs
+from argosy.client import Client
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.manager import AutoscalerManager
 from argosy.control_plane.autoscaler.nodes.provider import PricingModel
@@ -54,22 +55,25 @@ async def _run(options: Config, host: Host) -> None:
     async with build_client(options, "argosy-autoscaler") as client:
         manager = AutoscalerManager(options, host, client)
         await run_until_signal(
-            _lead_and_serve(manager, options, host) if options.serve_externalgrpc else manager.run()
+            _lead_and_serve(manager, options, host, client) if options.serve_externalgrpc else manager.run()
         )
 
 
-async def _lead_and_serve(manager: AutoscalerManager, options: Config, host: Host) -> None:
+async def _lead_and_serve(manager: AutoscalerManager, options: Config, host: Host, client: Client) -> None:
     """Run the autoscalers under leader election, and serve the node provider over the externalgrpc protocol.
 
     Every replica serves the provider, whether or not it is the leader, because the external Cluster Autoscaler that
     calls it runs its own leader election.
     """
     from argosy.control_plane.autoscaler.nodes.externalgrpc.service import serve
+    from argosy.control_plane.autoscaler.nodes.guard import ClusterReader, DeletionGuard
 
+    provider = open_provider(options, host)
+    guard = DeletionGuard(provider, ClusterReader.from_client(client), options, host.clock)
     tls = Tls.load(options.externalgrpc_ca, options.externalgrpc_certificate, options.externalgrpc_key)
     async with asyncio.TaskGroup() as group:
         group.create_task(manager.run())
-        group.create_task(serve(open_provider(options, host), Http2Network(), options.externalgrpc_listen, tls))
+        group.create_task(serve(provider, Http2Network(), options.externalgrpc_listen, tls, guard))
 
 
 if __name__ == "__main__":

@@ -101,9 +101,8 @@ class Aws:
         self.scaling.create_auto_scaling_group(
             AutoScalingGroupName=name,
             DesiredCapacity=size,
-            AvailabilityZones=[ZONE],
             Tags=[{"Key": key, "Value": value, "PropagateAtLaunch": False} for key, value in tags.items()],
-            **{"MinSize": 0, "MaxSize": 5, **more},
+            **{"MinSize": 0, "MaxSize": 5, "AvailabilityZones": [ZONE], **more},
         )
 
     def set_target(self, name: str, size: int) -> None:

@@ -54,7 +54,7 @@ class Azure:
         self.launch_error = ""
         """If set, VMs are created in the Failed state with this error code."""
         self.operation_error = ""
-        """If set, no VM is created and the operation fails with this error code."""
+        """If set, no VM is created or deleted, and the operation fails with this error code."""
         self._is_over_quota = False
         self._refusal: Response | None = None
         self._numbers = itertools.count()
@@ -175,7 +175,7 @@ class Azure:
                     self.set_target(name, request.get_json()["sku"]["capacity"])
                 return json_response(self._set(name), **operation)
             case "POST", name, "delete":
-                for number in request.get_json()["instanceIds"]:
+                for number in () if self.operation_error else request.get_json()["instanceIds"]:
                     self.members[name][f"{name}_{number}"]["properties"]["provisioningState"] = "Deleting"
                 return Response(status=202, headers={"Azure-AsyncOperation": f"{self.url}/operations/1"})
             case "GET", name, "virtualMachines" if request.args["$expand"] == "instanceView":

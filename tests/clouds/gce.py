@@ -52,6 +52,8 @@ class Gce:
         self.noticed: set[str] = set()
         self.launch_error = ""
         self.operation_error = ""
+        self.is_slow = False
+        """If true, operations keep running."""
         self._refusal: Response | None = None
         self._numbers = itertools.count(1)
 
@@ -132,7 +134,7 @@ class Gce:
                 groups, following = paginate(list(self.groups.values()), token)
                 scopes: dict[str, Any] = {"zones/us-east1-b": {"warning": {"code": "NO_RESULTS_ON_PAGE"}}}
                 for group in groups:
-                    scope = f"regions/{group['region']}" if "region" in group else f"zones/{ZONE}"
+                    scope = f"regions/{group['region']}" if "region" in group else f"zones/{group.get('zone', ZONE)}"
                     listed = scopes.setdefault(scope, {"instanceGroupManagers": []})["instanceGroupManagers"]
                     listed.append({**group, "targetSize": self.target(group["name"])})
                 return {"items": scopes, "nextPageToken": following}
@@ -147,7 +149,9 @@ class Gce:
                 for link in request.get_json()["instances"]:
                     self.members[name][link.removeprefix(f"zones/{ZONE}/instances/")]["currentAction"] = "DELETING"
                 return {"name": "operation-1", "status": "PENDING"}
-            case "POST", "operations", "operation-1", "wait":
+            case _, "operations", *_ if self.is_slow:
+                return {"status": "RUNNING"}
+            case ("POST", "operations", "operation-1", "wait") | ("GET", "operations", "operation-1"):
                 errors = [{"code": self.operation_error, "message": "It did not work."}]
                 return {"status": "DONE", **({"error": {"errors": errors}} if self.operation_error else {})}
             case "GET", "instanceTemplates", name:

@@ -14,6 +14,7 @@ from argosy.control_plane.apiserver.pipeline.allocate import services
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.autoscaler.nodes.down.removal import NodeRemoval
+from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
 from argosy.control_plane.controllers.garbage_collection.controller import GarbageCollector
 from argosy.control_plane.controllers.job.cron_job import CronJobController
 from argosy.control_plane.controllers.statefulset.controller import StatefulSetController
@@ -168,10 +169,11 @@ def overlapping_runs() -> None:
 def undrained_node() -> None:
     """Make the node autoscaler remove a node without draining it."""
 
-    async def none(self: NodeRemoval) -> None:
-        """Evict nothing."""
+    async def none(*_: object) -> None:
+        """Evict nothing and check nothing."""
 
     NodeRemoval._drain = none  # type: ignore[method-assign]
+    DeletionGuard._check = none  # type: ignore[method-assign]
 
 
 @dataclass(frozen=True)

@@ -5,16 +5,19 @@ from __future__ import annotations
 import functools
 import re
 from collections.abc import Mapping, Sequence
+from dataclasses import replace
 from typing import Any, Final
 
 from argosy.control_plane.autoscaler.clouds import settings, template
-from argosy.control_plane.autoscaler.clouds.provider import (
+from argosy.control_plane.autoscaler.clouds.api import (
     REQUEST_TIMEOUT_S,
     CloudGroup,
-    CloudProvider,
     LaunchFailure,
+    LaunchHistory,
 )
+from argosy.control_plane.autoscaler.clouds.provider import CloudProvider
 from argosy.control_plane.autoscaler.clouds.template import Hardware, NodeTemplate
+from argosy.control_plane.autoscaler.clouds.throttle import ThrottledError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
@@ -35,9 +38,14 @@ instance that appeared to be missing would let the group shrink without a drain.
 _UNCOUNTED_STATES: Final = ("EnteringStandby", "Standby", "Detaching", "Detached", "Warmed")
 """Lifecycle states of instances that are not part of the desired capacity."""
 _FAILED: Final = ("Failed", "Cancelled")
+_FINISHED: Final = (*_FAILED, "Successful")
 _NO_LAUNCH: Final = ("Terminating", "Detaching", "Moving")
 """Activities have no type field, so those that are not launches are recognized by these description prefixes."""
-_TRANSIENT_CODES: Final = ("Throttling", "RequestLimitExceeded", "ScalingActivityInProgress", "ResourceContention")
+_THROTTLING_CODES: Final = ("Throttling", "RequestLimitExceeded")
+_TRANSIENT_CODES: Final = ("ScalingActivityInProgress", "ResourceContention")
+MIN_MEMORY_MIB: Final = 512
+"""The memory of the smallest instance types."""
+CSI_ZONE_LABEL: Final = "topology.ebs.csi.aws.com/zone"
 
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
@@ -64,8 +72,6 @@ class AutoScalingGroups:
         self._named = {group.name: group for group in named}
         self._tags = tags
         self._hardware: dict[str, Hardware] = {}
-        self._old_launch: dict[str, str] = {}
-        """For each group, the ID of the last launch before the latest scale-up. A failure of that launch is stale."""
 
     @functools.cached_property
     def _scaling(self) -> Any:
@@ -110,6 +116,8 @@ class AutoScalingGroups:
         return list(found.values())
 
     def _parse_group(self, raw: JsonObject) -> CloudGroup:
+        if absent := [key for key in ("MinSize", "MaxSize", "DesiredCapacity") if raw.get(key) is None]:
+            return CloudGroup(raw["AutoScalingGroupName"], 0, 0, 0, raw, f"AWS did not report its {absent[0]}")
         name, least, most, problem = raw["AutoScalingGroupName"], raw["MinSize"], raw["MaxSize"], ""
         if named := self._named.get(name):
             if named.min_size < least or named.max_size > most:
@@ -121,9 +129,18 @@ class AutoScalingGroups:
         is_weighted = any(item.get("WeightedCapacity", "1") != "1" for item in _overrides(raw))
         if is_weighted or raw.get("DesiredCapacityType", "units") != "units":
             problem = "weighted capacity is not supported: its size must count instances"
-        if any(item["ProcessName"] == "Launch" for item in raw.get("SuspendedProcesses", ())):
+        if _is_suspended(raw, "Launch"):
             problem = "its Launch process is suspended"
-        return CloudGroup(name, least, most, raw["DesiredCapacity"], raw, problem or raw.get("Status", ""))
+        return CloudGroup(
+            name,
+            least,
+            most,
+            raw["DesiredCapacity"],
+            raw,
+            problem or raw.get("Status", ""),
+            _warnings(raw),
+            is_discovered=not named,
+        )
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
         """Return the Auto Scaling group's EC2 instances, from the data that was fetched with the group."""
@@ -134,29 +151,11 @@ class AutoScalingGroups:
                 aws_provider_id(item["AvailabilityZone"], item["InstanceId"]),
             )
             for item in group.raw.get("Instances", ())
-            if (state := item["LifecycleState"].partition(":")[0]) not in _UNCOUNTED_STATES
+            if (state := item.get("LifecycleState", "").partition(":")[0]) not in _UNCOUNTED_STATES
         ]
 
-    def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
-        """Return why the group's latest launch failed, or None if no instance is `missing` or there is no new
-        failure.
-        """
-        last = self._last_launch(group) if missing > 0 else {}
-        if last.get("StatusCode") not in _FAILED:
-            return None
-        if last["ActivityId"] == self._old_launch.get(group.name):
-            return None
-        # Activities have only a message and no error code.
-        message = last.get("StatusMessage") or last.get("Description", "")
-        if re.search(r"(?i)limit ?exceeded|CountExceeded|count exceeded|vCPU limit|quota", message):
-            return LaunchFailure(InstanceErrorClass.QUOTA_EXCEEDED, "QuotaExceeded", message)
-        if re.search(r"(?i)capacity|SpotMaxPriceTooLow", message):
-            return LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES, "InsufficientCapacity", message)
-        return LaunchFailure(InstanceErrorClass.OTHER, "LaunchFailed", message)
-
-    def _last_launch(self, group: CloudGroup) -> JsonObject:
-        """Return the Auto Scaling group's newest finished instance launch, as an AWS scaling activity, or {} if none
-        is found.
+    def get_launch_history(self, group: CloudGroup) -> LaunchHistory:
+        """Return what the group's scaling activities say about its launches.
 
         Several pages of activities may be read, because AWS lists those in progress first and a large group can have
         more than a page of them.
@@ -164,13 +163,25 @@ class AutoScalingGroups:
         pages = self._scaling.get_paginator("describe_scaling_activities").paginate(
             AutoScalingGroupName=group.name, PaginationConfig={"MaxItems": MAX_ACTIVITIES}
         )
-        launches = (
-            activity
-            for activity in pages.search("Activities[]")
-            if activity["StatusCode"] in (*_FAILED, "Successful")
-            and not activity.get("Description", "").startswith(_NO_LAUNCH)
+        launches = [
+            item
+            for item in pages.search("Activities[]")
+            if item and not item.get("Description", "").startswith(_NO_LAUNCH)
+        ]
+        listed = {item["InstanceId"] for item in group.raw.get("Instances", ())}
+        unlisted = [item for item in launches if listed.isdisjoint(re.findall(r"i-\w+", item.get("Description", "")))]
+        history = LaunchHistory(
+            sum(item["StatusCode"] not in _FINISHED for item in unlisted),
+            frozenset(item["ActivityId"] for item in unlisted if item["StatusCode"] == "Successful"),
         )
-        return next(launches, {})
+        last = next((item for item in launches if item["StatusCode"] in _FINISHED), None)
+        if last is None or last["StatusCode"] not in _FAILED:
+            return history
+        at = last.get("EndTime") or last.get("StartTime")
+        failure = _failure(last.get("StatusMessage") or last.get("Description", ""))
+        return replace(
+            history, failure=failure, failure_id=last["ActivityId"], failed_at_s=at.timestamp() if at else 0.0
+        )
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         """Build the template for the group's new nodes from its instance type and tags."""
@@ -181,12 +192,14 @@ class AutoScalingGroups:
         if kind:
             hardware = self._hardware_of(kind)
         elif wanted := launch.get("InstanceRequirements"):
-            hardware = Hardware(wanted["VCpuCount"]["Min"], wanted["MemoryMiB"]["Min"] << 20)
+            hardware = _smallest_hardware(wanted)
         else:
             raise ValueError("its launch template has no instance type")
         tags = {tag["Key"]: tag.get("Value", "") for tag in group.raw.get("Tags", ())}
         placement = InstancePlacement(kind, self._region, group.raw["AvailabilityZones"][0])
-        return template.build_node_template(placement, hardware, template.parse_template_tags(tags))
+        return template.build_node_template(
+            placement, hardware, template.parse_template_tags(tags), {CSI_ZONE_LABEL: placement.zone}
+        )
 
     def _launch_data(self, raw: JsonObject, override: JsonObject | None) -> JsonObject:
         data: JsonObject
@@ -215,8 +228,6 @@ class AutoScalingGroups:
 
     def resize(self, group: CloudGroup, size: int) -> None:
         """Set the Auto Scaling group's desired capacity to `size`, ignoring its cooldown."""
-        if size > group.target_size:
-            self._old_launch[group.name] = self._last_launch(group).get("ActivityId", "")
         self._scaling.set_desired_capacity(AutoScalingGroupName=group.name, DesiredCapacity=size, HonorCooldown=False)
 
     def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
@@ -228,13 +239,21 @@ class AutoScalingGroups:
 
     def is_gone(self, provider_id: str) -> bool:
         """Return whether the EC2 instance is terminated or does not exist. An ID from another region gives False."""
+        return self._get_state(provider_id) == "terminated"
+
+    def is_stopped(self, provider_id: str) -> bool:
+        """Return whether the EC2 instance is stopped, as in a warm pool, or is shutting down."""
+        return self._get_state(provider_id) in ("stopping", "stopped", "shutting-down")
+
+    def _get_state(self, provider_id: str) -> str:
         match = re.fullmatch(rf"aws:///{re.escape(self._region)}\D[^/]*/(i-\w+)", provider_id)
         if match is None:
-            return False
+            return ""
         pages = self._ec2.get_paginator("describe_instances").paginate(
             Filters=[{"Name": "instance-id", "Values": [match[1]]}]
         )
-        return all(state == "terminated" for state in pages.search("Reservations[].Instances[].State.Name"))
+        found = next(filter(None, pages.search("Reservations[].Instances[]")), None)
+        return "terminated" if found is None else str(found.get("State", {}).get("Name", ""))
 
     def translate_error(self, error: Exception) -> ProviderError:
         """Convert a boto3 exception to a ProviderError that says whether the failure is transient."""
@@ -242,10 +261,55 @@ class AutoScalingGroups:
 
         if isinstance(error, exceptions.ClientError):
             code = error.response.get("Error", {}).get("Code") or "cloudProviderError"
-            status = error.response.get("ResponseMetadata", {}).get("HTTPStatusCode", 0)
+            response = error.response.get("ResponseMetadata", {})
+            status = response.get("HTTPStatusCode", 0)
+            if code.startswith(_THROTTLING_CODES) or status == 429:
+                return ThrottledError(str(error), code, response.get("HTTPHeaders", {}).get("retry-after", ""))
             return ProviderError(str(error), code, is_transient=code.startswith(_TRANSIENT_CODES) or status >= 500)
         is_unreachable = isinstance(error, exceptions.ConnectionError | exceptions.HTTPClientError)
         return ProviderError(f"{type(error).__name__}: {error}", is_transient=is_unreachable)
+
+
+def _failure(message: str) -> LaunchFailure:
+    """Classify a failed launch by its message, because activities have no error code."""
+    if re.search(r"(?i)limit ?exceeded|CountExceeded|count exceeded|vCPU limit|quota", message):
+        return LaunchFailure(InstanceErrorClass.QUOTA_EXCEEDED, "QuotaExceeded", message)
+    if re.search(r"(?i)capacity|SpotMaxPriceTooLow", message):
+        return LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES, "InsufficientCapacity", message)
+    return LaunchFailure(InstanceErrorClass.OTHER, "LaunchFailed", message)
+
+
+def _smallest_hardware(wanted: JsonObject) -> Hardware:
+    """Return the least that an instance with these InstanceRequirements has. A minimum of 0 means no minimum."""
+    has_gpus = "nvidia" in wanted.get("AcceleratorManufacturers", ()) and "gpu" in (
+        wanted.get("AcceleratorTypes") or ["gpu"]
+    )
+    accelerators = wanted.get("AcceleratorCount", {})
+    return Hardware(
+        wanted.get("VCpuCount", {}).get("Min") or 1,
+        (wanted.get("MemoryMiB", {}).get("Min") or MIN_MEMORY_MIB) << 20,
+        is_arm=wanted.get("CpuManufacturers") == ["amazon-web-services"],
+        gpus=accelerators.get("Min", 1) if has_gpus and accelerators.get("Max") != 0 else 0,
+    )
+
+
+def _is_suspended(raw: JsonObject, process: str) -> bool:
+    return any(item.get("ProcessName") == process for item in raw.get("SuspendedProcesses", ()))
+
+
+def _warnings(raw: JsonObject) -> tuple[str, ...]:
+    found = []
+    if len(raw.get("AvailabilityZones", ())) > 1 and not _is_suspended(raw, "AZRebalance"):
+        found.append(
+            "after a scale-down, AWS may rebalance its zones by terminating machines without a drain: "
+            "suspend its AZRebalance process, or use one group per zone"
+        )
+    if raw.get("WarmPoolConfiguration"):
+        found.append(
+            "machines that join while they enter its warm pool are stopped without a drain: "
+            "remove the warm pool, or join only when the machine is InService"
+        )
+    return tuple(found)
 
 
 def _mixed(raw: JsonObject) -> JsonObject:

@@ -13,13 +13,17 @@ from dataclasses import replace
 from typing import Any, Final
 
 from argosy.control_plane.autoscaler.clouds import settings, template
-from argosy.control_plane.autoscaler.clouds.provider import (
+from argosy.control_plane.autoscaler.clouds.api import (
     REQUEST_TIMEOUT_S,
     CloudGroup,
-    CloudProvider,
     LaunchFailure,
+    LaunchHistory,
+    Operation,
+    OperationStatus,
 )
+from argosy.control_plane.autoscaler.clouds.provider import CloudProvider
 from argosy.control_plane.autoscaler.clouds.template import Hardware, NodeTemplate
+from argosy.control_plane.autoscaler.clouds.throttle import ThrottledError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
@@ -28,10 +32,12 @@ from argosy.lookup.instance_metadata import azure_placement, azure_provider_id
 from argosy.objects.types import JsonObject
 
 _LIMITS: Final = {"connection_timeout": 5, "read_timeout": REQUEST_TIMEOUT_S, "retry_total": 0}
-"""SDK retries are off because they obey a throttled response's delay, which can be many minutes. The next scan
-retries instead.
+"""SDK retries are off because they obey a throttled response's delay, which can be many minutes. `Throttle` obeys it
+without blocking.
 """
 _STATES: Final = {"creating": InstanceState.CREATING, "deleting": InstanceState.DELETING}
+_POWERED_OFF: Final = ("stopped", "deallocated")
+CSI_ZONE_LABEL: Final = "topology.disk.csi.azure.com/zone"
 _EXAMPLE: Final = "label:KEY=VALUE,min=0,max=10"
 
 
@@ -77,8 +83,6 @@ class ScaleSets:
         self._tags = tags
         self._sizes = sizes
         self._hardware = functools.cache(self._list_hardware)
-        self._scale_up_pollers: dict[str, Any] = {}
-        """For each scale set, the poller of its last scale-up, which finishes when the machines exist."""
 
     @functools.cached_property
     def _client(self) -> Any:
@@ -96,7 +100,7 @@ class ScaleSets:
         """Return the scale sets that are configured by name or discovered by their tags."""
         found = {name: CloudGroup.not_found(name, f"resource group {self._resource_group}") for name in self._named}
         for item in self._client.virtual_machine_scale_sets.list(self._resource_group):
-            raw = item.as_dict()
+            raw = _without_nulls(item.as_dict())
             name, target = raw["name"].lower(), raw.get("sku", {}).get("capacity", 0)
             tags = {key.lower(): value for key, value in (raw.get("tags") or {}).items()}
             if named := self._named.get(name):
@@ -110,33 +114,22 @@ class ScaleSets:
                 except ValueError as error:
                     found[name] = CloudGroup(name, 0, 0, target, raw, str(error))
                 else:
-                    found[name] = CloudGroup(name, least, most, target, raw, _problem(raw))
+                    found[name] = CloudGroup(name, least, most, target, raw, _problem(raw), is_discovered=True)
         return list(found.values())
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
         """Fetch the virtual machines of the scale set."""
-        is_spot = group.raw["properties"].get("virtualMachineProfile", {}).get("priority") == "Spot"
+        is_spot = (
+            group.raw.get("properties", {}).get("virtualMachineProfile", {}).get("priority", "").lower() == "spot"
+        )
         listed = self._client.virtual_machine_scale_set_vms.list(
             self._resource_group, group.name, expand="instanceView"
         )
-        return [_instance(item.as_dict(), is_spot) for item in listed]
+        return [_instance(_without_nulls(item.as_dict()), is_spot) for item in listed]
 
-    def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
-        """Return why the scale set's latest scale-up failed, or None. Each failure is returned once; transient ones
-        never are.
-        """
-        from azure.core.exceptions import HttpResponseError
-
-        poller = self._scale_up_pollers.get(group.name)
-        if poller is None or not poller.done():
-            return None
-        del self._scale_up_pollers[group.name]
-        try:
-            poller.result()
-        except HttpResponseError as error:
-            provider_error = self.translate_error(error)
-            return None if provider_error.is_transient else _failure(provider_error.code, provider_error.message)
-        return None
+    def get_launch_history(self, group: CloudGroup) -> LaunchHistory:
+        """Return an empty history, because a failed launch shows in a VM or in the operation."""
+        return LaunchHistory()
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         """Build the template for the scale set's new nodes from its VM size, OS disk and tags."""
@@ -144,43 +137,77 @@ class ScaleSets:
         hardware = self._hardware(raw["location"]).get(size.lower())
         if hardware is None:
             raise ValueError(f"its VM size {size} is not available in {raw['location']}")
-        disk = raw["properties"].get("virtualMachineProfile", {}).get("storageProfile", {}).get("osDisk", {})
+        disk = raw.get("properties", {}).get("virtualMachineProfile", {}).get("storageProfile", {}).get("osDisk", {})
         # Azure tag names cannot contain a slash, so `_` stands for `/` and `~2` for `_`.
         tags = {key.replace("_", "/").replace("~2", "_"): value for key, value in (raw.get("tags") or {}).items()}
+        zone = min(raw.get("zones") or [""])
+        placement = azure_placement(size, raw["location"], zone)
         return template.build_node_template(
-            azure_placement(size, raw["location"], min(raw.get("zones") or [""])),
+            placement,
             replace(hardware, disk_bytes=disk.get("diskSizeGB", 0) << 30),
             template.parse_template_tags(tags),
+            {CSI_ZONE_LABEL: placement.zone if zone else ""},
         )
 
     def _list_hardware(self, location: str) -> dict[str, Hardware]:
         found = {}
         for sku in self._client.resource_skus.list(filter=f"location eq '{location}'"):
             if sku.resource_type == "virtualMachines":
-                has = {item.name: item.value for item in sku.capabilities or ()}
+                has = {item.name: item.value for item in sku.capabilities or () if item.value}
                 found[sku.name.lower()] = Hardware(
                     int(has.get("vCPUsAvailable") or has.get("vCPUs", 0)),
                     int(float(has.get("MemoryGB", 0)) * 1024) << 20,
                     is_arm=has.get("CpuArchitectureType") == "Arm64",
-                    gpus=int(float(has.get("GPUs", 0))),
+                    # Azure lists the FPGAs of the NP sizes as GPUs.
+                    gpus=0 if sku.name.lower().startswith("standard_np") else int(float(has.get("GPUs", 0))),
                 )
         return found
 
-    def resize(self, group: CloudGroup, size: int) -> None:
-        """Start setting the scale set's capacity to `size`, without waiting for the result."""
-        grows = size > group.target_size
-        poller = self._client.virtual_machine_scale_sets.begin_update(
-            self._resource_group, group.name, {"sku": {**group.raw["sku"], "capacity": size}}, polling=grows
-        )
-        if grows:
-            self._scale_up_pollers[group.name] = poller
+    def resize(self, group: CloudGroup, size: int) -> Operation | None:
+        """Start setting the scale set's capacity to `size`."""
+        body = {"sku": {**group.raw["sku"], "capacity": size}}
+        return self._begin(self._client.virtual_machine_scale_sets.begin_update, group, body)
 
-    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
-        """Start deleting the virtual machines from the scale set, without waiting for the result."""
-        numbers = [item.provider_id.rpartition("/")[2] for item in instances]
-        self._client.virtual_machine_scale_sets.begin_delete_instances(
-            self._resource_group, group.name, {"instanceIds": numbers}, polling=False
+    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> Operation | None:
+        """Start deleting the virtual machines from the scale set."""
+        body = {"instanceIds": [item.provider_id.rpartition("/")[2] for item in instances]}
+        return self._begin(self._client.virtual_machine_scale_sets.begin_delete_instances, group, body)
+
+    def _begin(self, method: Any, group: CloudGroup, body: JsonObject) -> Operation | None:
+        # The SDK's poller is not used, because it ignores throttling and gives up after one failed poll.
+        headers = method(
+            self._resource_group, group.name, body, polling=False, cls=lambda raw, *_: raw.http_response.headers
+        ).result()
+        status_url = headers.get("Azure-AsyncOperation")
+        url = status_url or headers.get("Location")
+        return functools.partial(self._poll, url, has_status=bool(status_url)) if url else None
+
+    def _poll(self, url: str, *, has_status: bool) -> OperationStatus:
+        """Poll a URL that returns a status document or, without `has_status`, the operation's own response."""
+        from azure.core.rest import HttpRequest
+
+        response = self._client.send_request(HttpRequest("GET", url))
+        if not has_status and response.status_code in (400, 409):
+            status = "failed"
+        else:
+            response.raise_for_status()
+            status = "" if response.status_code == 202 else "succeeded"
+        if has_status:
+            status = str(response.json().get("status")).lower()
+        if status not in ("failed", "canceled"):
+            return OperationStatus(status == "succeeded", retry_after=response.headers.get("Retry-After", ""))
+        details = _without_nulls(response.json()).get("error", {})
+        error = ProviderError(
+            details.get("message", f"the operation's status is {status}"), details.get("code", status)
         )
+        # The operation that preempts a scale-up takes its launches over.
+        return OperationStatus(
+            True, error, None if error.code == "OperationPreempted" else _failure(error.code, error.message)
+        )
+
+    def is_stopped(self, provider_id: str) -> bool:
+        """Return False, because a group keeps listing its stopped machines."""
+        return False
 
     def is_gone(self, provider_id: str) -> bool:
         """Return whether the virtual machine no longer exists. An ID from another resource group gives False."""
@@ -202,23 +229,32 @@ class ScaleSets:
 
         if isinstance(error, HttpResponseError):
             status, details = error.status_code or 0, error.error
-            code, message = (details.code, details.message) if details else ("cloudProviderError", error.message)
-            return ProviderError(
-                message, code, is_transient=status == 429 or status >= 500 or code == "OperationPreempted"
-            )
+            code = (details and details.code) or "cloudProviderError"
+            message = (details and details.message) or error.message
+            retry_after = getattr(error.response, "headers", {}).get("Retry-After", "")
+            if status == 429 or (status >= 500 and retry_after):
+                return ThrottledError(message, code, retry_after)
+            return ProviderError(message, code, is_transient=status >= 500 or code == "OperationPreempted")
         is_unreachable = isinstance(error, ServiceRequestError | ServiceResponseError)
         return ProviderError(f"{type(error).__name__}: {error}", is_transient=is_unreachable)
 
 
+def _without_nulls(value: Any) -> Any:
+    """Return a JSON value without its nulls, since Azure sends an unset field either as null or not at all."""
+    if isinstance(value, dict):
+        return {key: _without_nulls(item) for key, item in value.items() if item is not None}
+    return [_without_nulls(item) for item in value if item is not None] if isinstance(value, list) else value
+
+
 def _problem(raw: JsonObject) -> str:
-    if raw["properties"].get("orchestrationMode") == "Flexible":
+    if raw.get("properties", {}).get("orchestrationMode", "").lower() == "flexible":
         return "the orchestration mode Flexible is not supported: it must be Uniform"
-    if raw["properties"].get("overprovision"):
+    if raw.get("properties", {}).get("overprovision"):
         return (
             "overprovisioning is enabled, so extra VMs would join the cluster and then be deleted: set "
             "overprovision to false"
         )
-    return ""
+    return "" if "capacity" in raw.get("sku", {}) else "Azure did not report its capacity"
 
 
 def _instance(raw: JsonObject, is_spot: bool) -> Instance:
@@ -227,20 +263,25 @@ def _instance(raw: JsonObject, is_spot: bool) -> Instance:
     statuses = {item.get("code", ""): item for item in own.get("instanceView", {}).get("statuses", ())}
     provisioning = own.get("provisioningState", "").lower()
     state = _STATES.get(provisioning, InstanceState.RUNNING)
-    # A failed update also leaves this state on a working machine, so check the power state too.
-    if provisioning == "failed" and "PowerState/running" not in statuses:
-        code = next((code for code in statuses if code.startswith("ProvisioningState/failed/")), "ProvisioningFailed")
+    power = next((code.lower().partition("/")[2] for code in statuses if code.lower().startswith("powerstate/")), "")
+    if is_spot and state is InstanceState.RUNNING and power == "deallocated":
+        evicted = LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES, "Evicted", "the spot machine was evicted")
+        return evicted.to_instance(name, provider_id, may_have_run=True)
+    # The provisioning state describes the last operation, so a machine that works or restarts can have failed too.
+    if provisioning == "failed" and statuses and power in ("", *_POWERED_OFF):
+        code = next(
+            (code for code in statuses if code.lower().startswith("provisioningstate/failed/")), "ProvisioningFailed"
+        )
         message = statuses.get(code, {}).get("message", "Azure failed to provision the machine")
-        return _failure(code.rpartition("/")[2], message).to_instance(name, provider_id)
-    if is_spot and state is InstanceState.RUNNING and "PowerState/deallocated" in statuses:
-        return LaunchFailure(
-            InstanceErrorClass.OUT_OF_RESOURCES, "Evicted", "the spot machine was evicted"
-        ).to_instance(name, provider_id)
+        failure = _failure(code.rpartition("/")[2], message)
+        if power:  # It was not reclaimed, and can be started again.
+            failure = replace(failure, error_class=InstanceErrorClass.OTHER)
+        return failure.to_instance(name, provider_id, may_have_run=failure.error_class is InstanceErrorClass.OTHER)
     return Instance(name, state, provider_id)
 
 
 def _failure(code: str, message: str) -> LaunchFailure:
     if "quota" in f"{code} {message}".lower():
         return LaunchFailure(InstanceErrorClass.QUOTA_EXCEEDED, code, message)
-    is_short = "Allocation" in code or code == "SkuNotAvailable"
+    is_short = "allocation" in code.lower() or code.lower() == "skunotavailable"
     return LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES if is_short else InstanceErrorClass.OTHER, code, message)

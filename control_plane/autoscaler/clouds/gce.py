@@ -5,6 +5,7 @@ Groups are named `ZONE/NAME`. Upstream: cluster-autoscaler/cloudprovider/gce.
 
 from __future__ import annotations
 
+import contextlib
 import functools
 import json
 import re
@@ -14,13 +15,17 @@ from typing import Any, Final
 
 from argosy import yaml_io
 from argosy.control_plane.autoscaler.clouds import settings, template
-from argosy.control_plane.autoscaler.clouds.provider import (
+from argosy.control_plane.autoscaler.clouds.api import (
     REQUEST_TIMEOUT_S,
     CloudGroup,
-    CloudProvider,
     LaunchFailure,
+    LaunchHistory,
+    Operation,
+    OperationStatus,
 )
+from argosy.control_plane.autoscaler.clouds.provider import CloudProvider
 from argosy.control_plane.autoscaler.clouds.template import Hardware, NodeTemplate, NodeTemplateHints
+from argosy.control_plane.autoscaler.clouds.throttle import ThrottledError
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceErrorClass, InstanceState, ProviderError
 from argosy.control_plane.autoscaler.nodes.provider_choice import NodeGroupSpec, parse_node_group_specs
@@ -37,6 +42,9 @@ _STATES: Final = {
 _GROUP: Final = re.compile(
     r"(?:(?:https://\S+/)?projects/([^/]+)/zones/)?([a-z0-9-]+)/(?:instanceGroup(?:Manager)?s/)?([a-z0-9-]+)"
 )
+WAIT_TIMEOUT_S: Final = 5.0
+"""How long a request waits for its operation. Later scans poll one that takes longer."""
+CSI_ZONE_LABEL: Final = "topology.gke.io/zone"
 _EXAMPLE: Final = "mig:namePrefix=workers,min=0,max=10"
 
 
@@ -51,13 +59,16 @@ class AutoDiscoverySpec:
 
 def open_provider(config: Config, host: Host) -> CloudProvider:
     """Create the GCE provider. Raises ValueError if the flags or the cloud config are invalid."""
-    values = settings.load_cloud_config(config, "gcp", ("project",))
+    values = settings.load_cloud_config(config, "gcp", ("project", "region"))
     project = values["project"]
     if not project:
         raise ValueError("--cloud-provider gce needs a --cloud-config with a line `project: ID`")
     named = [_named(group, project) for group in parse_node_group_specs(config)]
     discoveries = [_discovery(spec) for spec in config.node_group_auto_discovery]
-    cloud = ManagedInstanceGroups(project, values["endpoint"], named, discoveries)
+    region = values["region"].lower()
+    if region and not re.fullmatch(r"[a-z]+(-[a-z]+)+\d+", region):
+        raise ValueError(f"--cloud-config {config.cloud_config}: region is {region}, expected one like europe-west1")
+    cloud = ManagedInstanceGroups(project, values["endpoint"], named, discoveries, region)
     return CloudProvider(cloud, host.clock, config.scan_interval)
 
 
@@ -86,12 +97,20 @@ class ManagedInstanceGroups:
     gpu_label = "cloud.google.com/gke-accelerator"
 
     def __init__(
-        self, project: str, endpoint: str, named: Sequence[NodeGroupSpec], discoveries: Sequence[AutoDiscoverySpec]
+        self,
+        project: str,
+        endpoint: str,
+        named: Sequence[NodeGroupSpec],
+        discoveries: Sequence[AutoDiscoverySpec],
+        region: str = "",
     ) -> None:
+        """Manage the `named` groups, and those discovered in `region` or, without one, in the whole project."""
+        self._region = region
         self._project = project
         self._endpoint = endpoint
         self._named = {group.name: group for group in named}
         self._discoveries = discoveries
+        self._listed: list[str] = []
         self._client = functools.cache(self._new_client)
 
     def _new_client(self, kind: str) -> Any:
@@ -111,15 +130,28 @@ class ManagedInstanceGroups:
         """Return the managed instance groups that are configured by name or discovered by their name prefix."""
         found = {name: CloudGroup.not_found(name, f"project {self._project}") for name in self._named}
         request = {"project": self._project}
+        regions: dict[str, str] = {}
         for scope, listed in self._client("InstanceGroupManagers").aggregated_list(request, **_LIMITS):
+            place = _last_segment(scope)
+            region = place.rpartition("-")[0] if scope.startswith("zones/") else place
+            rules = self._discoveries if self._region in ("", region) else ()
+            if listed.warning.code == "UNREACHABLE":
+                lost = [name for name in (*self._named, *self._listed) if name.startswith(f"{place}/")]
+                found |= {name: CloudGroup(name, 0, 0, 0, {}, f"{place} is unreachable") for name in lost}
             for item in listed.instance_group_managers:
-                name = f"{_last_segment(scope)}/{item.name}"
-                discovered = next((one for one in self._discoveries if one.prefix.match(item.name)), None)
+                name = f"{place}/{item.name}"
+                discovered = next((one for one in rules if one.prefix.match(item.name)), None)
                 if sizes := self._named.get(name) or discovered:
                     raw = _to_json(item)
                     found[name] = CloudGroup(
                         name, sizes.min_size, sizes.max_size, item.target_size, raw, _problem(raw)
                     )
+                    regions[name] = region
+        is_spread = not self._region and len(set(regions.values())) > 1
+        for name in regions.keys() - self._named.keys():
+            prefix = f"gce://{self._project}/{regions[name]}-" if is_spread else ""
+            found[name] = replace(found[name], is_discovered=True, region_prefix=prefix)
+        self._listed = list(found)
         return list(found.values())
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
@@ -129,25 +161,29 @@ class ManagedInstanceGroups:
             name = _last_segment(item.instance) or item.name
             provider_id = gce_provider_id(self._project, address["zone"], name)
             state, errors = _STATES.get(item.current_action, InstanceState.RUNNING), item.last_attempt.errors.errors
-            if errors and state is InstanceState.CREATING and item.instance_status != "RUNNING":
-                found.append(_failure(errors[0].code, errors[0].message).to_instance(name, provider_id))
+            # The errors are those of the last attempt, so they are outdated once the machine starts.
+            is_starting = item.instance_status in ("PROVISIONING", "STAGING", "RUNNING")
+            if errors and state is InstanceState.CREATING and not is_starting:
+                failure = _failure(errors[0].code, errors[0].message)
+                found.append(failure.to_instance(name, provider_id, may_have_run=item.current_action == "RECREATING"))
             else:
                 found.append(Instance(name, state, provider_id))
         return found
 
-    def get_launch_failure(self, group: CloudGroup, missing: int) -> LaunchFailure | None:
-        """Return None, because GCE lists an instance for every launch, even a failed one."""
-        return None
+    def get_launch_history(self, group: CloudGroup) -> LaunchHistory:
+        """Return an empty history, because GCE lists an instance for every launch, even a failed one."""
+        return LaunchHistory()
 
     def get_node_template(self, group: CloudGroup) -> NodeTemplate:
         """Build the template for the group's new nodes from its instance template and machine type."""
-        url, zone = group.raw.get("instanceTemplate", ""), self._address(group)["zone"]
+        url = _template_url(group.raw)
+        zone = self._address(group)["zone"]
         match = re.search(r"projects/([^/]+)/(?:global|regions/([^/]+))/instanceTemplates/([^/]+)$", url)
         if match is None:
             raise ValueError("it has no instance template")
         which = {"project": match[1], "instance_template": match[3], **({"region": match[2]} if match[2] else {})}
         made = self._get("RegionInstanceTemplates" if match[2] else "InstanceTemplates", **which)["properties"]
-        kind = _last_segment(made["machineType"])
+        kind = _last_segment(_preferred_machine_type(group.raw) or made["machineType"])
         machine = self._get("MachineTypes", zone=zone, machine_type=kind)
         attached = sum(item["acceleratorCount"] for item in made.get("guestAccelerators", ()))
         boot: JsonObject = next((disk for disk in made.get("disks", ()) if disk.get("boot")), {})
@@ -159,27 +195,39 @@ class ManagedInstanceGroups:
             disk_bytes=int(boot.get("initializeParams", {}).get("diskSizeGb", 0)) << 30,
         )
         metadata = {item["key"]: item.get("value", "") for item in made.get("metadata", {}).get("items", ())}
-        return template.build_node_template(gce_placement(kind, zone), hardware, _hints(metadata.get("kube-env", "")))
+        metadata |= group.raw.get("allInstancesConfig", {}).get("properties", {}).get("metadata", {})
+        return template.build_node_template(
+            gce_placement(kind, zone), hardware, _hints(metadata.get("kube-env", "")), {CSI_ZONE_LABEL: zone}
+        )
 
-    def resize(self, group: CloudGroup, size: int) -> None:
+    def resize(self, group: CloudGroup, size: int) -> Operation | None:
         """Set the managed instance group's target size to `size`."""
         request = {**self._address(group), "size": size}
-        self._wait(group, self._client("InstanceGroupManagers").resize_unary(request, **_LIMITS))
+        return self._follow(group, self._client("InstanceGroupManagers").resize_unary(request, **_LIMITS))
 
-    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> None:
+    def delete_instances(self, group: CloudGroup, instances: Sequence[Instance]) -> Operation | None:
         """Delete the instances from the managed instance group, which lowers its target size."""
         request = self._address(group)
         paths = [f"zones/{request['zone']}/instances/{item.name}" for item in instances]
         request["instance_group_managers_delete_instances_request_resource"] = {"instances": paths}
-        self._wait(group, self._client("InstanceGroupManagers").delete_instances_unary(request, **_LIMITS))
+        return self._follow(group, self._client("InstanceGroupManagers").delete_instances_unary(request, **_LIMITS))
 
-    def _wait(self, group: CloudGroup, operation: Any) -> None:
-        """Wait for the operation that sets the group's target size. The machines are created or deleted later."""
-        if operation.status.name != "DONE":
-            request = {"project": self._project, "zone": self._address(group)["zone"], "operation": operation.name}
-            operation = self._client("ZoneOperations").wait(request, **_LIMITS)
-        for error in operation.error.errors:
-            raise ProviderError(error.message, error.code, is_transient="RATE" in error.code)
+    def _follow(self, group: CloudGroup, operation: Any) -> Operation | None:
+        """Wait briefly for an operation, and return it if it has not ended. Raises ProviderError if it has failed."""
+        client = self._client("ZoneOperations")
+        request = {"project": self._project, "zone": self._address(group)["zone"], "operation": operation.name}
+        if not _status(operation).is_done:
+            # The change was accepted, whatever happens to this request. A lasting error shows in the next poll.
+            with contextlib.suppress(Exception):
+                operation = client.wait(request, retry=None, timeout=WAIT_TIMEOUT_S)
+        status = _status(operation)
+        if status.error:
+            raise status.error
+        return None if status.is_done else lambda: _status(client.get(request, **_LIMITS))
+
+    def is_stopped(self, provider_id: str) -> bool:
+        """Return False, because a group keeps listing its stopped machines."""
+        return False
 
     def is_gone(self, provider_id: str) -> bool:
         """Return whether the Compute Engine instance no longer exists. An ID from another project gives False."""
@@ -200,8 +248,11 @@ class ManagedInstanceGroups:
 
         if isinstance(error, GoogleAPICallError):
             reason = next((item.get("reason", "") for item in error.errors if isinstance(item, dict)), "")
-            busy = "ratelimit" in reason.lower() or error.code == 429 or (error.code or 0) >= 500
-            return ProviderError(error.message, reason or type(error).__name__, is_transient=busy)
+            code = reason or type(error).__name__
+            retry_after = getattr(error.response, "headers", {}).get("Retry-After", "")
+            if "ratelimit" in reason.lower() or error.code == 429 or retry_after:
+                return ThrottledError(error.message, code, retry_after)
+            return ProviderError(error.message, code, is_transient=(error.code or 0) >= 500)
         return ProviderError(
             f"{type(error).__name__}: {error}", is_transient=isinstance(error, OSError | TransportError)
         )
@@ -211,6 +262,32 @@ def _to_json(message: Any) -> JsonObject:
     """Convert an SDK message to the JSON form that the REST reference documents."""
     found: JsonObject = json.loads(type(message).to_json(message))
     return found
+
+
+def _status(operation: Any) -> OperationStatus:
+    is_done = operation.status.name == "DONE"
+    if not is_done or not operation.error.errors:
+        return OperationStatus(is_done)
+    first = operation.error.errors[0]
+    error = ProviderError(first.message, first.code, is_transient="RATE" in first.code)
+    return OperationStatus(True, error, _failure(first.code, first.message))
+
+
+def _template_url(raw: JsonObject) -> str:
+    """Return the template of new instances. Among `versions`, that is the one without a size of its own."""
+    for version in raw.get("versions", ()):
+        if not version.get("targetSize", {}).keys() & {"fixed", "percent"} and version.get("instanceTemplate"):
+            return str(version["instanceTemplate"])
+    return str(raw.get("instanceTemplate", ""))
+
+
+def _preferred_machine_type(raw: JsonObject) -> str:
+    """Return the machine type that the group's instance flexibility policy tries first, or "" without one."""
+    selections = raw.get("instanceFlexibilityPolicy", {}).get("instanceSelections", {})
+    ranked = [
+        selections[name] for name in sorted(selections, key=lambda name: (selections[name].get("rank", 0), name))
+    ]
+    return next((kind for selection in ranked for kind in selection.get("machineTypes", ())), "")
 
 
 def _last_segment(url: str) -> str:

@@ -75,13 +75,22 @@ def parse_template_tags(tags: Mapping[str, str]) -> NodeTemplateHints:
     return hints
 
 
-def build_node_template(placement: InstancePlacement, hardware: Hardware, hints: NodeTemplateHints) -> NodeTemplate:
-    """Build the template Node and the group's options. Raises ValueError if a hint is invalid."""
+def build_node_template(
+    placement: InstancePlacement,
+    hardware: Hardware,
+    hints: NodeTemplateHints,
+    csi_labels: Mapping[str, str] | None = None,
+) -> NodeTemplate:
+    """Build the template Node and the group's options. Raises ValueError if a hint is invalid.
+
+    `csi_labels` are the topology labels that the cloud's disk driver adds to a node, and by which it pins volumes.
+    """
     arch = "arm64" if hardware.is_arm else "amd64"
     labels = {
         **{f"{domain}/os": "linux" for domain in ("kubernetes.io", "beta.kubernetes.io")},
         **{f"{domain}/arch": arch for domain in ("kubernetes.io", "beta.kubernetes.io")},
         **{key: value for key, value in placement.node_labels().items() if value},
+        **(csi_labels or {}),
         **hints.labels,
     }
     capacity = {

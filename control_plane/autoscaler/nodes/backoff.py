@@ -49,6 +49,11 @@ class NodeGroupBackoff:
         entry = self._entries.get(group)
         return entry if entry is not None and now_s < entry.until_s else None
 
+    def has_failed_since(self, group: str, since_s: float) -> bool:
+        """Return whether the node group's last scale-up failed, and did so after `since_s`."""
+        entry = self._entries.get(group)
+        return entry is not None and entry.last_failure_s > since_s
+
     def remove_stale(self, now_s: float) -> None:
         """Forget the backoff of node groups whose last failure is older than `--node-group-backoff-reset-timeout`."""
         reset_s = self._settings.node_group_backoff_reset_timeout

@@ -12,6 +12,7 @@ from typing import Final
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import gpus
 from argosy.control_plane.autoscaler.nodes.backoff import NodeGroupBackoff
+from argosy.control_plane.autoscaler.nodes.identity import NodeIndex
 from argosy.control_plane.autoscaler.nodes.provider import Instance, InstanceState, NodeGroup, ProviderSnapshot
 from argosy.control_plane.autoscaler.nodes.taints import is_startup_taint
 from argosy.objects import conditions, meta
@@ -52,6 +53,17 @@ class GroupState:
     """Instances that the provider failed to create."""
     missing_instances: int = 0
     """The part of the target size that has had no instance for longer than the maximum provision time."""
+    is_stalled: bool = False
+    """True if no expected machine has joined in the provision time, as when the cloud keeps replacing them."""
+    deleting_nodes: list[str] = field(default_factory=list)
+    """The names of the Nodes of the `deleting` instances."""
+    troubles: list[str] = field(default_factory=list)
+    """What is stuck in the group. Unlike a `problem`, this does not stop the rest of its scaling."""
+
+    @property
+    def unhealthy_reason(self) -> str:
+        """Why the group is held or what is stuck in it, or "" if it is healthy."""
+        return self.problem or "; ".join(self.troubles)
 
     @property
     def registered_nodes(self) -> list[JsonObject]:
@@ -61,6 +73,8 @@ class GroupState:
     @property
     def upcoming_count(self) -> int:
         """The number of nodes that were requested and are not ready yet."""
+        if self.is_stalled:
+            return len(self.starting)
         lost = (
             len(self.unready)
             + len(self.long_unregistered)
@@ -78,6 +92,32 @@ class ScaleUpRequest:
     increase: int
     at_s: float
     deadline_s: float
+    older_instances: frozenset[str] = frozenset()
+    """The instances that the group had before, whose fate says nothing about this scale-up."""
+
+    def includes(self, instances: Iterable[Instance]) -> bool:
+        """Return whether any of the instances is part of this scale-up."""
+        return any(item.name not in self.older_instances for item in instances)
+
+    def has_losses(self, state: GroupState) -> bool:
+        """Return whether a machine is overdue. The deadline cannot tell, because each further request extends it."""
+        return bool(state.missing_instances) or state.is_stalled or self.includes(state.long_unregistered)
+
+
+@dataclass(frozen=True)
+class _Wait:
+    """A number of machines that has been awaited since `since_s`."""
+
+    count: int
+    since_s: float
+
+
+@dataclass(frozen=True)
+class _LastJoin:
+    """The Nodes of a group, which has gained no other since `since_s`."""
+
+    nodes: frozenset[str]
+    since_s: float
 
 
 @dataclass(frozen=True)
@@ -95,9 +135,13 @@ class ClusterStateRegistry:
         self._settings = settings
         self.backoff = NodeGroupBackoff(settings)
         self.requests: dict[str, ScaleUpRequest] = {}
-        self._unregistered_s: dict[str, float] = {}
-        self._missing_s: dict[str, float] = {}
-        """For each group, the time since which its target size has exceeded its number of instances."""
+        self._unregistered_s: dict[tuple[str, str], float] = {}
+        """When each machine was first seen without a Node, by group and instance name."""
+        self._missing: dict[str, _Wait] = {}
+        """For each group, the part of its target size that has no instance."""
+        self._unjoined: dict[str, _LastJoin] = {}
+        """For each group that expects machines, since when none has joined."""
+        self._instances: Mapping[str, Iterable[Instance]] = {}
 
     def register_scale_up(self, group: NodeGroup, count: int, now_s: float) -> None:
         """Record that `count` more nodes were requested from the group, and restart the deadline for their
@@ -106,8 +150,12 @@ class ClusterStateRegistry:
         before = self.requests.get(group.name)
         total = count + (before.increase if before is not None else 0)
         expected_s = now_s + group.options.apply_to(self._settings).max_node_provision_time
-        self.requests[group.name] = ScaleUpRequest(total, now_s, expected_s)
-        self._missing_s.pop(group.name, None)
+        listed = frozenset(item.name for item in self._instances.get(group.name, ()) if not item.is_placeholder)
+        older = before.older_instances if before else listed
+        self.requests[group.name] = ScaleUpRequest(total, before.at_s if before else now_s, expected_s, older)
+        self._missing.pop(group.name, None)
+        if before is None:
+            self._unjoined.pop(group.name, None)
 
     def register_failed_scale_up(self, group: str, now_s: float, code: str, message: str) -> None:
         """Record a failed scale-up: drop the request and put the group into backoff."""
@@ -121,31 +169,29 @@ class ClusterStateRegistry:
 
         `deleting` maps each instance that is being removed to whether the provider has accepted its deletion.
         """
-        by_name: dict[str, JsonObject] = {}
-        by_provider: dict[str, JsonObject] = {}
-        for node in nodes:
-            by_name[meta.name(node)] = node
-            provider_id = str(meta.spec(node).get("providerID") or "")
-            if provider_id:
-                by_provider[provider_id] = node
+        index = NodeIndex(nodes)
+        self._instances = snapshot.instances
         self.backoff.remove_stale(now_s)
         states = {}
-        seen: dict[str, None] = {}
+        seen: dict[tuple[str, str], None] = {}
         for name, group in snapshot.groups.items():
             state = states[name] = GroupState(
                 group, snapshot.problems.get(name, ""), group.options.apply_to(self._settings)
             )
             for instance in snapshot.instances.get(name, ()):
-                found = by_provider.get(instance.provider_id) or by_name.get(instance.name)
+                found = next(iter(index.find(instance)), None)
                 if found is not None:
                     state.instance_names[meta.name(found)] = instance.name
                 self._classify_instance(state, instance, found, deleting, now_s, seen)
             if not state.problem:
                 self._count_missing(state, len(snapshot.instances.get(name, ())), now_s)
-        for gone in [name for name in self._unregistered_s if name not in seen]:
-            del self._unregistered_s[gone]
-        for gone in [name for name in self._missing_s if name not in states]:
-            del self._missing_s[gone]
+                self._detect_stall(state, now_s)
+        # A group that could not be read keeps its timers, or occasional errors would prevent every timeout.
+        self._unregistered_s = {
+            key: at_s for key, at_s in self._unregistered_s.items() if key in seen or key[0] in snapshot.problems
+        }
+        self._missing = {name: wait for name, wait in self._missing.items() if name in states}
+        self._unjoined = {name: wait for name, wait in self._unjoined.items() if name in states}
         return states, self._resolve_requests(states, now_s)
 
     def _classify_instance(
@@ -155,36 +201,59 @@ class ClusterStateRegistry:
         node: JsonObject | None,
         deleting: Mapping[str, bool],
         now_s: float,
-        seen: dict[str, None],
+        seen: dict[tuple[str, str], None],
     ) -> None:
         if instance.state is InstanceState.DELETING or instance.name in deleting:
             state.deleting.append(instance.name)
             accepted = instance.state is InstanceState.DELETING or deleting[instance.name]
             state.pending_deletions += not accepted
+            if node is not None:
+                state.deleting_nodes.append(meta.name(node))
         elif node is not None:
             if is_node_ready(node):
                 state.ready.append(node)
-            elif now_s - creation_time_s(node, now_s) < state.settings.max_node_startup_time:
+            elif now_s - self._start_time_s(state, instance, node, now_s) < state.settings.max_node_startup_time:
                 state.starting.append(node)
             else:
                 state.unready.append(node)
-        elif instance.error_class is not None:
-            state.failed.append(instance)
         else:
-            seen[instance.name] = None
-            since_s = self._unregistered_s.setdefault(instance.name, now_s)
+            key = (state.group.name, instance.name)
+            seen[key] = None
+            since_s = self._unregistered_s.setdefault(key, now_s)
             late = now_s - since_s >= state.settings.max_node_provision_time
-            (state.long_unregistered if late else state.unregistered).append(instance)
+            if instance.error_class is not None:
+                state.failed.append(instance)
+            else:
+                (state.long_unregistered if late else state.unregistered).append(instance)
+
+    def _start_time_s(self, state: GroupState, instance: Instance, node: JsonObject, now_s: float) -> float:
+        """Return when the node began to start. A machine from a warm pool has a Node from before it was requested."""
+        created_s = creation_time_s(node, now_s)
+        request = self.requests.get(state.group.name)
+        return max(created_s, request.at_s) if request and instance.name not in request.older_instances else created_s
 
     def _count_missing(self, state: GroupState, instances: int, now_s: float) -> None:
         name = state.group.name
         missing = state.group.target_size - (instances - len(state.deleting) + state.pending_deletions)
-        if missing <= 0:
-            self._missing_s.pop(name, None)
-            return
-        since_s = self._missing_s.setdefault(name, now_s)
-        if now_s - since_s >= state.settings.max_node_provision_time:
+        before = self._missing.get(name)
+        # More missing machines mean a new request, perhaps a user's, which gets the full time.
+        since_s = before.since_s if before and missing <= before.count else now_s
+        self._missing[name] = _Wait(missing, since_s)
+        if missing > 0 and now_s - since_s >= state.settings.max_node_provision_time:
             state.missing_instances = missing
+
+    def _detect_stall(self, state: GroupState, now_s: float) -> None:
+        count = state.upcoming_count - len(state.starting)
+        wait = self._unjoined.pop(state.group.name, None)
+        if count <= 0:
+            return
+        if wait is None or not wait.nodes.issuperset(state.instance_names):
+            wait = _LastJoin(frozenset(state.instance_names), now_s)
+        self._unjoined[state.group.name] = wait
+        limit_s = state.settings.max_node_provision_time
+        if now_s - wait.since_s >= limit_s:
+            state.is_stalled = True
+            state.troubles.append(f"{count} expected machines have not joined within {limit_s:.0f}s")
 
     def _resolve_requests(self, states: Mapping[str, GroupState], now_s: float) -> list[TimedOutScaleUp]:
         late = []
@@ -194,12 +263,10 @@ class ClusterStateRegistry:
                 del self.requests[name]
             elif state.problem:
                 continue
-            elif state.upcoming_count == 0 and not (
-                state.long_unregistered or state.failed or state.missing_instances
-            ):
+            elif state.upcoming_count == 0 and not (request.has_losses(state) or request.includes(state.failed)):
                 del self.requests[name]
                 self.backoff.record_success(name)
-            elif now_s >= request.deadline_s:
+            elif now_s >= request.deadline_s or request.has_losses(state):
                 del self.requests[name]
                 late.append(TimedOutScaleUp(name, request.increase))
                 self.backoff.record_failure(

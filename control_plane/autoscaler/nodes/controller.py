@@ -1,6 +1,6 @@
 """The node autoscaler's main loop, which scans the cluster every scan interval and adds or removes nodes.
 
-This module reads the provider and the cluster and cleans up failed scale-ups. `up.orchestrator` and `down.actuator`
+This module reads the provider and the cluster and reports their health. `repair`, `up` and `down`
 do the scaling, using rules kept in separate modules without I/O. If the provider is unreachable or reports an invalid
 group, the affected groups are not touched and the status ConfigMap says why. Upstream: core/static_autoscaler.go.
 """
@@ -25,19 +25,25 @@ from argosy.control_plane.autoscaler.nodes.cluster_state import (
 )
 from argosy.control_plane.autoscaler.nodes.down import drain
 from argosy.control_plane.autoscaler.nodes.down.actuator import ScaleDownActuator
+from argosy.control_plane.autoscaler.nodes.guard import ClusterReader, DeletionGuard
+from argosy.control_plane.autoscaler.nodes.identity import node_key, provider_key
 from argosy.control_plane.autoscaler.nodes.node_cleanup import OrphanedNodeCleaner
 from argosy.control_plane.autoscaler.nodes.provider import (
-    Instance,
-    InstanceState,
     NodeLookupUser,
     NodeProvider,
     ProviderError,
-    ProviderSnapshot,
     read_provider_snapshot,
 )
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
+from argosy.control_plane.autoscaler.nodes.repair import GroupRepairer
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation
-from argosy.control_plane.autoscaler.nodes.status import NAMESPACE, ScanReport, StatusRenderer, config_map_reference
+from argosy.control_plane.autoscaler.nodes.status import (
+    NAMESPACE,
+    ScanReport,
+    StatusRenderer,
+    config_map_reference,
+    read_last_update_s,
+)
 from argosy.control_plane.autoscaler.nodes.up import scale_up
 from argosy.control_plane.autoscaler.nodes.up.orchestrator import ScaleUpOrchestrator
 from argosy.control_plane.scheduler.framework.plugins import default_profile
@@ -80,7 +86,7 @@ def _by_terminating(pod: JsonObject) -> Iterable[str]:
 
 
 def _by_provider_id(node: JsonObject) -> Iterable[str]:
-    return (found,) if (found := meta.spec(node).get("providerID")) else ()
+    return (found,) if (found := node_key(node)) else ()
 
 
 class NodeAutoscaler(Controller[Config]):
@@ -125,16 +131,20 @@ class NodeAutoscaler(Controller[Config]):
         self._node_cleaner = OrphanedNodeCleaner(self._provider, self.writer(NODES), self.events)
         self._last_states: dict[str, GroupState] = {}
         """The last known group states, which are reported while the provider is unreachable."""
-        self._scale_up = ScaleUpOrchestrator(self, self._provider, self.registry)
-        self._scale_down = ScaleDownActuator(self, self._provider)
-        self._problems: dict[str, str] = {}
-        """The last problem reported for each group ("" for the whole cluster), so that it is reported only once."""
+        reader = ClusterReader(self._list_nodes, self._list_pods_on)
+        self._guard = DeletionGuard(self._provider, reader, self.config, self.host.clock)
+        self._scale_up = ScaleUpOrchestrator(self, self._provider, self.registry, self._guard)
+        self._scale_down = ScaleDownActuator(self, self._guard)
+        self._reported: dict[str, str] = {}
+        """The Event reason for each message of the last scan, so that a lasting problem is reported only once."""
         self._pod_infos: dict[str, PodInfo] = {}
         """The last version of each pod that a scan has parsed, by UID."""
         self._pods.add_handler(deleted=self._forget_pod)
+        self._needs_previous_status = bool(self.config.cloud_provider)
         self.next_deadline_s = 0.0
         """Until this time, another scan would do nothing unless an object or a node group changes."""
         self._log_object = config_map_reference(self.config.status_config_map_name)
+        self._repairer = GroupRepairer(self._guard, self.registry, self.events, self._log_object)
 
     def open_provider(self) -> NodeProvider:
         """Return the provider of node groups. The simulator overrides this."""
@@ -149,11 +159,19 @@ class NodeAutoscaler(Controller[Config]):
         return (self._scan_forever,)
 
     def _node_of(self, instance: str) -> JsonObject | None:
-        return next(iter(self._nodes.by_index(PROVIDER_ID_INDEX, instance)), None) or self._nodes.get(instance)
+        return next(iter(self._nodes.by_index(PROVIDER_ID_INDEX, provider_key(instance))), None) or self._nodes.get(
+            instance
+        )
+
+    async def _list_nodes(self) -> Iterable[JsonObject]:
+        return self._nodes.list()
+
+    async def _list_pods_on(self, node: str) -> Iterable[JsonObject]:
+        return self._pods.by_index(NODE_INDEX, node)
 
     async def _scan_forever(self) -> None:
         try:
-            await self._scale_down.remove_stale_taints()
+            self._scale_down.adopt_stale_taints()
             while True:
                 try:
                     await self.scan()
@@ -167,20 +185,24 @@ class NodeAutoscaler(Controller[Config]):
     async def scan(self) -> None:
         """Run one scan. Raises ApiError or ProviderError if a request fails.
 
-        Each step runs only if the previous one had nothing to do: an unhealthy cluster stops everything, failed
-        instances are deleted before new ones are requested, and a scan that scales up does not scale down.
+        An unhealthy cluster stops everything, and a scan that scales up does not scale down.
         """
         now_s = self.next_deadline_s = self.host.clock.now()
+        if self._needs_previous_status:
+            updated_s = await read_last_update_s(self.writer(CONFIG_MAPS), self.config.status_config_map_name)
+            self._scale_up.previous_scan_s = min(now_s, updated_s)
+            self._needs_previous_status = False
         report = ScanReport(nodes=list(self._nodes.list()))
         try:
             snapshot = await read_provider_snapshot(self._provider)
         except ProviderError as error:
             self._suspend_scaling(report, f"the node provider is unavailable: {error.message}")
             report.group_states = self._last_states
-            await self._write_status(report, now_s)
+            await self._publish(report, now_s)
             return
         await self._node_cleaner.delete_orphaned_nodes(snapshot, list(self._nodes.list()), now_s)
-        self._scale_down.process_finished_removals(snapshot, now_s)
+        await self._guard.observe(snapshot)
+        await self._scale_down.process_finished_removals(snapshot, now_s)
         gpu_label = snapshot.gpu_label
         report.nodes = [mark_unready_if_starting(node, self.config, gpu_label) for node in self._nodes.list()]
         states, late = self.registry.update_groups(
@@ -191,22 +213,24 @@ class NodeAutoscaler(Controller[Config]):
             limit = f"{states[item.group].settings.max_node_provision_time:.0f}s"
             text = f"Nodes added to group {item.group} failed to register within {limit}"
             self.events.event(self._log_object, "Warning", "ScaleUpTimedOut", text)
-        self._report_group_problems(states)
-        if not is_cluster_healthy(report.nodes, self.config, now_s):
+        for state in states.values():
+            self._check_group(state, now_s)
+        if not is_cluster_healthy(self._nodes_in_service(report), self.config, now_s):
             self._suspend_scaling(
                 report,
                 "too many nodes are not ready: autoscaling is suspended until they become ready or are removed",
             )
         elif not self.config.scale_up_from_zero and not any(map(is_node_ready, report.nodes)):
             self._suspend_scaling(report, "the cluster has no ready node, and --scale-up-from-zero is off")
-        elif await self._repair(states, snapshot, now_s):
-            self._scale_down.reset_unneeded_timers()
+        elif states and all(state.problem for state in states.values()):
+            report.healthy = False
+            await self._scale(report, gpu_label, now_s)  # This only tells pending pods why they get no node.
         else:
-            self._problems.pop("", None)
+            await self._repairer.repair(states, now_s)
             await self._scale(report, gpu_label, now_s)
         backoffs = {name: self.registry.backoff.get_active(name, now_s) for name in states}
         report.backoffs = {name: pause for name, pause in backoffs.items() if pause is not None}
-        await self._write_status(report, now_s)
+        await self._publish(report, now_s)
 
     async def _scale(self, report: ScanReport, gpu_label: str, now_s: float) -> None:
         nodes = [node for node in report.nodes if not self._scale_down.is_being_removed(meta.name(node))]
@@ -223,8 +247,9 @@ class NodeAutoscaler(Controller[Config]):
             self._parse_pod,
         )
         grown = await self._scale_up.run_scale_up(cluster)
-        self._scale_down.pause_scale_down(grown, now_s + self.config.scale_down_delay_after_add)
-        if grown or any(state.upcoming_count for state in report.group_states.values()):
+        failing = [name for name in report.group_states if self.registry.backoff.get_active(name, now_s)]
+        self._scale_down.pause_after_scale_up(grown, failing, now_s)
+        if grown or any(state.upcoming_count and not state.problem for state in report.group_states.values()):
             report.scale_up_status = "InProgress"
         deadlines_s = self._deadlines_s(cluster)
         if not grown and self.config.scale_down_enabled:
@@ -265,76 +290,41 @@ class NodeAutoscaler(Controller[Config]):
     def _suspend_scaling(self, report: ScanReport, problem: str) -> None:
         report.healthy, report.problem = False, problem
         self._scale_down.reset_unneeded_timers()
-        self._report_problem("", problem)
 
-    def _report_problem(self, group: str, problem: str) -> None:
-        if self._problems.get(group) != problem:
-            log.warning("node autoscaling is suspended", group=group, problem=problem)
-            self.events.event(self._log_object, "Warning", "NodeGroupsHeld", problem)
-            self._problems[group] = problem
+    def _nodes_in_service(self, report: ScanReport) -> list[JsonObject]:
+        """Return the nodes that should be ready, which those of deleted and stopped machines are not."""
+        deleting = {name for state in report.group_states.values() for name in state.deleting_nodes}
+        return [
+            node
+            for node in report.nodes
+            if meta.name(node) not in deleting
+            and not self._scale_down.is_being_removed(meta.name(node))
+            and node_key(node) not in self._node_cleaner.stopped
+        ]
 
-    def _report_group_problems(self, states: dict[str, GroupState]) -> None:
-        for name, state in states.items():
-            if state.problem:
-                self._report_problem(name, f"cannot scale node group {name}: {state.problem}")
-            else:
-                self._problems.pop(name, None)
-
-    async def _repair(self, states: dict[str, GroupState], snapshot: ProviderSnapshot, now_s: float) -> bool:
-        """Clean up after failed scale-ups, and return whether there was anything to clean up.
-
-        Instances that failed or never registered a Node are deleted, and a group with failed instances goes into
-        backoff. A group's target size is lowered by the number of instances that were never created.
-        """
-        found = False
-        for name, state in states.items():
-            if state.problem:
-                continue
-            if state.failed:
-                first = state.failed[0]
-                code = first.error_code or (first.error_class.value if first.error_class else "Other")
-                count = len(state.failed)
-                text = f"Failed adding {count} nodes to group {name} due to {code}: {first.error_message}"
-                self.registry.register_failed_scale_up(name, now_s, code, first.error_message)
-                self.events.event(self._log_object, "Warning", "FailedToScaleUpGroup", text)
-            if state.failed or state.long_unregistered:
-                await self._delete_lost_instances(state, snapshot.instances[name])
-                found = True
-            if state.missing_instances:
-                log.info(
-                    "lowering the target size because requested nodes were never created",
-                    group=name,
-                    count=state.missing_instances,
-                )
-                try:
-                    await self._provider.decrease_target_size(name, state.missing_instances)
-                except ProviderError as error:
-                    log.warning("cannot lower the target size", group=name, error=error.message)
-                found = True
-        return found
-
-    async def _delete_lost_instances(self, state: GroupState, instances: Sequence[Instance]) -> None:
+    def _check_group(self, state: GroupState, now_s: float) -> None:
+        """Hold a group none of whose machines can be identified, and record what else is wrong with it."""
         name = state.group.name
-        if state.group.options.zero_or_max_node_scaling:
-            await self._delete_instances(
-                name, [item.name for item in instances if item.state is not InstanceState.DELETING]
-            )
-            return
-        if state.failed:
-            await self._delete_instances(name, [item.name for item in state.failed])
-        for instance in state.long_unregistered:
-            if await self._delete_instances(name, [instance.name]):
-                text = f"Removed unregistered node {instance.name}"
-                self.events.event(self._log_object, "Normal", "DeleteUnregistered", text)
+        ownership = self._guard.ownership
+        if not state.problem and not state.registered_nodes and not state.unregistered:
+            doubts = (ownership.machine_doubt(name, item) for item in state.long_unregistered)
+            state.problem = ownership.group_doubt(name) or next(filter(None, doubts), "")
+        if state.unready and not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
+            state.troubles.append("too many of its nodes are not ready, so it is not scaled up")
+        state.troubles += self._scale_down.list_failures(state)
 
-    async def _delete_instances(self, group: str, names: Sequence[str]) -> bool:
-        try:
-            await self._provider.delete_nodes(group, names)
-        except ProviderError as error:
-            text = f"Failed to remove node {', '.join(names)}: {error.message}"
-            self.events.event(self._log_object, "Warning", "DeleteUnregisteredFailed", text)
-            return False
-        return True
+    def _report_problems(self, report: ScanReport) -> None:
+        current = {report.problem: "NodeGroupsHeld"} if report.problem else {}
+        for name, state in report.group_states.items():
+            if state.problem:
+                current[f"cannot scale node group {name}: {state.problem}"] = "NodeGroupsHeld"
+            current |= {f"node group {name}: {text}": "NodeGroupUnhealthy" for text in state.troubles}
+            current |= {f"node group {name}: {text}": "NodeGroupAtRisk" for text in state.group.warnings}
+        for text, reason in current.items():
+            if text not in self._reported:
+                log.warning("node autoscaling needs attention", reason=reason, problem=text)
+                self.events.event(self._log_object, "Warning", reason, text)
+        self._reported = current
 
     # ---- the cluster
 
@@ -372,7 +362,8 @@ class NodeAutoscaler(Controller[Config]):
 
     # ---- telling
 
-    async def _write_status(self, report: ScanReport, now_s: float) -> None:
+    async def _publish(self, report: ScanReport, now_s: float) -> None:
+        self._report_problems(report)
         if not self.config.write_status_configmap:
             return
         config_map = self._status.build_config_map(self.config.status_config_map_name, report, now_s)

@@ -7,7 +7,7 @@ invalid data: `read_provider_snapshot` records a problem for each group that mus
 from __future__ import annotations
 
 import math
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import asdict, dataclass, field, fields, replace
 from enum import Enum
 from typing import Final, Protocol, runtime_checkable
@@ -19,10 +19,12 @@ from argosy.scheduling import resources
 
 MAX_GROUP_SIZE: Final = 100_000
 """The largest valid node group size. A larger number is treated as an error."""
+PLACEHOLDER_PREFIX: Final = "placeholder:"
+"""The name prefix of a placeholder instance, which represents a failed launch that left no real instance."""
 
 
 class ProviderError(Exception):
-    """A provider call failed. `is_transient` marks a transient failure, which does not count against the group."""
+    """A provider call failed. A transient failure may soon pass, and the call may have taken effect."""
 
     def __init__(self, message: str, code: str = "cloudProviderError", *, is_transient: bool = False) -> None:
         super().__init__(message)
@@ -60,6 +62,25 @@ class Instance:
     error_class: InstanceErrorClass | None = None
     error_code: str = ""
     error_message: str = ""
+    may_have_run: bool = False
+    """True if the machine may have worked before it failed, so that it is more than a failed launch."""
+
+    @property
+    def is_placeholder(self) -> bool:
+        """Whether there is no such machine, so that deleting the instance only lowers the target size."""
+        return self.name.startswith(PLACEHOLDER_PREFIX)
+
+    @property
+    def lacks_capacity(self) -> bool:
+        """Whether the provider has no capacity for the machine. After any other error, it may still run."""
+        return self.error_class in (InstanceErrorClass.OUT_OF_RESOURCES, InstanceErrorClass.QUOTA_EXCEEDED)
+
+
+def count_missing(target_size: int, instances: Iterable[Instance]) -> int:
+    """Return the part of a target size that has no machine, which is negative if there are too many."""
+    return target_size - sum(
+        item.state is not InstanceState.DELETING and not item.is_placeholder for item in instances
+    )
 
 
 @dataclass(frozen=True)
@@ -105,6 +126,14 @@ class NodeGroup:
     """The label that holds a node's GPU type in this cloud."""
     problem: str = ""
     """The provider's reason why the group should not be scaled right now, or empty."""
+    warnings: tuple[str, ...] = ()
+    """Settings of the group that endanger its pods, but do not prevent scaling."""
+    is_discovered: bool = False
+    """True unless the user assigned the group to this cluster by name."""
+    region_prefix: str = ""
+    """If groups were discovered in several regions, the prefix of the provider IDs in this group's region."""
+    list_delay_s: float = 0.0
+    """How long a change may take to show in the provider's lists."""
 
 
 class NodeProvider(Protocol):
@@ -144,6 +173,14 @@ class PricingModel(Protocol):
 
     async def pod_price(self, pod: JsonObject) -> float:
         """Return the hourly price of a machine that would fit the pod exactly."""
+
+
+@runtime_checkable
+class DeletionTracker(Protocol):
+    """An optional interface for providers whose deletions can fail after `delete_nodes` has returned."""
+
+    def is_deleted(self, group: str, names: Sequence[str]) -> bool:
+        """Return whether the deletion had succeeded at the last refresh. Raises ProviderError if it had failed."""
 
 
 @runtime_checkable

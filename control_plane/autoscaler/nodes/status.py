@@ -2,24 +2,44 @@
 
 from __future__ import annotations
 
+import math
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 
 from argosy import yaml_io
+from argosy.base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
+from argosy.client import Resource
 from argosy.control_plane.autoscaler.nodes.backoff import BackoffEntry
 from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState, is_node_ready
 from argosy.objects import meta
-from argosy.objects.times import format_go_time, rfc3339
+from argosy.objects.errors import ApiError
+from argosy.objects.times import format_go_time, parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
 
 NAMESPACE: Final = "kube-system"
 LAST_UPDATED_ANNOTATION: Final = "cluster-autoscaler.kubernetes.io/last-updated"
+MAX_PROBLEMS: Final = 50
+MAX_PROBLEM_CHARS: Final = 1000
 
 
 def config_map_reference(name: str) -> JsonObject:
     """Return an object reference to a kube-system ConfigMap. Cluster-wide events refer to the status ConfigMap."""
     return {"apiVersion": "v1", "kind": "ConfigMap", "namespace": NAMESPACE, "name": name}
+
+
+async def read_last_update_s(config_maps: Resource, name: str) -> float:
+    """Return when an autoscaler last wrote its status, or minus infinity if none has. Raises ApiError."""
+    try:
+        config_map = await config_maps.get(name, namespace=NAMESPACE)
+        day, time, *_ = meta.annotations(config_map).get(LAST_UPDATED_ANNOTATION, "").split()
+        return parse_rfc3339(f"{day}T{time}Z")
+    except ValueError:
+        return -math.inf
+    except ApiError as error:
+        if error.code not in (403, 404):
+            raise
+        return -math.inf
 
 
 @dataclass
@@ -37,6 +57,16 @@ class ScanReport:
     unremovable_reasons: Mapping[str, str] = field(default_factory=dict)
     """The reason why each other node cannot be removed, by node name."""
     nodes: Sequence[JsonObject] = ()
+
+    def list_problems(self) -> list[str]:
+        """Return one line for everything that holds scaling back."""
+        found = [self.problem] if self.problem else []
+        for name, state in self.group_states.items():
+            if state.unhealthy_reason:
+                found.append(f"node group {name}: {state.unhealthy_reason}")
+            if backoff := self.backoffs.get(name):
+                found.append(f"node group {name}: in backoff after a failed scale-up: {backoff.message}")
+        return [" ".join(line.split())[:MAX_PROBLEM_CHARS] for line in found[:MAX_PROBLEMS]]
 
 
 class StatusRenderer:
@@ -59,7 +89,10 @@ class StatusRenderer:
             "metadata": {
                 "name": name,
                 "namespace": NAMESPACE,
-                "annotations": {LAST_UPDATED_ANNOTATION: format_go_time(now_s)},
+                "annotations": {
+                    LAST_UPDATED_ANNOTATION: format_go_time(now_s),
+                    AUTOSCALER_PROBLEMS_ANNOTATION: "\n".join(report.list_problems()),
+                },
             },
             "data": {"status": text},
         }
@@ -96,7 +129,7 @@ class StatusRenderer:
     def _group(self, name: str, state: GroupState, report: ScanReport, now_s: float) -> dict[str, Any]:
         group, names = state.group, list(report.scale_down_candidates.get(name, ()))
         backoff = report.backoffs.get(name)
-        up = "Backoff" if backoff else "InProgress" if state.upcoming_count else "NoActivity"
+        up = "Backoff" if backoff else "InProgress" if state.upcoming_count and not state.problem else "NoActivity"
         health: dict[str, Any] = {
             "nodeCounts": _counts(
                 state.registered_nodes,
@@ -109,15 +142,17 @@ class StatusRenderer:
             "minSize": group.min_size,
             "maxSize": group.max_size,
         }
-        if state.problem:
-            health["reason"] = state.problem
+        if state.unhealthy_reason:
+            health["reason"] = state.unhealthy_reason
+        if group.warnings:
+            health["warnings"] = list(group.warnings)
         info = {"backoffInfo": {"errorCode": backoff.code, "errorMessage": backoff.message}} if backoff else {}
         down: dict[str, Any] = {"candidates": len(names)} if names else {}
         members = [meta.name(node) for node in state.registered_nodes]
         kept = {name: report.unremovable_reasons[name] for name in members if name in report.unremovable_reasons}
         if kept:
             down["unremovable"] = kept
-        status = "Unhealthy" if state.problem else "Healthy"
+        status = "Unhealthy" if state.unhealthy_reason else "Healthy"
         return {
             "name": name,
             "health": self._part(f"{name}/health", status, now_s, **health),

@@ -5,23 +5,30 @@ from __future__ import annotations
 import asyncio
 import functools
 from collections.abc import Iterable, Sequence
-from typing import Final
 
 from argosy import logs
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes import status
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
+from argosy.control_plane.autoscaler.nodes.cluster_state import GroupState
 from argosy.control_plane.autoscaler.nodes.down import scale_down
 from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
-from argosy.control_plane.autoscaler.nodes.down.removal import NodeRemoval, remove_nodes
+from argosy.control_plane.autoscaler.nodes.down.leftover_taints import MAX_DELETION_S, LeftoverTaints
+from argosy.control_plane.autoscaler.nodes.down.removal import NodeRemoval, RemovalState, remove_nodes
 from argosy.control_plane.autoscaler.nodes.down.scale_down import (
     RemovalsInProgress,
     ScaleDownPlan,
     UnneededNode,
     UnneededTracker,
 )
-from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderSnapshot
+from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
+from argosy.control_plane.autoscaler.nodes.identity import NodeIndex
+from argosy.control_plane.autoscaler.nodes.provider import (
+    InstanceState,
+    ProviderError,
+    ProviderSnapshot,
+)
 from argosy.control_plane.autoscaler.nodes.taints import (
     DELETION_CANDIDATE_TAINT,
     TO_BE_DELETED_TAINT,
@@ -39,29 +46,31 @@ from argosy.tasks import background
 
 log = logs.get("autoscaler.nodes.shrinking")
 
-FORGET_REMOVED_S: Final = 900.0
-"""A node that still exists this long after the provider accepted its deletion is treated as a normal node again."""
-
 
 class ScaleDownActuator:
     """Taints unneeded nodes, starts their removal when it is due, and tracks the removals in progress."""
 
-    def __init__(self, owner: Controller[Config], provider: NodeProvider) -> None:
+    def __init__(self, owner: Controller[Config], guard: DeletionGuard) -> None:
         """Create the actuator, which shares the informers, writers and event recorder of the `owner` controller."""
         self._owner = owner
         self._settings = owner.config
-        self._provider = provider
+        self._guard = guard
+        self._leftovers = LeftoverTaints(owner.writer(NODES))
         self._unneeded = UnneededTracker(owner.config)
-        self._removing: dict[str, UnneededNode] = {}
+        self._removing: dict[str, NodeRemoval] = {}
         """The nodes that are being removed, or were deleted but are still listed."""
-        self._removals: dict[str, asyncio.Task[bool]] = {}
-        """The task that drains and removes each node. Its result is true on success."""
+        self._removals: dict[str, asyncio.Task[None]] = {}
+        """The task that drains each node and requests its deletion."""
         self._removed_s: dict[str, float] = {}
         """The nodes in `_removing` whose deletion the provider accepted, with the time when it did."""
         self._utilizations: dict[str, tuple[object, float]] = {}
         """Each node's utilization in the last scan, with the inputs that it was computed from."""
         self._pause_ends_s: dict[str, float] = {}
         """The time until which scale-down is paused, by group. The key "" pauses all groups."""
+        self._scale_up_pause_ends_s: dict[str, float] = {}
+        """The end of the pause that each group's last scale-up caused."""
+        self._failures: dict[str, str] = {}
+        """Why the last deletion of each node failed, for as long as the node is unneeded."""
 
     def is_being_removed(self, node: str) -> bool:
         """Return whether the named node is being removed, or was deleted but is still listed."""
@@ -69,7 +78,7 @@ class ScaleDownActuator:
 
     def instances_being_removed(self) -> dict[str, bool]:
         """Return the instances that are being removed, each with whether the provider has accepted its deletion."""
-        return {item.instance: name in self._removed_s for name, item in self._removing.items()}
+        return {removal.item.instance: name in self._removed_s for name, removal in self._removing.items()}
 
     def reset_unneeded_timers(self) -> None:
         """Forget how long each node has been unneeded, so that the wait before its removal starts again."""
@@ -84,14 +93,34 @@ class ScaleDownActuator:
             key = group if self._settings.scale_down_delay_type_local else ""
             self._pause_ends_s[key] = max(until_s, self._pause_ends_s.get(key, until_s))
 
-    async def remove_stale_taints(self) -> None:
-        """Remove the taints left by removals that a previous leader did not finish."""
-        for node in list(self._owner.informer(NODES).list()):
+    def pause_after_scale_up(self, grown: Iterable[str], failing: Iterable[str], now_s: float) -> None:
+        """Pause scale-down on account of the `grown` groups, and end the pauses that the `failing` ones caused."""
+        self._scale_up_pause_ends_s |= dict.fromkeys(grown, now_s + self._settings.scale_down_delay_after_add)
+        for group in failing:
+            self._scale_up_pause_ends_s.pop(group, None)
+
+    def _active_pauses(self, now_s: float) -> dict[str, float]:
+        self._pause_ends_s = {key: end for key, end in self._pause_ends_s.items() if now_s < end}
+        self._scale_up_pause_ends_s = {key: end for key, end in self._scale_up_pause_ends_s.items() if now_s < end}
+        paused = dict(self._pause_ends_s)
+        for group, end_s in self._scale_up_pause_ends_s.items():
+            key = group if self._settings.scale_down_delay_type_local else ""
+            paused[key] = max(end_s, paused.get(key, end_s))
+        return paused
+
+    def list_failures(self, state: GroupState) -> list[str]:
+        """Describe the group's unneeded nodes that could not be deleted."""
+        return [
+            f"cannot delete node {name}: {text}"
+            for name, text in self._failures.items()
+            if name in state.instance_names
+        ]
+
+    def adopt_stale_taints(self) -> None:
+        """Take over the taints left by removals that a previous leader did not finish."""
+        for node in self._owner.informer(NODES).list():
             if has_taint(node, TO_BE_DELETED_TAINT):
-                try:
-                    await set_taint(self._owner.writer(NODES), meta.name(node), TO_BE_DELETED_TAINT, None, "")
-                except ApiError as error:
-                    log.warning("cannot remove taint", node=meta.name(node), error=error.message)
+                self._leftovers.since_s[meta.name(node)] = self._owner.host.clock.now()
 
     async def close(self) -> None:
         """Cancel the node removals in progress and wait for their tasks to end."""
@@ -99,21 +128,50 @@ class ScaleDownActuator:
             task.cancel()
         await asyncio.gather(*self._removals.values(), return_exceptions=True)
 
-    def process_finished_removals(self, snapshot: ProviderSnapshot, now_s: float) -> None:
-        """Process finished removal tasks, and forget the removed nodes that are no longer listed."""
-        for name in [name for name, task in self._removals.items() if task.done()]:
-            task, group = self._removals.pop(name), self._removing[name].group
-            if not task.cancelled() and task.exception() is None and task.result():
-                self.pause_scale_down([group], now_s + self._settings.scale_down_delay_after_delete)
+    async def process_finished_removals(self, snapshot: ProviderSnapshot, now_s: float) -> None:
+        """Follow each removal to its end, and forget the removed nodes that are no longer listed."""
+        nodes = self._owner.informer(NODES)
+        self._removals = {name: task for name, task in self._removals.items() if not task.done()}
+        shown = {item.name: item.state for instances in snapshot.instances.values() for item in instances}
+        for name in [name for name in self._removing if name not in self._removals]:
+            removal = self._removing[name]
+            listed = shown.get(removal.item.instance)
+            is_overdue = now_s - self._removed_s.get(name, now_s) > MAX_DELETION_S
+            if removal.state is RemovalState.ACCEPTED:
+                await removal.follow_deletion(self._guard)
+            elif is_overdue and listed is InstanceState.RUNNING:
+                await removal.abort(ProviderError("the provider accepted the deletion but kept the machine"))
+            if removal.state not in (RemovalState.ACCEPTED, RemovalState.DELETED):
+                self._record_failure(removal, now_s)
+                self._forget(name, now_s)
+                continue
+            if name not in self._removed_s:
+                self.pause_scale_down([removal.item.group], now_s + self._settings.scale_down_delay_after_delete)
                 self._removed_s[name] = now_s
-            else:
-                self.pause_scale_down([group], now_s + self._settings.scale_down_delay_after_failure)
-                del self._removing[name]
-        shown = {instance.name for instances in snapshot.instances.values() for instance in instances}
-        for name, at_s in list(self._removed_s.items()):
-            is_gone = self._removing[name].instance not in shown and self._owner.informer(NODES).get(name) is None
-            if is_gone or now_s - at_s > FORGET_REMOVED_S:
-                del self._removed_s[name], self._removing[name]
+            if removal.state is RemovalState.DELETED:
+                self._failures.pop(name, None)
+                if is_overdue or (listed is None and nodes.get(name) is None):
+                    self._forget(name, now_s)
+            elif is_overdue:
+                self._failures[name] = f"the provider has not finished within {MAX_DELETION_S:.0f}s"
+        if self._leftovers.since_s:
+            await self._leftovers.remove_due(snapshot, NodeIndex(nodes.list()), now_s)
+
+    def _record_failure(self, removal: NodeRemoval, now_s: float) -> None:
+        group = removal.item.group
+        until_s = now_s + self._settings.scale_down_delay_after_failure
+        if removal.state is RemovalState.DELETION_FAILED:
+            # A group whose machines cannot be deleted must not keep pausing the others.
+            self._pause_ends_s[group] = max(until_s, self._pause_ends_s.get(group, until_s))
+            self._failures[removal.item.name] = removal.error
+        else:
+            self.pause_scale_down([group], until_s)
+
+    def _forget(self, name: str, now_s: float) -> None:
+        del self._removing[name]
+        self._removed_s.pop(name, None)
+        if self._owner.informer(NODES).get(name) is not None:
+            self._leftovers.since_s[name] = now_s
 
     async def run_scale_down(self, cluster: ClusterSnapshot) -> ScaleDownPlan:
         """Find and taint the unneeded nodes, and start removing those that have been unneeded for long enough.
@@ -123,11 +181,14 @@ class ScaleDownActuator:
         has_nodes = any(state.registered_nodes for state in cluster.group_states.values())
         plan = self._find_unneeded(cluster) if has_nodes else ScaleDownPlan()
         self._unneeded.update(plan.unneeded, cluster.now_s)
-        paused = self._pause_ends_s = {key: end for key, end in self._pause_ends_s.items() if cluster.now_s < end}
+        self._failures = {
+            name: text for name, text in self._failures.items() if name in plan.unneeded or name in self._removing
+        }
+        paused = self._active_pauses(cluster.now_s)
         if plan.unneeded and "" not in paused:
             states = {name: state for name, state in cluster.group_states.items() if name not in paused}
             going = RemovalsInProgress(
-                sum(not self._removing[name].drain_plan.is_empty for name in self._removals), len(self._removals)
+                sum(not self._removing[name].item.drain_plan.is_empty for name in self._removals), len(self._removals)
             )
             totals = ClusterResourceTotals(self._settings, cluster.gpu_label, cluster.nodes)
             for batch in self._unneeded.select_for_removal(plan, states, going, totals, cluster.now_s):
@@ -191,9 +252,12 @@ class ScaleDownActuator:
             )
             for item in batch
         ]
-        task = background.spawn(remove_nodes(removals, self._provider), f"remove {batch[0].name}")
-        for item in batch:
-            self._removing[item.name], self._removals[item.name] = item, task
+        task = background.spawn(remove_nodes(removals, self._guard), f"remove {batch[0].name}")
+        for removal in removals:
+            name = removal.item.name
+            self._removing[name] = removal
+            self._removals[name] = task
+            self._leftovers.since_s.pop(name, None)
 
     async def _update_soft_taints(self, plan: ScaleDownPlan, cluster: ClusterSnapshot) -> None:
         """Taint unneeded nodes PreferNoSchedule so that the scheduler avoids them, and untaint the rest."""

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
+from enum import Enum, auto
 from typing import Final
 
 from argosy import logs
@@ -15,7 +16,8 @@ from argosy.control_plane.autoscaler.node_config import NodeAutoscalerConfig
 from argosy.control_plane.autoscaler.nodes.down import drain
 from argosy.control_plane.autoscaler.nodes.down.drain import PdbTracker
 from argosy.control_plane.autoscaler.nodes.down.scale_down import UnneededNode
-from argosy.control_plane.autoscaler.nodes.provider import NodeProvider, ProviderError
+from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
+from argosy.control_plane.autoscaler.nodes.provider import ProviderError
 from argosy.control_plane.autoscaler.nodes.taints import TO_BE_DELETED_TAINT, set_taint
 from argosy.events import EventRecorder
 from argosy.host import Host
@@ -36,8 +38,19 @@ class RemovalError(Exception):
     """A node could not be removed, for the reason in the message."""
 
 
-async def remove_nodes(removals: Sequence[NodeRemoval], provider: NodeProvider) -> bool:
-    """Drain nodes of one group, delete them in a single provider request, and return whether that succeeded.
+class RemovalState(Enum):
+    """How far the removal of a node has come."""
+
+    DRAINING = auto()
+    ACCEPTED = auto()
+    """The provider has accepted the deletion, which can still fail."""
+    DELETED = auto()
+    DRAIN_FAILED = auto()
+    DELETION_FAILED = auto()
+
+
+async def remove_nodes(removals: Sequence[NodeRemoval], guard: DeletionGuard) -> None:
+    """Drain nodes of one group and delete them in a single provider request.
 
     If any node fails to drain, none of them is deleted.
     """
@@ -48,14 +61,14 @@ async def remove_nodes(removals: Sequence[NodeRemoval], provider: NodeProvider) 
         ):
             if isinstance(result, BaseException):
                 raise result
-        await provider.delete_nodes(items[0].group, [item.instance for item in items])
+        await guard.delete_machines(items[0].group, [item.instance for item in items])
     except (RemovalError, ProviderError, ApiError) as error:
         for removal in removals:
-            await removal.abort(error.message if isinstance(error, ApiError | ProviderError) else str(error))
-        return False
+            await removal.abort(error)
+        return
     for removal in removals:
-        removal.report_success()
-    return True
+        removal.state = RemovalState.ACCEPTED
+        await removal.follow_deletion(guard)
 
 
 class NodeRemoval:
@@ -80,6 +93,8 @@ class NodeRemoval:
         allowances. `log_object` is the object on which cluster-wide Events are recorded.
         """
         self.item = item
+        self.state = RemovalState.DRAINING
+        self.error = ""
         self._nodes = nodes
         self._pods = pods
         self._pods_on = pods_on
@@ -98,12 +113,27 @@ class NodeRemoval:
         await self._drain()
         await self._wait_for_delay_annotations()
 
-    async def abort(self, message: str) -> None:
-        """Give up removing the node: record `message` in a Warning event and remove the node's deletion taint."""
+    async def follow_deletion(self, guard: DeletionGuard) -> None:
+        """Report the outcome of the accepted deletion, if it is known by now."""
+        try:
+            if guard.is_deleted(self.item.group, [self.item.instance]):
+                self.state = RemovalState.DELETED
+                self.report_success()
+        except ProviderError as error:
+            await self.abort(error)
+
+    async def abort(self, error: RemovalError | ProviderError | ApiError) -> None:
+        """Give up removing the node, and record a Warning event.
+
+        The taint is removed at once only if the drain failed, because a failed deletion may still take effect.
+        """
+        message = self.error = str(error) if isinstance(error, RemovalError) else error.message
+        self.state = RemovalState.DELETION_FAILED if isinstance(error, ProviderError) else RemovalState.DRAIN_FAILED
         item, kind = self.item, "delete empty" if self.item.drain_plan.is_empty else "drain and delete"
         self._recorder.event(item.node, "Warning", "ScaleDownFailed", f"failed to {kind} node: {message}")
         log.warning("cannot remove node", node=item.name, error=message)
-        await self._untaint()
+        if self.state is RemovalState.DRAIN_FAILED:
+            await self._untaint()
 
     def _report_start(self) -> None:
         item = self.item

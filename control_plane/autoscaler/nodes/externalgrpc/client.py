@@ -28,6 +28,8 @@ log = logs.get("autoscaler.nodes.externalgrpc")
 
 M = TypeVar("M", bound=Message)
 MAX_CONCURRENT_GROUPS: Final = 8
+LIST_DELAY_SCANS: Final = 6
+"""Upstream's providers cache their cloud's lists for about this long."""
 
 
 def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
@@ -44,13 +46,23 @@ def open_provider(config: Config, host: Host) -> ExternalGrpcProvider:
         raise ValueError(f"--cloud-config {config.cloud_config}: {problem}") from None
     if found.tls is None and not found.address.startswith("unix:"):
         log.warning("connecting to the node provider without TLS", address=found.address)
-    return ExternalGrpcProvider(channel, host.clock, GroupOptions.from_flags(config), found.timeout_s)
+    return ExternalGrpcProvider(
+        channel, host.clock, GroupOptions.from_flags(config), found.timeout_s, LIST_DELAY_SCANS * config.scan_interval
+    )
 
 
 class ExternalGrpcProvider:
     """A gRPC client that implements `NodeProvider`, `PricingModel` and `NodeLookupUser`."""
 
-    def __init__(self, channel: Channel, clock: Clock, defaults: GroupOptions, timeout_s: float = 5.0) -> None:
+    def __init__(
+        self,
+        channel: Channel,
+        clock: Clock,
+        defaults: GroupOptions,
+        timeout_s: float = 5.0,
+        list_delay_s: float = 0.0,
+    ) -> None:
+        self._list_delay_s = list_delay_s
         self._channel = channel
         self._clock = clock
         self._defaults = messages.encode_options(GroupOptions(), defaults)
@@ -89,7 +101,16 @@ class ExternalGrpcProvider:
         If fetching the size or options fails, the error message is stored in the returned group's `problem` field and
         not raised, so that other groups keep working.
         """
-        group = NodeGroup(item.id, item.min_size, item.max_size, 0, None, gpu_label=self._gpu_label or "")
+        group = NodeGroup(
+            item.id,
+            item.min_size,
+            item.max_size,
+            0,
+            None,
+            gpu_label=self._gpu_label or "",
+            is_discovered=True,
+            list_delay_s=self._list_delay_s,
+        )
         try:
             target = await self._call("NodeGroupTargetSize", pb.OfGroup(id=item.id), pb.TargetSize)
             request = pb.OptionsRequest(id=item.id, defaults=self._defaults)

@@ -15,6 +15,8 @@ from google.protobuf.message import DecodeError, Message
 
 from argosy import logs
 from argosy.control_plane.autoscaler.nodes.externalgrpc import messages
+from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
+from argosy.control_plane.autoscaler.nodes.identity import provider_key
 from argosy.control_plane.autoscaler.nodes.provider import (
     GroupOptions,
     Instance,
@@ -27,6 +29,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     read_provider_snapshot,
 )
 from argosy.objects import meta
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.pb import externalgrpc_pb2 as pb
 from argosy.wire.rpc import Call, Code, Methods, Network, RpcError, Tls, Unary
@@ -38,10 +41,12 @@ TEMPLATE_GROUP_ANNOTATION: Final = "argosy.dev/template-of"
 STOP_TIMEOUT_S: Final = 5.0
 
 
-async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls | None) -> None:
+async def serve(
+    provider: NodeProvider, network: Network, address: str, tls: Tls | None, guard: DeletionGuard | None = None
+) -> None:
     """Serve until cancelled, and then close the provider. Raises OSError if the address cannot be bound."""
     try:
-        server = await network.serve(address, build_grpc_methods(provider), tls)
+        server = await network.serve(address, build_grpc_methods(provider, guard), tls)
         log.info("serving node groups over externalgrpc", address=server.address)
         try:
             await asyncio.Event().wait()
@@ -51,9 +56,12 @@ async def serve(provider: NodeProvider, network: Network, address: str, tls: Tls
         await provider.close()
 
 
-def build_grpc_methods(provider: NodeProvider) -> Methods:
-    """Return the gRPC method handlers that serve `provider` over the externalgrpc protocol."""
-    service = _Service(provider)
+def build_grpc_methods(provider: NodeProvider, guard: DeletionGuard | None = None) -> Methods:
+    """Return the gRPC method handlers that serve `provider` over the externalgrpc protocol.
+
+    Only a server that cannot read the cluster omits `guard`, and leaves the check of deletions to its client.
+    """
+    service = _Service(provider, guard)
     handlers: dict[str, tuple[type[Message], Callable[[Any], Awaitable[Message]]]] = {
         "Refresh": (pb.Nothing, service.refresh),
         # Cleanup does nothing, because the provider outlives any one client.
@@ -87,6 +95,8 @@ def _unary_handler(request: type[Message], handler: Callable[[Any], Awaitable[Me
             return (await handler(request.FromString(body))).SerializeToString()
         except DecodeError:
             raise RpcError(Code.INVALID_ARGUMENT, "cannot decode the request") from None
+        except ApiError as error:
+            raise RpcError(Code.UNAVAILABLE, f"cannot read the cluster: {error.message}") from None
         except ProviderError as error:
             raise RpcError(
                 Code.UNAVAILABLE if error.is_transient else Code.FAILED_PRECONDITION, error.message
@@ -102,7 +112,7 @@ class _IndexedSnapshot:
     """Each instance with its group, keyed by both instance ID and instance name."""
 
     def member(self, node: pb.Node) -> tuple[NodeGroup, Instance] | None:
-        return self.members.get(node.provider_id) or self.members.get(node.name)
+        return self.members.get(provider_key(node.provider_id)) or self.members.get(node.name)
 
     def group(self, name: str) -> NodeGroup:
         """Return the named group. Raises RpcError if it does not exist or has a problem."""
@@ -116,8 +126,11 @@ class _IndexedSnapshot:
 
 
 class _Service:
-    def __init__(self, provider: NodeProvider) -> None:
+    def __init__(self, provider: NodeProvider, guard: DeletionGuard | None) -> None:
         self._provider = provider
+        self._guard = guard
+        self._delete = guard.delete_machines if guard else provider.delete_nodes
+        self._lower = guard.lower_size if guard else provider.decrease_target_size
         self._read_task: asyncio.Task[_IndexedSnapshot] | None = None
         self._changing = asyncio.Lock()
         """Serializes changes, so that the sizes a change was validated against still hold when it is made."""
@@ -138,10 +151,16 @@ class _Service:
             key: (snapshot.groups[name], instance)
             for name, instances in snapshot.instances.items()
             for instance in instances
-            for key in (instance.name, messages.instance_id(instance))
+            for key in (instance.name, provider_key(messages.instance_id(instance)))
             if key
         }
         return _IndexedSnapshot(snapshot, members)
+
+    async def _snapshot_for_change(self) -> _IndexedSnapshot:
+        indexed = await self._current_snapshot()
+        if self._guard:
+            await self._guard.observe(indexed.snapshot)
+        return indexed
 
     async def _change(self, change: Awaitable[None]) -> Message:
         try:
@@ -221,27 +240,29 @@ class _Service:
         if request.delta <= 0:
             raise RpcError(Code.INVALID_ARGUMENT, f"size increase must be positive, not {request.delta}")
         async with self._changing:
-            group = (await self._current_snapshot()).group(request.id)
+            group = (await self._snapshot_for_change()).group(request.id)
             size = group.target_size + request.delta
             if size > group.max_size:
                 raise ProviderError(f"size increase too large, desired: {size} max: {group.max_size}")
+            if self._guard:
+                self._guard.record_request(group.name, request.delta)
             return await self._change(self._provider.increase_size(group.name, request.delta))
 
     async def decrease_target_size(self, request: pb.Resize) -> Message:
         if request.delta >= 0:
             raise RpcError(Code.INVALID_ARGUMENT, f"size decrease must be negative, not {request.delta}")
         async with self._changing:
-            indexed = await self._current_snapshot()
+            indexed = await self._snapshot_for_change()
             group = indexed.group(request.id)
             running = sum(item.state is InstanceState.RUNNING for item in indexed.snapshot.instances[group.name])
             if group.target_size + request.delta < running:
                 sizes = f"target: {group.target_size} delta: {request.delta} running: {running}"
                 raise ProviderError(f"a smaller target would delete nodes, {sizes}")
-            return await self._change(self._provider.decrease_target_size(group.name, -request.delta))
+            return await self._change(self._lower(group.name, -request.delta))
 
     async def delete_nodes(self, request: pb.DeleteNodes) -> Message:
         async with self._changing:
-            indexed = await self._current_snapshot()
+            indexed = await self._snapshot_for_change()
             group = indexed.group(request.id)
             names: dict[str, None] = {}
             for node in request.nodes:
@@ -255,7 +276,7 @@ class _Service:
                     names[found[1].name] = None
             if not names:
                 return pb.Nothing()
-            return await self._change(self._provider.delete_nodes(group.name, list(names)))
+            return await self._change(self._delete(group.name, list(names)))
 
 
 def _listed(group: NodeGroup, snapshot: ProviderSnapshot) -> pb.NodeGroup:

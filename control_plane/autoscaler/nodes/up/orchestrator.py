@@ -2,12 +2,21 @@
 
 from __future__ import annotations
 
-from collections.abc import Mapping, Sequence
+import math
+from collections import Counter
+from collections.abc import Sequence
+from typing import Final
 
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.nodes import status
 from argosy.control_plane.autoscaler.nodes.cluster_snapshot import ClusterSnapshot
-from argosy.control_plane.autoscaler.nodes.cluster_state import ClusterStateRegistry, GroupState, is_cluster_healthy
+from argosy.control_plane.autoscaler.nodes.cluster_state import (
+    ClusterStateRegistry,
+    GroupState,
+    creation_time_s,
+    is_cluster_healthy,
+)
+from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
 from argosy.control_plane.autoscaler.nodes.provider import (
     MAX_GROUP_SIZE,
     NodeGroup,
@@ -16,23 +25,28 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     ProviderError,
 )
 from argosy.control_plane.autoscaler.nodes.simulation import ClusterSimulation, build_daemon_pods, node_from_template
-from argosy.control_plane.autoscaler.nodes.taints import strip_transient_taints
 from argosy.control_plane.autoscaler.nodes.totals import ClusterResourceTotals
 from argosy.control_plane.autoscaler.nodes.up import balancing, expanders, scale_up
 from argosy.control_plane.autoscaler.nodes.up.price import PriceExpander
 from argosy.control_plane.autoscaler.nodes.up.priority import PriorityExpander
 from argosy.control_plane.autoscaler.nodes.up.scale_up import ExpansionOption, ScaleUpCandidate
+from argosy.control_plane.autoscaler.nodes.up.templates import TemplateChooser
 from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.controller import Controller
 from argosy.lookup.resource_names import CONFIG_MAPS, DAEMON_SETS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
+MAX_TRANSIENT_FAILURES: Final = 3
+"""The number of transient failures in a row that put a group into backoff, so that other groups are tried."""
+
 
 class ScaleUpOrchestrator:
     """Chooses the node groups to grow for unschedulable pods, and requests the new nodes from the provider."""
 
-    def __init__(self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry) -> None:
+    def __init__(
+        self, owner: Controller[Config], provider: NodeProvider, registry: ClusterStateRegistry, guard: DeletionGuard
+    ) -> None:
         """Create the orchestrator, which shares the informers, writers and event recorder of the `owner`
         controller.
         """
@@ -43,14 +57,15 @@ class ScaleUpOrchestrator:
         self._provider = provider
         self._registry = registry
         self._templates: dict[str, JsonObject] = {}
-        """The template for each group's new nodes. A real node of the group takes precedence over the provider's
-        template.
-        """
-        self._seen: dict[str, JsonObject] = {}
+        self._chooser = TemplateChooser(owner.config)
+        self._guard = guard
+        self._failures: Counter[str] = Counter()
+        self.previous_scan_s = -math.inf
+        """When the previous leader last scanned. A size based on a list without its last resize could be too low."""
 
     async def run_scale_up(self, cluster: ClusterSnapshot) -> list[str]:
         """Scale up where needed, and return the names of the groups that were scaled up."""
-        self._find_templates(cluster.group_states)
+        self._templates = self._chooser.choose(cluster.group_states)
         if cluster.pending_pods:
             daemon_sets = list(self._owner.informer(DAEMON_SETS).list())
             simulation = cluster.new_simulation()
@@ -58,15 +73,6 @@ class ScaleUpOrchestrator:
             if left and (grown := await self._scale_up_for_pods(left, cluster, daemon_sets, simulation)):
                 return grown
         return await self._scale_up_to_minimum(cluster) if self._settings.enforce_node_group_min_size else []
-
-    def _find_templates(self, states: Mapping[str, GroupState]) -> None:
-        self._seen = {name: node for name, node in self._seen.items() if name in states}
-        self._seen |= {name: state.ready[0] for name, state in states.items() if state.ready}
-        self._templates = {
-            name: strip_transient_taints(node, self._settings)
-            for name, state in states.items()
-            if not state.problem and (node := self._seen.get(name) or state.group.template)
-        }
 
     def _unplaced_pods(
         self, cluster: ClusterSnapshot, daemon_sets: Sequence[JsonObject], simulation: ClusterSimulation
@@ -103,12 +109,11 @@ class ScaleUpOrchestrator:
                 self._events.event(info.pod, "Normal", "NotTriggerScaleUp", text)
         if not plan.options:
             return []
-        option = await self._choose(plan.options, cluster)
+        option = await self._choose(self._most_promising(plan.options, cluster.now_s), cluster)
+        similar = [group for group in option.similar_groups if not self._guard.ownership.is_remote(group.name)]
         grown: dict[str, str] = {}
         added: list[JsonObject] = []
-        for name, share in balancing.distribute_nodes(
-            [option.group, *option.similar_groups], option.node_count
-        ).items():
+        for name, share in balancing.distribute_nodes([option.group, *similar], option.node_count).items():
             # Recheck the limits: groups that are similar only by label may have larger nodes than the estimate used.
             candidate = self._candidates(cluster, added)[0].get(name) if added else candidates[name]
             if candidate is None:
@@ -121,6 +126,20 @@ class ScaleUpOrchestrator:
             text = f"pod triggered scale-up: [{' '.join(grown.values())}]"
             self._events.event(info.pod, "Normal", "TriggeredScaleUp", text)
         return list(grown)
+
+    def _most_promising(self, options: Sequence[ExpansionOption], now_s: float) -> Sequence[ExpansionOption]:
+        """Leave out the options that are a last resort, if there are others.
+
+        Groups that have already failed these pods could take turns forever, each failing during the other's backoff.
+        A group in a region without Nodes may be another cluster's.
+        """
+
+        def is_untried(option: ExpansionOption) -> bool:
+            since_s = min(creation_time_s(info.pod, now_s) for info in option.pods)
+            return not self._registry.backoff.has_failed_since(option.group.name, since_s)
+
+        options = list(filter(is_untried, options)) or options
+        return [option for option in options if not self._guard.ownership.is_remote(option.group.name)] or options
 
     async def _choose(self, options: Sequence[ExpansionOption], cluster: ClusterSnapshot) -> ExpansionOption:
         config_maps = self._owner.writer(CONFIG_MAPS)
@@ -169,8 +188,11 @@ class ScaleUpOrchestrator:
         group = state.group
         if self._registry.backoff.get_active(group.name, now_s) is not None:
             return scale_up.BACKOFF_REASON
-        if state.problem or not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
+        is_held = state.problem or self._guard.ownership.group_doubt(group.name)
+        if is_held or not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
             return scale_up.NOT_READY_REASON
+        if group.list_delay_s and now_s < self.previous_scan_s + group.list_delay_s:
+            return scale_up.TAKEOVER_REASON
         if group.target_size >= group.max_size:
             return scale_up.MAX_SIZE_REASON
         return "" if group.name in self._templates else scale_up.NO_TEMPLATE_REASON
@@ -193,14 +215,17 @@ class ScaleUpOrchestrator:
         sizes = f"{group.target_size + count} instead of {group.target_size} (max: {group.max_size})"
         text = f"Scale-up: setting group {name} size to {sizes}"
         self._events.event(self._log_object, "Normal", "ScaledUpGroup", text)
+        self._guard.record_request(name, count)
         try:
             await self._provider.increase_size(name, count)
         except ProviderError as error:
-            if not error.is_transient:
+            self._failures[name] += 1
+            if not error.is_transient or self._failures[name] >= MAX_TRANSIENT_FAILURES:
                 self._registry.register_failed_scale_up(name, now_s, error.code, error.message)
             text = f"Scale-up failed for group {name}: {error.message}"
             self._events.event(self._log_object, "Warning", "FailedToScaleUpGroup", text)
             return False
+        del self._failures[name]
         self._registry.register_scale_up(group, count, now_s)
         self._events.event(self._log_object, "Normal", "ScaledUpGroup", f"Scale-up: group {name} size set to {sizes}")
         return True

@@ -28,6 +28,7 @@ MAX_PODS_PER_SCAN: Final = 1000
 MAX_SIZE_REASON: Final = "max node group size reached"
 BACKOFF_REASON: Final = "in backoff after failed scale-up"
 NOT_READY_REASON: Final = "not ready for scale-up"
+TAKEOVER_REASON: Final = "waiting for the cloud to list the previous autoscaler's changes"
 NO_TEMPLATE_REASON: Final = "no template for new nodes"
 MAX_TOTAL_NODES_REASON: Final = "max total nodes in cluster reached"
 

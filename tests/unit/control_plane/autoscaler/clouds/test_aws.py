@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 from pathlib import Path
 
 import pytest
@@ -172,6 +173,7 @@ def test_only_a_terminated_instance_is_gone(amazon: Aws, scaler: Scaler, state: 
     amazon.lose(instance.name)
     amazon.set_instance_state(instance.name, state)
     assert scaler.is_gone(instance.provider_id) == (state == "terminated")
+    assert asyncio.run(scaler.provider.is_stopped(instance.provider_id)) == (state not in ("pending", "terminated"))
 
 
 def test_missing_credentials_are_retried(amazon: Aws, scaler: Scaler, monkeypatch: pytest.MonkeyPatch) -> None:
@@ -180,3 +182,37 @@ def test_missing_credentials_are_retried(amazon: Aws, scaler: Scaler, monkeypatc
         with pytest.raises(ProviderError, match="no AWS credentials found: attach an IAM role to this machine"):
             scaler.look()
     assert scaler.look().groups == {}
+
+
+def test_the_size_is_not_lowered_while_a_launch_is_in_progress(amazon: Aws, scaler: Scaler) -> None:
+    amazon.add("pool")
+    amazon.run_out("machines")
+    scaler.increase("pool", 2)
+    amazon.add_activity("WaitingForInstanceId", "Launching a new EC2 instance")
+    [failed] = scaler.instances("pool")
+    with pytest.raises(ProviderError, match="still in progress"):
+        scaler.delete("pool", failed.name)
+    assert amazon.target("pool") == 2
+
+
+def test_instance_requirements_may_have_gpus_and_no_minimum(amazon: Aws, scaler: Scaler) -> None:
+    wanted = {
+        "VCpuCount": {"Min": 0},
+        "MemoryMiB": {"Min": 0},
+        "AcceleratorCount": {"Min": 2},
+        "AcceleratorManufacturers": ["nvidia"],
+    }
+    amazon.add("any", MixedInstancesPolicy=mixed_instances_policy("any", {"InstanceRequirements": wanted}))
+    assert scaler.group("any").template["status"]["capacity"] == {
+        "cpu": "1",
+        "memory": "512Mi",
+        "pods": "110",
+        "nvidia.com/gpu": "2",
+    }
+
+
+def test_zone_rebalancing_is_a_warning_until_it_is_suspended(amazon: Aws, scaler: Scaler) -> None:
+    amazon.add("pool", AvailabilityZones=["eu-west-1a", "eu-west-1b"])
+    assert "AZRebalance" in scaler.group("pool").warnings[0]
+    amazon.scaling.suspend_processes(AutoScalingGroupName="pool", ScalingProcesses=["AZRebalance"])
+    assert scaler.group("pool").warnings == ()

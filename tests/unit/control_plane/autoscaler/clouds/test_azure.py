@@ -6,9 +6,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, InstanceErrorClass
+from argosy.control_plane.autoscaler.nodes.provider import GroupOptions, InstanceErrorClass, ProviderError
 from argosy.deploy.linux.polling import wait_until
-from tests.clouds.azure import DISCOVERY_TAGS, TEMPLATE_TAG_PREFIX, Azure
+from tests.clouds.azure import DISCOVERY_TAGS, SIZES, TEMPLATE_TAG_PREFIX, Azure
 from tests.clouds.scaler import Scaler
 
 
@@ -93,3 +93,54 @@ def test_a_running_machine_whose_update_failed_stays(microsoft: Azure, scaler: S
     microsoft.add("pool", 1)
     microsoft.members["pool"]["pool_0"]["properties"]["provisioningState"] = "Failed"
     assert [item.error_class for item in scaler.instances("pool")] == [None]
+
+
+@pytest.mark.parametrize("power", ["starting", "stopping", "stopped", "deallocated", None])
+def test_a_failed_machine_that_can_start_again_is_not_reclaimed(
+    microsoft: Azure, scaler: Scaler, power: str | None
+) -> None:
+    microsoft.add("pool", 1, virtualMachineProfile=None)
+    view = power and {
+        "statuses": [{"code": "ProvisioningState/failed/AllocationFailed"}, {"code": f"PowerState/{power}"}]
+    }
+    microsoft.members["pool"]["pool_0"]["properties"] = {"provisioningState": "Failed", "instanceView": view}
+    assert [item.lacks_capacity for item in scaler.instances("pool")] == [False]
+
+
+def test_a_deletion_that_fails_later_is_reported_and_can_be_retried(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("pool", 1)
+    microsoft.operation_error = "OperationPreempted"
+    scaler.delete("pool", "pool_0")
+    assert not scaler.provider.is_deleted("pool", ["pool_0"])
+    assert scaler.group("pool").target_size == 1
+    with pytest.raises(ProviderError, match="It did not work"):
+        scaler.provider.is_deleted("pool", ["pool_0"])
+    microsoft.operation_error = ""
+    scaler.delete("pool", "pool_0")
+    assert scaler.group("pool").target_size == 0 and scaler.provider.is_deleted("pool", ["pool_0"])
+
+
+def test_no_request_is_sent_before_retry_after(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.throttle()
+    for after_s in (0, 599):
+        with pytest.raises(ProviderError, match="Too many requests"):
+            scaler.look(after_s)
+        microsoft.relent()
+    assert len(microsoft.requests) == 1
+    assert scaler.look(1).groups == {}
+
+
+def test_fpgas_are_not_gpus(microsoft: Azure, scaler: Scaler, monkeypatch: pytest.MonkeyPatch) -> None:
+    for kind in ("Standard_NP10s", "Standard_NC6"):
+        monkeypatch.setitem(SIZES, kind, {"vCPUs": "6", "MemoryGB": "56", "GPUs": "1"})
+        microsoft.add(kind, kind=kind)
+    groups = scaler.look().groups.values()
+    assert [group.template["status"]["capacity"].get("nvidia.com/gpu") for group in groups] == [None, "1"]
+
+
+def test_a_preempted_scale_up_fails_if_its_size_never_shows(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("pool")
+    microsoft.operation_error = "OperationPreempted"
+    scaler.increase("pool", 1)
+    assert scaler.instances("pool") == ()
+    assert [item.error_code for item in scaler.look(after_s=120).instances["pool"]] == ["NotApplied"]

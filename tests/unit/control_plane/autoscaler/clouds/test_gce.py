@@ -78,3 +78,39 @@ def test_a_machine_that_is_being_deleted_is_not_deleted_twice(google: Gce, scale
     for _ in range(2):
         scaler.delete("pool", "pool-0001")
     assert sum(path.endswith("deleteInstances") for path in google.requests) == 1
+
+
+def test_an_operation_that_outlasts_the_wait_is_polled(google: Gce, scaler: Scaler) -> None:
+    google.add("pool")
+    google.operation_error = "QUOTA_EXCEEDED"
+    google.is_slow = True
+    scaler.increase("pool", 1)
+    assert scaler.group("pool").target_size == 1
+    google.is_slow = False
+    assert [item.error_code for item in scaler.instances("pool")] == ["QUOTA_EXCEEDED"]
+    assert scaler.group("pool").target_size == 0
+
+
+def test_a_region_limits_discovery(google: Gce, scaler: Scaler, tmp_path: Path) -> None:
+    google.add("pool")
+    google.add("pool-far", zone="us-west1-b")
+    assert scaler.look().groups["us-west1-b/pool-far"].region_prefix == "gce://shop-1/us-west1-"
+    config = {**google.config(), "region": "Europe-West1"}
+    google.config = lambda: config
+    assert list(Scaler(google, tmp_path).look().groups) == [f"{ZONE}/pool"]
+    config["region"] = ZONE
+    with pytest.raises(ValueError, match="expected one like europe-west1"):
+        Scaler(google, tmp_path)
+
+
+def test_versions_and_instance_flexibility_override_the_template(google: Gce, scaler: Scaler) -> None:
+    google.add("large", kind="t2a-standard-4")
+    canary = {"instanceTemplate": f"{BASE}/global/instanceTemplates/pool-a", "targetSize": {"fixed": 0}}
+    main = {"instanceTemplate": f"{BASE}/global/instanceTemplates/large", "targetSize": {"calculated": 0}}
+    google.add("pool-a", versions=[canary, main])
+    ranks = {
+        "a": {"rank": 2, "machineTypes": ["e2-standard-2"]},
+        "b": {"rank": 1, "machineTypes": ["t2a-standard-4"]},
+    }
+    google.add("pool-b", instanceFlexibilityPolicy={"instanceSelections": ranks})
+    assert [group.template["status"]["capacity"]["cpu"] for group in scaler.look().groups.values()] == ["4", "4"]

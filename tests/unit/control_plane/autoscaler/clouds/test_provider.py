@@ -100,6 +100,7 @@ def test_throttling_is_reported_as_busy_and_access_denied_is_not(cloud: Any, sca
             with pytest.raises(ProviderError, match=words) as caught:
                 ask()
             assert caught.value.is_transient is is_busy
+        scaler.clock.time_s += 600
     cloud.relent()
     assert scaler.group("pool").target_size == 1
 
@@ -162,3 +163,9 @@ def test_unreachable_cloud_or_garbage_response_is_a_provider_error(cloud: Any, t
     with pytest.raises(ProviderError) as caught:
         Scaler(cloud, tmp_path).look()
     assert caught.value.is_transient
+
+
+def test_the_template_has_the_zone_label_of_the_disk_driver(cloud: Any, scaler: Scaler) -> None:
+    driver = {"Aws": "ebs.csi.aws.com", "Gce": "gke.io", "Azure": "disk.csi.azure.com"}[type(cloud).__name__]
+    labels = scaler.group("pool").template["metadata"]["labels"]
+    assert labels[f"topology.{driver}/zone"] == labels["topology.kubernetes.io/zone"]

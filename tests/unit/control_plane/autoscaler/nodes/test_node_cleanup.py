@@ -1,6 +1,7 @@
 """Tests for nodes whose machines are gone, with the whole autoscaler in virtual time."""
 
 from dataclasses import replace
+from unittest.mock import AsyncMock
 
 from argosy.control_plane.autoscaler.nodes.provider import InstanceErrorClass, ProviderError
 from tests.scene import scene
@@ -88,3 +89,15 @@ async def test_unknown_instances_are_checked_with_the_cloud_at_a_limited_rate(cl
     await cluster.settle(85)
     assert cluster.nodes() == ["a-unknown", "by-hand", "off"]
     assert asked.count("cloud://off") == 3
+
+
+@scene(run)
+async def test_stopped_machines_outside_the_groups_do_not_suspend_scaling(cluster: NodesWorld) -> None:
+    cluster.start(group("small"), max_node_startup_time=1)
+    cluster.provider.is_gone = AsyncMock(return_value=False)
+    cluster.provider.is_stopped = AsyncMock(return_value=True)
+    for name in "abcd":
+        cluster.api.put("nodes", {**node(name, ready=False), "spec": {"providerID": f"cloud://{name}"}})
+    cluster.add_pods(1)
+    await cluster.settle(60)
+    assert cluster.pod_placements() == {"web-0": "small-1"}
