@@ -10,7 +10,19 @@ from typing import Final
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Explanation, Finding, FindingReason
-from argosy.why.rules import custom, deletion, devices, node, pod, pvc, rbac, volume_snapshot, webhook, workload
+from argosy.why.rules import (
+    autoscaler,
+    custom,
+    deletion,
+    devices,
+    node,
+    pod,
+    pvc,
+    rbac,
+    volume_snapshot,
+    webhook,
+    workload,
+)
 from argosy.why.rules.networking import dns, gateway, ingress, service
 from argosy.why.rules.phrases import (
     RuleResult,
@@ -193,6 +205,8 @@ def _diagnose(snapshot: Snapshot, obj: JsonObject, ancestors: tuple[str, ...] = 
         return RULES_BY_KIND[kind](snapshot, obj)
     if kind == "ConfigMap" and dns.is_corefile(obj):
         return dns.diagnose_corefile(snapshot)
+    if kind == "ConfigMap" and autoscaler.is_status(obj):
+        return autoscaler.diagnose_status(snapshot, obj)
     if kind == "Namespace":
         inside = [reported for _, reported in _find_unhealthy(snapshot, meta.name(obj)) if reported.namespace]
         summary = (

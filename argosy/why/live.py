@@ -17,6 +17,7 @@ from typing import TYPE_CHECKING, Final, TypeVar
 
 from argosy import discovery
 from argosy.base import well_known
+from argosy.base.well_known import AUTOSCALER_PROBLEMS_ANNOTATION
 from argosy.host import Clock, real_host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -205,6 +206,9 @@ class _SnapshotFetcher:
             if lookup.name and lookup.kind in _WITH_DATA:
                 keys = [*(item.get("data") or ()), *(item.get("binaryData") or ())]
                 self._objects[key] = {**meta.outline(item), "data": dict.fromkeys(keys, "")}
+                # Other annotations are dropped, because they can hold a copy of the data.
+                if (problems := meta.annotations(item).get(AUTOSCALER_PROBLEMS_ANNOTATION)) is not None:
+                    self._objects[key]["metadata"]["annotations"] = {AUTOSCALER_PROBLEMS_ANNOTATION: problems}
             else:
                 # Keep the first version, so that it matches the logs and events fetched for it.
                 self._objects.setdefault(key, item)

@@ -11,7 +11,19 @@ from argosy.base import component_pods
 from argosy.objects import conditions, meta, storage
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
-from argosy.why.rules import component, deletion, devices, drivers, image, node, placement, pvc, rbac, references
+from argosy.why.rules import (
+    autoscaler,
+    component,
+    deletion,
+    devices,
+    drivers,
+    image,
+    node,
+    placement,
+    pvc,
+    rbac,
+    references,
+)
 from argosy.why.rules.container import (
     ContainerDiagnoser,
     build_container_diagnosers,
@@ -123,10 +135,10 @@ def _findings(snapshot: Snapshot, pod: JsonObject) -> list[Finding]:
         return [_failed_by_kubelet(snapshot, pod)]
     if not node_name:
         blocking = [*pvc.diagnose_pod_pvcs(snapshot, pod), *devices.diagnose_pod_resource_claims(snapshot, pod)]
-        return [
-            *(blocking or [placement.explain_unscheduled(snapshot, pod)]),
-            *references.find_missing_references(snapshot, pod),
-        ]
+        blocking = blocking or [placement.explain_unscheduled(snapshot, pod)]
+        if blocking[0].reason is FindingReason.UNSCHEDULABLE:
+            blocking += autoscaler.find_scaling_problems(snapshot)
+        return [*blocking, *references.find_missing_references(snapshot, pod)]
     if beyond := pod_network.find_unsupported_kernel_feature(snapshot, pod):
         return beyond
     containers = build_container_diagnosers(snapshot, pod)

@@ -7,6 +7,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass, field, replace
 
 from argosy.client import ObjectList
+from argosy.control_plane.autoscaler.nodes.status import ScanReport, StatusRenderer
 from argosy.objects import errors, meta, selectors
 from argosy.why import live
 from tests.scene import scene, virtual_time
@@ -14,6 +15,7 @@ from tests.unit.argosy.why.objects import (
     CLUSTER_SCOPED_KINDS,
     VERSIONS,
     build_object,
+    condition,
     crash_loop_status,
     deployment,
     node,
@@ -22,7 +24,18 @@ from tests.unit.argosy.why.objects import (
     waiting_status,
 )
 
-KINDS = ("Pod", "Node", "Event", "Secret", "Namespace", "Deployment", "ReplicaSet", "NetworkPolicy", "Service")
+KINDS = (
+    "Pod",
+    "Node",
+    "Event",
+    "Secret",
+    "Namespace",
+    "Deployment",
+    "ReplicaSet",
+    "NetworkPolicy",
+    "Service",
+    "ConfigMap",
+)
 
 
 @dataclass
@@ -158,3 +171,15 @@ async def test_missing_object_suggests_a_similar_name_or_other_namespace() -> No
     assert (await live.why(api, pod("api"), context="c")).findings[
         0
     ].command == "argosy why pod/api -n other --context c"
+
+
+@scene(virtual_time)
+async def test_the_autoscalers_problems_are_shown_for_a_pending_pod_and_for_its_namespace() -> None:
+    refusal = condition("PodScheduled", "False", message="0/1 nodes are available: 1 Insufficient cpu.")
+    pending = {**pod(spec={"nodeName": ""}), "status": {"phase": "Pending", "conditions": [refusal]}}
+    for problem in ("the provider is down", ""):
+        status = StatusRenderer().build_config_map("cluster-autoscaler-status", ScanReport(problem=problem), 0.0)
+        api = FakeClient([pending, node(), status, build_object("Namespace", "kube-system")])
+        assert ("the provider is down" in str(await live.why(api, pending))) == bool(problem)
+        found = await live.unwell(api, "kube-system")
+        assert [each.findings[0].evidence for each in found] == ([(problem,)] if problem else [])
