@@ -94,3 +94,10 @@ async def test_forged_records_and_forced_deletion_leave_no_fault(world: MeshWorl
     world.start_controllers()
     await world.cluster.settle(3)
     assert await world.faults() == []
+
+
+@scene(with_mesh)
+async def test_unknown_node_fails_the_whole_selection(world: MeshWorld) -> None:
+    await world.apply(experiment("PodChaos", action="pod-kill", selector={"nodes": ["a", "typo"]}))
+    assert await world.cluster.events("Failed") == ['Failed to select targets: Node "typo" not found']
+    assert await world.faults() == []
