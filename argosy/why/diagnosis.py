@@ -139,8 +139,14 @@ def _is_older(snapshot: Snapshot, kind: str, explanation: Explanation, since_s: 
 
 
 def list_unchecked(snapshot: Snapshot, namespace: str | None, kinds: Sequence[str] = ()) -> list[str]:
-    """Return the names of the objects that no rule could judge: those of `kinds`, or else custom resources."""
-    candidates = (obj for obj in _candidates(snapshot, namespace or "", kinds) if kinds or "." in object_kind(obj))
+    """Return the names of the objects that no rule could judge: those of `kinds`, or else custom resources,
+    Ingresses and routes.
+    """
+    candidates = (
+        obj
+        for obj in _candidates(snapshot, namespace or "", kinds)
+        if kinds or "." in object_kind(obj) or object_kind(obj) in ("Ingress", *gateway.ROUTE_KINDS)
+    )
     results = ((obj, _diagnose(snapshot, obj)) for obj in candidates if object_kind(obj) != "Pod")
     return sorted(format_object_name(obj) for obj, result in results if not (result.is_checked or result.findings))
 

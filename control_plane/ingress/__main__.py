@@ -7,11 +7,11 @@ import uvloop
 from argosy import logs
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.controller import IngressController
-from argosy.control_plane.ingress.ingress_class import FIELD_MANAGER
 from argosy.control_plane.ingress.nginx_process import NginxProcess
 from argosy.daemon.entry import build_client, run_until_signal
 from argosy.daemon.flags import parse
 from argosy.host import real_host
+from argosy.kinds.networking.ingress_ownership import FIELD_MANAGER
 
 
 async def main(config: Config) -> None:

@@ -18,7 +18,6 @@ from argosy.control_plane.ingress import backends, nginx_config, routes, secret_
 from argosy.control_plane.ingress.backends import SERVICE_INDEX, BackendError
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.gateway.controller import GatewayController
-from argosy.control_plane.ingress.ingress_class import has_our_status, should_serve_ingress
 from argosy.control_plane.ingress.nginx_config import NO_EXTRA_CONFIG, ExtraConfig
 from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess, get_log_path, read_dns_servers
 from argosy.control_plane.ingress.rejections import RejectionTracker
@@ -27,6 +26,7 @@ from argosy.election import LeaderElector, LeaseConfig
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.informer import Informer, InformerFactory
+from argosy.kinds.networking.ingress_ownership import has_our_status, should_serve_ingress
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import index_by_service
 from argosy.objects.errors import ApiError

@@ -11,7 +11,7 @@ from argosy.control_plane.ingress.gateway.names import CONTROLLER_NAME, GROUP
 from argosy.control_plane.ingress.gateway.plan import DataPlaneInfo, Gateway, GatewayPlan, ListenerSet
 from argosy.control_plane.ingress.gateway.problems import UNSUPPORTED_VALUE_REASON, Problem
 from argosy.control_plane.ingress.gateway.routes import Route
-from argosy.control_plane.ingress.ingress_class import FIELD_MANAGER
+from argosy.kinds.networking.ingress_ownership import FIELD_MANAGER
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 

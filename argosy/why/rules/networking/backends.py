@@ -13,7 +13,7 @@ from argosy.why.snapshot import Snapshot
 
 
 def diagnose_backend(
-    snapshot: Snapshot, referrer: JsonObject, namespace: str, name: str, port: int | None
+    snapshot: Snapshot, referrer: JsonObject, namespace: str, name: str, port: int | str | None
 ) -> list[Finding]:
     """Return the problems of a backend Service: it is missing, lacks `port` or is unhealthy.
 
@@ -34,7 +34,8 @@ def diagnose_backend(
     result = snapshot.cached(("service", namespace, name), partial(diagnose_service, snapshot, service))
     found = list(result.findings)
     ports = [each.get("port") for each in meta.spec(service).get("ports") or ()]
-    if ports and port is not None and port not in ports:
+    port_names = [each.get("name") for each in meta.spec(service).get("ports") or ()]
+    if ports and port is not None and port not in (*ports, *port_names):
         evidence = (f"the Service's ports: {format_list(ports)}",)
         cause, advice = f"its Service {shown} has no port {port}", "use the Service's port, not the pod's"
         found.append(Finding(FindingReason.PORT, subject, cause, evidence, advice, edit))

@@ -25,9 +25,10 @@ from argosy.why.rules.phrases import (
     pluralize,
     suggest_names,
 )
-from argosy.why.snapshot import Snapshot
+from argosy.why.snapshot import Snapshot, qualified_kind
 
 ROUTE_KINDS: Final = ("HTTPRoute", "GRPCRoute", "TLSRoute", "TCPRoute", "UDPRoute")
+_GROUP: Final = "gateway.networking.k8s.io"
 _OWN_CONTROLLER: Final = "argosy.dev/gateway-nginx"
 
 
@@ -43,13 +44,16 @@ def diagnose_route(snapshot: Snapshot, route: JsonObject) -> RuleResult:
         next_step = "add the Gateway that should serve it", kubectl_command(snapshot, "edit", route)
         orphan = Finding(FindingReason.MISSING, format_object_name(route), "it has no parentRefs", (), *next_step)
         return RuleResult("no Gateway serves it", [orphan, *backends])
+    # Policy controllers add entries for the same parent. The one that decides on acceptance wins.
     entries = {
         _parent_key(route, entry.get("parentRef") or {}): entry
-        for entry in columns.get_list(route, "status", "parents")
+        for entry in sorted(columns.get_list(route, "status", "parents"), key=_reports_acceptance)
     }
     # A missing Service is reported once, by the finding that can suggest another name.
     explained = ["BackendNotFound"] * any(each.subject == format_object_name(route) for each in backends)
-    found, accepted = [], 0
+    found = []
+    unchecked = []
+    accepted = 0
     for at, parent in enumerate(parents):
         entry = entries.get(_parent_key(route, parent)) or {}
         conditions = [each for each in custom.conditions_of(entry) if each.get("reason") not in explained]
@@ -60,10 +64,22 @@ def diagnose_route(snapshot: Snapshot, route: JsonObject) -> RuleResult:
             *custom.explain_conditions(snapshot, route, conditions, f"for parent {parent.get('name')}, "),
             *_diagnose_parent(snapshot, route, parent),
         ]
-        found += of_parent or ([] if entry else [_unanswered(snapshot, route, parent)])
+        if of_parent or entry:
+            found += of_parent
+        elif parent.get("group", _GROUP) == _GROUP:
+            found.append(_unanswered(snapshot, route, parent))
+        else:
+            # A service mesh may apply a route without writing its status.
+            unchecked.append(parent.get("name", ""))
         found += custom.find_unobserved_change(snapshot, route, conditions)
     summary = f"accepted by {accepted} of {pluralize(len(parents), 'parent')}"
-    return RuleResult(summary, [*found, *backends], sounds_healthy=accepted == len(parents))
+    if unchecked:
+        summary += f"; the controller of {format_list(unchecked)} may not be running, or may not report on routes"
+    return RuleResult(summary, [*found, *backends], is_checked=not unchecked, sounds_healthy=accepted == len(parents))
+
+
+def _reports_acceptance(entry: JsonObject) -> bool:
+    return any(each.get("type") == "Accepted" for each in custom.conditions_of(entry))
 
 
 def _backend_services(route: JsonObject) -> Iterator[tuple[str, str, int | None]]:
@@ -75,7 +91,10 @@ def _backend_services(route: JsonObject) -> Iterator[tuple[str, str, int | None]
 
 
 def _parent_name(route: JsonObject, parent: JsonObject) -> tuple[str, str, str]:
-    return parent.get("kind") or "Gateway", parent.get("namespace") or meta.namespace(route), parent.get("name", "")
+    group = parent.get("group") or ""
+    # Linkerd writes the core group as `core`.
+    kind = qualified_kind("v1" if group == "core" else f"{group}/v1", parent.get("kind") or "Gateway")
+    return kind, parent.get("namespace") or meta.namespace(route), parent.get("name", "")
 
 
 def _parent_key(route: JsonObject, parent: JsonObject) -> tuple[object, ...]:

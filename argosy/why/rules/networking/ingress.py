@@ -4,11 +4,14 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.kinds.networking.ingress_ownership import CONTROLLER_NAME, LEGACY_CLASS_NAME
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.why.explanation import Finding, FindingReason
 from argosy.why.rules import pod as pod_rules
 from argosy.why.rules.networking import service as service_rules
+from argosy.why.rules.networking.alb_actions import ACTION_PORT, diagnose_action
+from argosy.why.rules.networking.ingress_controllers import Controller, class_name, find_class, find_controller
 from argosy.why.rules.phrases import (
     RuleResult,
     closest_name,
@@ -21,9 +24,6 @@ from argosy.why.rules.phrases import (
 )
 from argosy.why.snapshot import Snapshot, last_event_timestamp, to_unix_seconds
 
-_CLASS_ANNOTATION: Final = "kubernetes.io/ingress.class"
-_DEFAULT_CLASS: Final = "ingressclass.kubernetes.io/is-default-class"
-_OWN_CONTROLLER: Final = "argosy.dev/ingress-nginx"
 _DIRECTLY_CHECKED_PREFIXES: Final = ("service ", "there is no service ", "TLS secret ")
 """The controller's events about other objects. They outlast the fix, so those objects are checked directly."""
 
@@ -32,31 +32,54 @@ def diagnose_ingress(snapshot: Snapshot, ingress: JsonObject) -> RuleResult:
     """Diagnose an Ingress by its address, backend Services, TLS certificates and whatever its controller rejected."""
     entries = (meta.status(ingress).get("loadBalancer") or {}).get("ingress") or ()
     addresses = [each.get("ip") or each.get("hostname") for each in entries]
-    found = [] if addresses else [_no_address_finding(snapshot, ingress)]
-    seen = []
-    for path, backend in _backends(ingress).items():
-        if backend not in seen:
-            seen.append(backend)
-            found += _diagnose_backend(snapshot, ingress, path, backend)
-    found += [*_certificates(snapshot, ingress), *_rejections(snapshot, ingress)]
+    controller = find_controller(snapshot, ingress)
+    found, unchecked = _diagnose_backends(snapshot, ingress, controller)
+    if not addresses:
+        if controller in (Controller.TRAEFIK, Controller.UNKNOWN) and (class_ := find_class(snapshot, ingress)):
+            name = meta.spec(class_).get("controller")
+            unchecked.insert(0, f"its controller {name} may not be running, or may not publish addresses")
+        else:
+            found.insert(0, _no_address_finding(snapshot, ingress))
+    certificates = [] if controller is Controller.ALB else _certificates(snapshot, ingress)
+    if controller is Controller.UNKNOWN:
+        unchecked += [f"{each.cause}, but its controller may find the certificate elsewhere" for each in certificates]
+    else:
+        found += certificates
+    is_foreign = controller not in (Controller.ARGOSY, Controller.NONE)
+    found += _last_warning(snapshot, ingress) if is_foreign else _rejections(snapshot, ingress)
     summary = f"its address is {format_list(addresses)}" if addresses else "it has no address"
+    if unchecked and not found:
+        return RuleResult("; ".join([summary, *unchecked]), is_checked=False)
     return RuleResult(summary, found, sounds_healthy=bool(addresses))
 
 
-def _class_name(ingress: JsonObject) -> str:
-    return str(meta.spec(ingress).get("ingressClassName") or meta.annotations(ingress).get(_CLASS_ANNOTATION, ""))
-
-
-def _class(snapshot: Snapshot, ingress: JsonObject) -> JsonObject | None:
-    name = _class_name(ingress)
-    for each in snapshot.list_objects("IngressClass"):
-        if meta.name(each) == name if name else meta.annotations(each).get(_DEFAULT_CLASS) == "true":
-            return each
-    return None
+def _diagnose_backends(
+    snapshot: Snapshot, ingress: JsonObject, controller: Controller
+) -> tuple[list[Finding], list[str]]:
+    """Return the problems of an Ingress's backends, and a note for each backend that cannot be checked."""
+    found = []
+    unchecked = []
+    seen = []
+    for path, backend in _backends(ingress).items():
+        if backend in seen:
+            continue
+        seen.append(backend)
+        service = backend.get("service") or {}
+        name = (service or backend.get("resource") or {}).get("name", "")
+        is_action = (service.get("port") or {}).get("name") == ACTION_PORT
+        if is_action and controller is Controller.ALB:
+            found += diagnose_action(snapshot, ingress, name)
+        elif not service or (is_action and controller is Controller.UNKNOWN):
+            unchecked.append(f"the meaning of backend {name} depends on its controller")
+        else:
+            found += _diagnose_backend(snapshot, ingress, controller, f"{path}/service", service)
+    return found, unchecked
 
 
 def _no_address_finding(snapshot: Snapshot, ingress: JsonObject) -> Finding:
-    name, class_, names = _class_name(ingress), _class(snapshot, ingress), snapshot.list_names("IngressClass")
+    name = class_name(ingress)
+    class_ = find_class(snapshot, ingress)
+    names = snapshot.list_names("IngressClass")
     if class_ is not None or not snapshot.has_fetched("IngressClass"):
         controller = meta.spec(class_ or {}).get("controller")
         evidence = (f"its IngressClass {meta.name(class_)} belongs to controller {controller}" if class_ else "",)
@@ -64,7 +87,7 @@ def _no_address_finding(snapshot: Snapshot, ingress: JsonObject) -> Finding:
             "run that controller, or use another IngressClass",
             snapshot.kubectl_command("", "get", "ingressclasses"),
         )
-        if controller == _OWN_CONTROLLER:
+        if controller == CONTROLLER_NAME:
             next_step = (
                 "if this persists, check that the ingress controller is running",
                 snapshot.argosy_command("status"),
@@ -76,6 +99,12 @@ def _no_address_finding(snapshot: Snapshot, ingress: JsonObject) -> Finding:
             evidence,
             *next_step,
         )
+    if name not in ("", LEGACY_CLASS_NAME) and not meta.spec(ingress).get("ingressClassName"):
+        # The legacy annotation names a controller's setting, and no IngressClass has to exist.
+        cause = f"no controller of class {name} has given it an address"
+        evidence = (suggest_names(name, names) if names else "",)
+        next_step = "run that controller, or change the class annotation", kubectl_command(snapshot, "edit", ingress)
+        return Finding(FindingReason.NO_CONTROLLER, format_object_name(ingress), cause, evidence, *next_step)
     if not names:
         cause, next_step = (
             "the cluster has no ingress controller",
@@ -103,16 +132,18 @@ def _no_address_finding(snapshot: Snapshot, ingress: JsonObject) -> Finding:
 
 
 def _backends(ingress: JsonObject) -> dict[str, JsonObject]:
-    """Return the Ingress's Service backends, keyed by JSON pointer."""
+    """Return the Ingress's backends, keyed by JSON pointer."""
     spec = meta.spec(ingress)
     found = {"/spec/defaultBackend": spec.get("defaultBackend") or {}}
     for at, rule in enumerate(spec.get("rules") or ()):
         for index, path in enumerate((rule.get("http") or {}).get("paths") or ()):
             found[f"/spec/rules/{at}/http/paths/{index}/backend"] = path.get("backend") or {}
-    return {f"{path}/service": backend["service"] for path, backend in found.items() if backend.get("service")}
+    return {path: backend for path, backend in found.items() if backend}
 
 
-def _diagnose_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backend: JsonObject) -> list[Finding]:
+def _diagnose_backend(
+    snapshot: Snapshot, ingress: JsonObject, controller: Controller, path: str, backend: JsonObject
+) -> list[Finding]:
     namespace, name = meta.namespace(ingress), backend.get("name", "")
     if snapshot.is_known_missing("Service", namespace, name):
         names = snapshot.list_names("Service", namespace)
@@ -151,11 +182,10 @@ def _diagnose_backend(snapshot: Snapshot, ingress: JsonObject, path: str, backen
             )
         )
     pod = next(filter(pod_rules.is_ready, service_rules.selected_pods(snapshot, service)), None)
-    is_ours = meta.spec(_class(snapshot, ingress) or {}).get("controller") == _OWN_CONTROLLER
     if (
         port
         and pod
-        and is_ours
+        and controller is Controller.ARGOSY
         and (
             closed := service_rules.ingress_policy_for_port(snapshot, pod, port).find_blocked_ingress_controller(
                 ingress
@@ -209,10 +239,26 @@ def _certificates(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
     return found
 
 
-def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
-    """Return what the controller has rejected since the Ingress was last changed."""
+def _last_change_s(ingress: JsonObject) -> float:
     writes = [each for each in meta.metadata(ingress).get("managedFields") or () if not each.get("subresource")]
-    changed_s = max((to_unix_seconds(each.get("time")) for each in writes), default=0.0)
+    return max((to_unix_seconds(each.get("time")) for each in writes), default=0.0)
+
+
+def _last_warning(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
+    """Report the latest Event since the Ingress changed if it is a warning. Each controller has its own reasons."""
+    events = snapshot.events_for(ingress)
+    last = events[-1] if events else {}
+    if last.get("type") != "Warning" or to_unix_seconds(last_event_timestamp(last)) < _last_change_s(ingress):
+        return []
+    cause = f"its last event is a warning: {last.get('reason')}"
+    evidence = (str(last.get("message") or ""),)
+    next_step = "see all its events", kubectl_command(snapshot, "describe", ingress)
+    return [Finding(FindingReason.REFUSED, format_object_name(ingress), cause, evidence, *next_step)]
+
+
+def _rejections(snapshot: Snapshot, ingress: JsonObject) -> list[Finding]:
+    """Return what Argosy's controller has rejected since the Ingress was last changed."""
+    changed_s = _last_change_s(ingress)
     messages = [
         str(each.get("message"))
         for each in snapshot.events_for(ingress, "Rejected")

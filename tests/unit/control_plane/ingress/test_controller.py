@@ -8,10 +8,10 @@ from argosy.client import Client
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
 from argosy.control_plane.ingress.config import Config
 from argosy.control_plane.ingress.controller import IngressController
-from argosy.control_plane.ingress.ingress_class import CONTROLLER_NAME, FIELD_MANAGER
 from argosy.control_plane.ingress.nginx_process import ConfigRejectedError, NginxProcess
 from argosy.control_plane.ingress.secret_files import SecretFile
 from argosy.kinds.networking.ingress import DEFAULT_CLASS_ANNOTATION
+from argosy.kinds.networking.ingress_ownership import CONTROLLER_NAME, FIELD_MANAGER
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene

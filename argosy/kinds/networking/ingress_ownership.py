@@ -1,4 +1,4 @@
-"""Pure functions that decide whether this controller serves an Ingress, and whether it wrote its status.
+"""Pure functions that decide whether Argosy's controller serves an Ingress, and whether it wrote its status.
 
 As in ingress-nginx, an Ingress is ours if `ingressClassName` names a class with our controller, or else if the legacy
 annotation says `nginx`, even when no such class exists. An Ingress with neither was created before there was a
@@ -37,12 +37,16 @@ def has_our_status(ingress: JsonObject) -> bool:
 
     The answer comes from managedFields. The list is atomic, so only its last writer is recorded as its manager.
     """
-    managers = [
-        entry.get("manager")
+    return list_address_managers(ingress) == [FIELD_MANAGER]
+
+
+def list_address_managers(ingress: JsonObject) -> list[str]:
+    """Return the field managers of the Ingress's addresses."""
+    return [
+        entry.get("manager", "")
         for entry in meta.metadata(ingress).get("managedFields") or ()
         if "f:ingress" in _fields(entry, "f:status", "f:loadBalancer")
     ]
-    return managers == [FIELD_MANAGER]
 
 
 def _fields(entry: JsonObject, *path: str) -> JsonObject:
