@@ -9,7 +9,7 @@ import stat
 import sys
 from typing import Final, NamedTuple
 
-from argosy.node_agent.faults.volume import ptrace
+from argosy.node_agent.faults.volume import processes, ptrace
 from argosy.node_agent.faults.volume.paths import MountNamespace, read_proc_link
 from argosy.node_agent.faults.volume.rules import ALLOCATE, Access
 
@@ -19,6 +19,7 @@ _AT_FDCWD: Final = -100
 _AT_SYMLINK_NOFOLLOW: Final = 0x100
 _AT_REMOVEDIR: Final = 0x200
 _FALLOCATE_FREEING_MODES: Final = 0x02 | 0x08
+_RWF_SYNC_FLAGS: Final = 0x02 | 0x04
 _CLONE_IOCTLS: Final = (0x40049409, 0x4020940D)
 _GETLK_COMMANDS: Final = (fcntl.F_GETLK, fcntl.F_OFD_GETLK)
 _SETLK_COMMANDS: Final = (fcntl.F_SETLK, fcntl.F_SETLKW, fcntl.F_OFD_SETLK, fcntl.F_OFD_SETLKW)
@@ -135,10 +136,19 @@ def _find_access(tid: int, name: str, arguments: list[int], operand: Operand) ->
     methods = {method, "lookup"} if given else {method}
     if flags & os.O_TRUNC and mode:
         methods.add("setattr")
+    if method == "write" and _is_synchronous(tid, name, arguments, descriptor):
+        methods.add("fsync")
     frees_space = name == "fallocate" and arguments[1] & _FALLOCATE_FREEING_MODES
     if (method in _ALLOCATING and not frees_space) or (method in _CREATING and not mode):
         methods.add(ALLOCATE)
     return Access(path, frozenset(methods)) if method else None
+
+
+def _is_synchronous(tid: int, name: str, arguments: list[int], descriptor: int) -> bool:
+    """Return whether a write also syncs its data, as some databases do instead of calling fsync."""
+    if name == "pwritev2" and arguments[5] & _RWF_SYNC_FLAGS:
+        return True
+    return bool(processes.read_descriptor_flags(tid, descriptor) & os.O_DSYNC)  # O_SYNC includes this bit.
 
 
 def _refine_method(tid: int, name: str, arguments: list[int], usual: str) -> str:

@@ -22,6 +22,11 @@ def read_status(tid: int) -> dict[str, str]:
     return dict(re.findall(r"^(\w+):\t(.*)", _read(tid, "status"), re.MULTILINE))
 
 
+def read_descriptor_flags(tid: int, descriptor: int) -> int:
+    """Return the flags of a thread's open file, such as O_SYNC. Raises OSError if it is closed."""
+    return int(_read(tid, f"fdinfo/{descriptor}").partition("flags:")[2].split()[0], 8)
+
+
 def list_family(ancestor: int) -> list[int]:
     """Return the PIDs of a process and all its descendants, parents first."""
     children = defaultdict(list)

@@ -277,3 +277,12 @@ def test_another_tracer_is_an_error_until_it_detaches(pod: Pod) -> None:
 def test_what_the_host_lacks_is_named(pod: Pod, monkeypatch, module, name: str, value: object, remedy: str) -> None:
     monkeypatch.setattr(module, name, value)
     assert remedy in pod.apply(a=EIO)["a"].error
+
+
+def test_a_synchronous_write_counts_as_fsync(pod: Pod) -> None:
+    pod.apply(a={**EIO, "methods": frozenset({"fsync"})})
+    for flag in ("SYNC", "DSYNC"):
+        assert pod.run(f"os.write(synced := os.open('data/file', os.O_RDWR | os.O_{flag}), b'x')") == "EIO"
+        assert pod.run("os.read(synced, 1)") == "b'a'"
+        assert pod.run(f"os.pwritev(fd, [b'x'], 0, os.RWF_{flag})") == "EIO"
+    assert pod.run(WRITE) == "1"
