@@ -198,6 +198,7 @@ def _inject(
     effect: JsonObject, targets: list[str] | None, selector: str, dry_run: bool, for_: str = "", **flags: Any
 ) -> None:
     from argosy import yaml_io
+    from argosy.cli.faults.report import print_lapses
     from argosy.deploy.chaos.pods.api import PodChaos
     from argosy.objects.chaos import pod_faults
 
@@ -221,6 +222,7 @@ def _inject(
         heal = f"Run `argosy chaos heal {injected.name}{cluster.its_flag}` to heal it."
         print(f"It affects {pod_faults.list_briefly(injected.pods, 10)}.")
         print(f"It heals after {for_s:g} s." if for_s else heal)
+        print_lapses([fault])
 
 
 def probe(

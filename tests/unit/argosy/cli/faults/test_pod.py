@@ -80,3 +80,13 @@ def test_api_faults_also_take_a_percentage():
     assert build_api_fault({"status": 500, "percent": 25})["spec"]["trigger"] == {"probability": 0.25}
     with pytest.raises(FaultError, match="cannot be combined"):
         build_api_fault({"status": 500, "percent": 25, "probability": 0.5})
+
+
+def test_a_warning_is_printed_when_the_fault_is_injected(monkeypatch):
+    status = {"warnings": ["*.wal matches no file"]}
+    monkeypatch.setattr(target, "choose_target", lambda *_: SimpleNamespace(objects=DryRun(), its_flag=""))
+    monkeypatch.setattr(PodChaos, "_await_effect", lambda _self, fault: {**fault, "status": status})
+    app = typer.Typer()
+    pod.register(app)
+    result = CliRunner().invoke(app, shlex.split("pod io-error db --volume-path /d --path *.wal --for 5s"))
+    assert "*.wal matches no file" in result.output
