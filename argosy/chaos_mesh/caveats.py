@@ -13,7 +13,7 @@ from argosy.chaos_mesh.bindings import Bindings
 from argosy.chaos_mesh.observation import State, observe
 from argosy.objects import meta
 from argosy.objects.chaos import lapses
-from argosy.objects.times import rfc3339_micro
+from argosy.objects.times import rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
 
 MAX_ITEMS: Final = 50
@@ -26,6 +26,15 @@ def describe_early_ends(bindings: Bindings) -> list[str]:
         for record in records.records_of(bindings.experiment)
         if (seen := observe(record, bindings)).state in (State.POD_ENDED, State.CONTAINER_ENDED)
     ]
+
+
+def describe_interruption(bindings: Bindings, now_s: float) -> list[str]:
+    """Return a warning for a running experiment that has lost a PodFault, unless it is already recovering."""
+    if all(record["phase"] != records.INJECTED for record in records.records_of(bindings.experiment)):
+        return []
+    times = [fault["metadata"]["deletionTimestamp"] for fault in bindings.faults if meta.is_deleting(fault)]
+    when = f"at {min(times)}" if times else f"before {rfc3339(now_s)}"
+    return [f"a PodFault was deleted {when}, so the fault was not in force until it was applied again"]
 
 
 def collect(

@@ -56,13 +56,16 @@ def stop(name: NameOption = DEFAULT_NAME) -> None:
 def _delete_pod_faults(name: str) -> None:
     """Delete the cluster's PodFault objects before it stops, so that the faults do not return on the next start.
 
+    Those of Chaos Mesh experiments stay, because they would be created again only after the pods have started.
     Errors are ignored, because a broken API server must not hold up `argosy stop`.
     """
     from argosy.base.errors import UserError
+    from argosy.chaos_mesh.api import EXPERIMENT_LABEL
     from argosy.deploy.chaos.fault_objects import FaultObjects
+    from argosy.objects import meta
 
     objects = FaultObjects.of_cluster(name)
     with contextlib.suppress(UserError, OSError):
         for fault in objects.list(FAULTS_TIMEOUT_S):
-            if fault["kind"] == "PodFault":
+            if fault["kind"] == "PodFault" and EXPERIMENT_LABEL not in meta.labels(fault):
                 objects.delete(fault)

@@ -128,6 +128,8 @@ class ExperimentController(ChaosMeshController):
         elif reason != "Started" or not before or _is_interrupted(bindings):
             await self._delete(faults)
             after = records.after_recovering(before, is_healed=not faults, now_s=now_s)
+            if reason == "Started":
+                warnings = caveats.describe_interruption(bindings, now_s)
         else:
             faults, error = await self._inject(key, bindings, left_s)
             bindings = Bindings(experiment, faults, self.informer(PODS).get)

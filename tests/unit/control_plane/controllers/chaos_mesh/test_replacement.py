@@ -108,3 +108,15 @@ async def test_fault_without_uids_from_an_earlier_release_is_kept_and_not_double
     assert true_conditions(await world.get("NetworkChaos")) == INJECTED
     assert list(map(meta.name, await world.faults())) == ["old"]
     assert "AllRecovered" in true_conditions(await world.pause("NetworkChaos", "true"))
+
+
+@scene(with_mesh)
+async def test_gap_after_a_deleted_pod_fault_is_reported_but_a_pause_is_not(world: MeshWorld) -> None:
+    await world.apply(experiment("NetworkChaos", action="partition"))
+    await world.pause("NetworkChaos", "true")
+    assert "warnings" not in (await world.pause("NetworkChaos", "false"))["status"]
+    await world.node.faults.delete_collection()
+    restored = await world.get("NetworkChaos")
+    assert true_conditions(restored) == INJECTED
+    (warning,) = restored["status"]["warnings"]
+    assert "a PodFault was deleted" in warning
