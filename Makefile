@@ -63,6 +63,7 @@ soak: deps ## Run the long tests that `make test` leaves out.
 	SOAK=1 $(BIN)/pytest tests/e2e/api/test_kubectl.py tests/e2e/faults/test_network.py
 	SOAK=1 $(BIN)/pytest tests/e2e -m soak
 	$(BIN)/python -m tests.sim --seeds $(SEEDS) --replays 10
+	$(BIN)/python -m tests.sim.lost_replies 0-999
 
 # Slow results do not fail this target.
 bench: deps ## Run the benchmarks and compare with similar tools.

@@ -267,7 +267,8 @@ def _store(config: Config, host: Host, network: Network, encryption: EncryptionT
     tls = Tls.load(config.etcd_ca, config.etcd_certificate, config.etcd_key) if config.etcd_ca else None
     client = EtcdClient(network, config.etcd_servers, tls)
     events = LeasePool(client, host.clock, config.event_ttl_s)
-    return EtcdStorage(client, encryption, {EVENTS_KEY_PREFIX: events})
+    writer_name = f"{config.advertise_address} {config.listen} {config.listen_grpc} {host.clock.now()}"
+    return EtcdStorage(client, encryption, {EVENTS_KEY_PREFIX: events}, writer_name)
 
 
 def _tokens(config: Config, host: Host, resources: ResourceRegistry) -> ServiceAccountTokens | None:

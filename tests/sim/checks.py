@@ -58,7 +58,7 @@ def _check_write(
         world.violation(f"{attempt} was done again at {revision}")
     if attempt.version and (old is None or str(old.mod_revision) != attempt.version):
         world.violation(f"{attempt} was done at {revision} over {old.mod_revision if old else 'nothing'}")
-    if attempt.version and value in written:
+    if value in written:
         world.violation(f"{attempt} was done twice, at {written[value]} and {revision}")
     written[value] = revision
 

@@ -9,6 +9,7 @@ import re
 from collections.abc import Callable
 
 from argosy.control_plane.apiserver.state.storage import codec
+from argosy.control_plane.apiserver.state.storage.write_tags import strip_tag
 from argosy.etcd.state.key_version import KeyVersion
 from tests.sim.ledger import Ledger
 
@@ -49,4 +50,4 @@ def _is_answer(item: KeyVersion, revision: int, answer: bytes) -> bool:
     """
     if not item.version:
         return True
-    return item.value.startswith(_OBJECT) and codec.insert_resource_version(item.value, revision) in answer
+    return item.value.startswith(_OBJECT) and codec.insert_resource_version(strip_tag(item.value), revision) in answer

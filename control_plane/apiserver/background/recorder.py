@@ -23,6 +23,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.field_managers import MAX_FIE
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
 from argosy.control_plane.apiserver.state.storage.encryption.providers import ENCRYPTED_PREFIX
 from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
+from argosy.control_plane.apiserver.state.storage.write_tags import strip_tag
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
@@ -130,7 +131,7 @@ class ChangeRecorder:
         was_empty, now_s = not self._changes, self._now()
         for event in events:
             kv = event.kv
-            value = None if event.type == _DELETE else kv.value
+            value = None if event.type == _DELETE else strip_tag(kv.value)
             if self._is_encrypted:
                 value = self._decrypt(kv, value)
             self._changes.append((now_s, kv.key, kv.mod_revision, value))

@@ -6,7 +6,8 @@ The checks have upstream's names, because dashboards and probes refer to them. U
 
 from __future__ import annotations
 
-from collections.abc import Callable
+import asyncio
+from collections.abc import Awaitable, Callable
 from functools import partial
 from typing import Final
 
@@ -15,6 +16,7 @@ from aiohttp import web
 from argosy.control_plane.apiserver.background.aggregation.progress import STARTUP_STEPS, StartupProgress
 from argosy.control_plane.apiserver.edges.rest import responses
 from argosy.daemon.health_metrics import HealthMetrics
+from argosy.objects.errors import ApiError
 
 HealthCheck = Callable[[], bool]
 
@@ -36,7 +38,10 @@ POST_START_HOOKS: Final = (
     "poststarthook/start-service-ip-repair-controllers",
 )
 """Upstream's post-start hooks. Their work is done before this server listens, so these checks always pass."""
-_READY_ONLY: Final = ("informer-sync", "shutdown")
+ETCD_TIMEOUT_S: Final = 3.0
+"""A second more than upstream's, so that the read can fail over from one silent member."""
+_ETCD_CHECKS: Final = ("etcd", "etcd-readiness")
+_READY_ONLY: Final = ("etcd-readiness", "informer-sync", "shutdown")
 
 
 def _always_healthy() -> bool:
@@ -47,17 +52,24 @@ class HealthEndpoints:
     """Serves /healthz, /livez and /readyz by running the API server's named health checks."""
 
     def __init__(
-        self, is_synced: HealthCheck, can_decrypt: HealthCheck, is_serving: HealthCheck, aggregation: StartupProgress
+        self,
+        read_etcd: Callable[[], Awaitable[object]],
+        is_synced: HealthCheck,
+        can_decrypt: HealthCheck,
+        is_serving: HealthCheck,
+        aggregation: StartupProgress,
     ) -> None:
         """Build the checks.
 
         `is_synced` reports that the caches were loaded from etcd, and `can_decrypt` that encrypted data can be
-        read.
+        read. `read_etcd` makes a linearizable read, and raises ApiError if that fails.
         """
+        self._read_etcd = read_etcd
+        self._etcd_responded = False
         self._checks: dict[str, HealthCheck] = {
             "ping": _always_healthy,
             "log": _always_healthy,
-            "etcd": is_synced,
+            **dict.fromkeys(_ETCD_CHECKS, lambda: self._etcd_responded),
             "informer-sync": is_synced,
             "kms-providers": can_decrypt,
             **dict.fromkeys(POST_START_HOOKS, _always_healthy),
@@ -66,20 +78,31 @@ class HealthEndpoints:
         }
         self.metrics = HealthMetrics()
 
-    def serve(self, http: web.BaseRequest, endpoint: str, name: str) -> web.StreamResponse:
+    async def _probe_etcd(self) -> bool:
+        try:
+            async with asyncio.timeout(ETCD_TIMEOUT_S):
+                await self._read_etcd()
+        except (ApiError, TimeoutError):
+            return False
+        return True
+
+    async def serve(self, http: web.BaseRequest, endpoint: str, name: str) -> web.StreamResponse:
         """Serve `healthz`, `livez` or `readyz`. Run only the check called `name`, or all checks if it is empty."""
         checks = {
             check_name: check
             for check_name, check in self._checks.items()
             if endpoint == "readyz" or check_name not in _READY_ONLY
         }
+        excluded = http.query.getall("exclude", [])
+        selected = checks.keys() & {name} if name else checks.keys() - excluded
+        if not selected.isdisjoint(_ETCD_CHECKS):
+            self._etcd_responded = await self._probe_etcd()
         if name:
             if name not in checks:
                 return responses.text_response(http, "404 page not found\n", 404)
             if self.metrics.observe(name, endpoint, checks[name]()):
                 return responses.text_response(http, "ok")
             return responses.text_response(http, f"internal server error: {name} is unhealthy\n", 500)
-        excluded = http.query.getall("exclude", [])
         lines, good = [], True
         for check_name, check in checks.items():
             if check_name in excluded:

@@ -87,7 +87,7 @@ class NonResourceHandler:
         path = http.path.rstrip("/") or "/"
         parts = path.strip("/").split("/")
         if parts[0] in ("healthz", "livez", "readyz"):
-            return self._health.serve(http, parts[0], "/".join(parts[1:]))
+            return await self._health.serve(http, parts[0], "/".join(parts[1:]))
         if path == "/version":
             return responses.json_response(http, orjson.dumps(VERSION_INFO), headers=GRPC_HEADERS)
         if parts[0] in ("api", "apis"):

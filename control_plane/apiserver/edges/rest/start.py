@@ -45,7 +45,11 @@ async def start_rest_server(
     own = DiscoveryDocuments(parts.resources, address)
     discovery = MergedDiscovery(own, aggregation.services, aggregation.documents)
     health = HealthEndpoints(
-        parts.feeder.ready.is_set, parts.encryption.is_healthy, lambda: parts.healthy, aggregation.progress
+        parts.store.current_revision,
+        parts.feeder.ready.is_set,
+        parts.encryption.is_healthy,
+        lambda: parts.healthy,
+        aggregation.progress,
     )
     documents = LazyOpenApi(parts.kinds, parts.catalog, parts.resources, parts.crd_controller.served_versions)
     openapi = MergedOpenApi(documents.current_documents, aggregation.services, aggregation.documents)

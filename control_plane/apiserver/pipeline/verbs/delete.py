@@ -25,6 +25,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import (
     MAX_CONFLICT_ATTEMPTS,
     is_ready_for_removal,
     replace_in_etcd,
+    require_unchanged,
 )
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult
@@ -181,9 +182,11 @@ async def delete_object(
             entry = None
             continue
         new = _mark_for_deletion(context, request, options, entry)
-        if new is entry.obj:
-            return entry, False
         try:
+            if new is entry.obj:
+                if not newest:
+                    await require_unchanged(context, key, entry)
+                return entry, False
             if new is None:
                 return await _remove(context, served.kind, key, entry, options), True
             marked = await _write_mark(context, served, new, entry, options)

@@ -285,7 +285,10 @@ async def guaranteed_update(context: HandlerContext, request: ApiRequest, build:
             entry = fresh
             continue
         try:
-            return await _store(context, request, new, entry)
+            stored = await _store(context, request, new, entry)
+            if stored is entry and not newest:
+                await require_unchanged(context, key, entry)
+            return stored
         except RevisionConflict as changed:
             current = changed.current
             entry = served.cache.decode(cache_key, current.value, current.revision) if current is not None else None
@@ -293,6 +296,13 @@ async def guaranteed_update(context: HandlerContext, request: ApiRequest, build:
         except AllocationConflict:
             newest = True
     raise errors.conflict(served.group, served.plural, request.name)
+
+
+async def require_unchanged(context: HandlerContext, key: str, cached: CacheEntry) -> None:
+    """Raise RevisionConflict if a cached object is stale. A request that leaves it as it is may change the latest."""
+    current = await context.store.read(key)
+    if current is None or current.revision != cached.revision:
+        raise RevisionConflict(current)
 
 
 async def _read(context: HandlerContext, served: ServedResource, key: str, cache_key: str) -> CacheEntry | None:

@@ -15,6 +15,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.reads import wait_until_fresh
 from argosy.control_plane.apiserver.pipeline.verbs.selection import SelectionPredicate
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.events import CachedEvent, EventType
+from argosy.control_plane.apiserver.state.cache.feeder import RESTORED_MESSAGE
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceVersionTooOld
 from argosy.control_plane.apiserver.state.cache.watcher import CacheWatcher
 from argosy.control_plane.apiserver.state.request import ApiRequest, WatchItem, WatchResult
@@ -79,6 +80,8 @@ async def _register(
     if selection.name and not request.resource.kind.namespaced:
         bucket = ("key", selection.name)
     initial = options.send_initial_events if options.send_initial_events is not None else revision == 0
+    if not initial and context.feeder.is_lost_in_restore(revision):
+        raise errors.expired(RESTORED_MESSAGE)
     if initial or revision == 0 or options.fail_early:
         await wait_until_fresh(context, options.resource_version)
     if initial:
@@ -146,6 +149,9 @@ async def _batches(
             wait_s = min(ends, bookmark_at) - now if options.allow_bookmarks else ends - now
             tap = watcher.tap
             items = await (tap or watcher).next_events(wait_s)
+            if watcher.error is not None:
+                yield [WatchItem(error=watcher.error)]
+                return
             if items and request.resource.custom_codec is None:
                 yield list(map(WatchItem, items))
                 last = _revision(items[-1])
@@ -232,10 +238,10 @@ def _revision(item: CachedEvent) -> int:
 def _safe_revision(context: HandlerContext, watcher: CacheWatcher, last: int) -> int:
     """Return the revision that a watch's next bookmark can report without making its client skip events.
 
-    This is the watch caches' current revision. It is `last` instead if the watcher still has unsent events, or if
-    `last` is newer.
+    This is the watch caches' current revision. It is `last` instead if the watcher still has unsent events or is
+    closed, or if `last` is newer.
     """
-    return last if watcher.pending_count else max(last, context.feeder.revision)
+    return last if watcher.pending_count or watcher.closed else max(last, context.feeder.revision)
 
 
 def event_payload(request: ApiRequest, item: WatchItem) -> tuple[EventType, JsonObject, bytes]:

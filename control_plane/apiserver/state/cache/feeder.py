@@ -15,6 +15,8 @@ The feeder lists everything at one revision and then watches for changes. It kee
 - A broken or stalled watch resumes after `revision` on another endpoint, unnoticed by clients' watches. Only if that
   history has been compacted is everything listed again. Clients' watches are then closed, because they would miss
   changes.
+- A restore of etcd from a snapshot is the exception to both. Readers wait until everything is listed again,
+  `revision` may fall, and clients' watches end with 410.
 - No reader waits indefinitely on a stalled watch: waiting triggers progress requests, and the watch is replaced after
   `STALL_TIMEOUT_S`.
 """
@@ -29,12 +31,19 @@ from collections.abc import Callable, Iterable, Sequence
 from typing import Final, Protocol
 
 from argosy import logs
+from argosy.control_plane.apiserver.state.cache.continuity import NewestChanges
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.cache.history import HistoryRetention
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.cache.watch_keepalive import WatchKeepalive
-from argosy.control_plane.apiserver.state.storage.etcd import RevisionCompacted, WatchRequests, prefix_range_end
+from argosy.control_plane.apiserver.state.storage.etcd import (
+    FutureRevision,
+    RevisionCompacted,
+    WatchRequests,
+    prefix_range_end,
+)
 from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX, EtcdStorage
+from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 from argosy.tasks import background
@@ -56,6 +65,7 @@ MAX_RECENT_WRITE_BYTES: Final = 32 << 20
 MAX_BUFFERED_CHANGES: Final = 100_000
 """The limit on changes buffered while a new cache is being listed. Beyond it, the list starts over."""
 PROGRESS_REQUEST: Final = pb.WatchRequest(progress_request=pb.WatchProgressRequest())
+RESTORED_MESSAGE: Final = "too old resource version: etcd was restored from a snapshot"
 log = logs.get("apiserver.state.cache.feeder")
 
 
@@ -139,6 +149,11 @@ class CacheFeeder:
         self.revision = 0
         """The revision up to which every change has been applied to the caches."""
         self.ready = asyncio.Event()
+        """Set while the caches are loaded. It is cleared when etcd turns out to have been restored."""
+        self._newest = NewestChanges()
+        self._is_history_unchecked = False
+        """True from the end of a watch until etcd has proved not to have been restored, or is listed again."""
+        store.client.revisions.on_restore = self._on_restore
         self.listener: CacheListener | None = None
 
     def caches(self) -> Iterable[ResourceCache]:
@@ -211,29 +226,21 @@ class CacheFeeder:
         Raises ApiError 504 if they do not catch up within five seconds.
         """
         revision = await self._store.current_revision()
+        if self._is_history_unchecked and revision <= self.revision:
+            await self._check_history()  # a restored etcd can be at the same revision
         if revision > self._known:
             if self._known <= self.revision:
                 self._behind_since = asyncio.get_running_loop().time()
             self._known = revision
         if not await self.wait_for_revision(revision, 5.0):
-            raise ApiError(
-                {
-                    "kind": "Status",
-                    "apiVersion": "v1",
-                    "metadata": {},
-                    "status": "Failure",
-                    "message": f"timed out waiting for the watch cache to reach revision {revision}; it is at "
-                    f"{self.revision}",
-                    "reason": "Timeout",
-                    "details": {"retryAfterSeconds": 1},
-                    "code": 504,
-                }
+            raise errors.timeout(
+                f"timed out waiting for the watch cache to reach revision {revision}; it is at {self.revision}"
             )
         return self.revision
 
     async def wait_for_revision(self, revision: int, timeout_s: float) -> bool:
         """Wait until the caches reach `revision`, and return whether they did so within `timeout_s`."""
-        if self.revision >= revision:
+        if self.revision >= revision and self.ready.is_set():
             return True
         future: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self._sequence += 1
@@ -277,11 +284,8 @@ class CacheFeeder:
 
         When the write's watch event arrives, all earlier changes have arrived too.
         """
-        request = pb.TxnRequest()
-        put = request.success.add().request_put
-        put.key, put.value = (REGISTRY_PREFIX + "argosy.progress").encode(), b"1"
         with contextlib.suppress(ApiError):
-            await self._store.client.txn(request)
+            await self._store.write_progress_marker()
 
     async def run(self) -> None:
         """Load the watch caches from etcd and keep them up to date, until cancelled."""
@@ -290,7 +294,7 @@ class CacheFeeder:
                 self._progress_is_reliable = await self._store.client.has_reliable_progress()
                 await self._load()
                 await self._follow()
-            except RevisionCompacted:
+            except (RevisionCompacted, FutureRevision):
                 log.warning("reloading all watch caches from etcd")
             except (ApiError, RpcError) as error:
                 log.warning("cannot read from etcd", error=str(error))
@@ -308,6 +312,8 @@ class CacheFeeder:
         revision = 0
         async for page in self._store.iter_pages(prefix):
             revision = page.revision
+            if cache is None and page.newest is not None:
+                self._newest.record_listed(page.newest)
             for key, why in page.undecryptable.items():
                 self._mark_undecryptable(key, why, cache)
             for item in page.items:
@@ -323,7 +329,15 @@ class CacheFeeder:
     async def _load(self) -> None:
         for cache in self._caches.values():
             cache.undecryptable.clear()
+        self._newest = NewestChanges()
+        self._is_history_unchecked = False
+        self._reload_requested = False
         found, revision = await self._read(REGISTRY_PREFIX)
+        if self._reload_requested:
+            raise RevisionCompacted("a reload was requested during the list")
+        if not self.ready.is_set():
+            self._expire_watchers()
+            self.revision = 0
         self._loads += 1
         self._recent_writes.clear()
         self._recent_write_bytes = 0
@@ -344,6 +358,52 @@ class CacheFeeder:
         self.ready.set()
         if self.listener is not None:
             self.listener.on_reload()
+
+    def _on_restore(self) -> None:
+        self.ready.clear()
+        self._known = 0
+        self._retention.forget_revisions()
+        self._request_reload()
+
+    def _expire_watchers(self) -> None:
+        for cache in self._caches.values():
+            for watcher in cache.iter_watchers():
+                watcher.error = errors.expired(RESTORED_MESSAGE).status
+
+    def is_lost_in_restore(self, revision: int) -> bool:
+        """Return whether a client's revision is one that etcd had before a restore and has not reached again."""
+        revisions = self._store.client.revisions
+        return revisions.highest < revision <= revisions.highest_lost
+
+    def _request_reload(self) -> None:
+        self._reload_requested = True
+        if self._stream is not None:
+            self._stream.cancel()
+
+    async def _check_history(self) -> None:
+        """Request a reload if etcd was restored while no watch was open. Raises ApiError if etcd fails."""
+        client = self._store.client
+        newest = self._newest
+        try:
+            is_restored = not await newest.are_in_history(client, self.revision)
+        except FutureRevision:
+            is_restored = True
+        except RevisionCompacted:
+            self._request_reload()
+            return
+        if is_restored:
+            current = await self._store.current_revision()
+            if newest is self._newest and self.ready.is_set():  # otherwise another call has reported it
+                client.revisions.report_restore(current)
+
+    async def _wait_for_history_check(self) -> None:
+        while self._is_history_unchecked and not self._reload_requested:
+            try:
+                await self._check_history()
+                self._is_history_unchecked = False
+            except ApiError as error:
+                log.warning("cannot read from etcd", error=str(error))
+                await asyncio.sleep(INITIAL_RETRY_DELAY_S)
 
     def _route(self, key: str) -> tuple[ResourceCache | KeySet, str] | None:
         """Return the cache or key set that an etcd key belongs to and the key within it, or None."""
@@ -370,9 +430,8 @@ class CacheFeeder:
 
     def reload_if_undecryptable(self) -> None:
         """Reload everything if any object could not be decrypted. Call this when the encryption keys change."""
-        if any(cache.undecryptable for cache in self._caches.values()) and self._stream is not None:
-            self._reload_requested = True
-            self._stream.cancel()
+        if any(cache.undecryptable for cache in self._caches.values()):
+            self._request_reload()
 
     def _decode(
         self, cache: ResourceCache, cache_key: str, key: str, value: bytes, revision: int
@@ -390,7 +449,7 @@ class CacheFeeder:
         Raises RevisionCompacted if everything must be listed again.
         """
         clock, backoff_s = asyncio.get_running_loop().time, 0.0
-        while True:
+        while not self._reload_requested:
             before, begun_s, self._watch_abandoned = self.revision, clock(), False
             self._stream = asyncio.create_task(self._follow_once())
             try:
@@ -399,8 +458,7 @@ class CacheFeeder:
                 log.warning("etcd watch failed; restarting it", revision=self.revision, error=str(error))
             except asyncio.CancelledError:
                 if self._reload_requested:
-                    self._reload_requested = False
-                    raise RevisionCompacted("values can be decrypted now") from None
+                    break
                 if not self._watch_abandoned:
                     self._stream.cancel()
                     raise
@@ -413,7 +471,10 @@ class CacheFeeder:
                     if self.revision > before
                     else min(2 * max(backoff_s, INITIAL_RETRY_DELAY_S), MAX_RETRY_DELAY_S)
                 )
+            self._is_history_unchecked = True
             await asyncio.sleep(backoff_s)
+            await self._wait_for_history_check()
+        raise RevisionCompacted("a reload was requested")
 
     async def _follow_once(self) -> None:
         requests = WatchRequests()
@@ -422,7 +483,8 @@ class CacheFeeder:
                 create_request=pb.WatchCreateRequest(
                     key=REGISTRY_PREFIX.encode(),
                     range_end=prefix_range_end(REGISTRY_PREFIX.encode()),
-                    start_revision=self.revision + 1,
+                    # Not the next revision: while that is in the future, newer etcd ignores progress requests.
+                    start_revision=self.revision,
                     fragment=True,
                 )
             )
@@ -460,6 +522,11 @@ class CacheFeeder:
             if self._progress_is_reliable:
                 self._reached(response.header.revision)
             return
+        if response.events[0].kv.mod_revision <= self.revision:
+            del response.events[: sum(event.kv.mod_revision <= self.revision for event in response.events)]
+            if not response.events:
+                return
+        self._newest.record_events(response.events)
         for event in response.events:
             routed = self._route(event.kv.key.decode())
             if routed is None:

@@ -110,6 +110,10 @@ class HistoryRetention:
             largest = max(histories, key=attrgetter("size_bytes"))
             largest.shrink_to(largest.size_bytes - min(excess, TRIM_STEP_BYTES))
 
+    def forget_revisions(self) -> None:
+        """Forget when each revision was reached, because etcd was restored and may use them again."""
+        self._marks.clear()
+
     def record_revision(self, revision: int, now_s: float) -> None:
         """Note when the caches reached `revision`, and expire the changes that are too old by now."""
         if self._marks and now_s - self._marks[-1][0] < EXPIRY_INTERVAL_S:

@@ -62,6 +62,8 @@ class ResourceCache:
         self._watcher_count = 0
         self.changed_revision = 0
         """The revision of the last change of this resource."""
+        self.load_count = 0
+        """The number of full lists so far. Revisions from different lists may be from before and after a restore."""
         self.ready = False
         self.undecryptable: dict[str, str] = {}
         """The keys of objects that could not be decrypted, each with the reason."""
@@ -126,7 +128,9 @@ class ResourceCache:
         self.history.clear(revision)
         for entry in entries:
             self._put(entry, None)
-            self.changed_revision = max(self.changed_revision, entry.revision)
+        # A list does not show when objects were deleted, so anything may have changed up to its revision.
+        self.changed_revision = revision
+        self.load_count += 1
         self._ordered = OrderedEntries(self._entries.values())
         self.ready = True
         self.close_watchers()

@@ -65,6 +65,8 @@ class CacheWatcher:
         self._timer: asyncio.TimerHandle | None = None
         self._deadline_s = 0.0
         self.closed = False
+        self.error: JsonObject | None = None
+        """The Status to send once the watcher is closed, if its client must list again instead of resuming."""
         self.bucket: tuple[str, str] = ("", "")
         """The (index, value) pair under which the cache has registered this watcher."""
         self.request: ApiRequest | None = None

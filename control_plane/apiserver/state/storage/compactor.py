@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 
 from argosy import logs
-from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
+from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient, FutureRevision
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 
@@ -26,6 +26,8 @@ async def run(client: EtcdClient, period_s: float = COMPACTION_INTERVAL_S) -> No
         await asyncio.sleep(period_s)
         try:
             version, revision = await compact_once(client, version, revision)
+        except FutureRevision:
+            revision = 0  # etcd was restored from a snapshot
         except ApiError as error:
             log.warning("compaction failed", error=error.message)
 

@@ -7,13 +7,15 @@ users are `store.py` and the watch cache.
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import re
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextvars import ContextVar
-from functools import lru_cache
 from typing import Final, NamedTuple
 
 from argosy.control_plane.apiserver.state.storage.endpoints import EtcdEndpoints
+from argosy.control_plane.apiserver.state.storage.keys import FENCE_KEY
+from argosy.control_plane.apiserver.state.storage.revisions import RevisionTracker
 from argosy.objects import errors
 from argosy.pb import etcd_pb2 as pb
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
@@ -23,13 +25,14 @@ ATTEMPT_TIMEOUT_S: Final = 2.0
 RETRY_TIMEOUT_S: Final = 10.0
 INITIAL_BACKOFF_S: Final = 0.05
 MAX_BACKOFF_S: Final = 0.5
-CREATE_FENCE_KEY: Final = b"/argosy/fence"
-"""The key that is written before a create is retried (see `EtcdClient.create_txn`). It is outside the registry."""
 REQUIRE_LEADER_METADATA: Final = {"hasleader": "true"}
 """Metadata that ends a stream when its member loses the leader and would go silent (clientv3.WithRequireLeader)."""
 LATENCY_CALLBACK: Final = ContextVar[Callable[[float], None] | None]("on_wait", default=None)
 """A callback that receives the duration in seconds of each etcd call. It is set for audited requests."""
 _TXN: Final = "/etcdserverpb.KV/Txn"
+_WATCH: Final = "/etcdserverpb.Watch/Watch"
+_NOT_CONNECTED: Final = "failed to connect to "
+"""How gRPC's message begins if a call failed before anything was sent."""
 _RETRYABLE_CODES: Final = (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED, Code.CANCELLED, Code.UNKNOWN)
 
 
@@ -55,6 +58,23 @@ class RequestTooLarge(errors.ApiError):
         super().__init__(errors.status_error(500, "", "etcdserver: request is too large").status)
 
 
+class LeaseNotFound(errors.ApiError):
+    """A 500 error for a write whose lease etcd does not have, as after a restore."""
+
+
+class ResponseLost(Exception):
+    """A transaction was sent, but `error` does not tell whether it was or will be applied."""
+
+    def __init__(self, error: RpcError) -> None:
+        super().__init__(error.message)
+        self.error = error
+
+
+def unknown_outcome_error(reason: str) -> errors.ApiError:
+    """Return the 504 error for a write in doubt. It has no retry delay, or client-go would send the write again."""
+    return errors.timeout(f"{reason}; the write may have been applied, so read the object before you repeat it", 0)
+
+
 class TxnResult(NamedTuple):
     """A transaction's response. `retried` is true if an earlier attempt may already have been applied."""
 
@@ -72,9 +92,7 @@ class EtcdClient:
 
     def __init__(self, network: Network, endpoints: Sequence[str], tls: Tls | None = None) -> None:
         self.endpoints = EtcdEndpoints(network, endpoints, tls)
-        self._fence = 0
-        """The latest known revision of the `CREATE_FENCE_KEY` key."""
-        self._fencing = asyncio.Lock()
+        self.revisions = RevisionTracker()
 
     async def close(self) -> None:
         """Close the connections to all etcd members."""
@@ -87,59 +105,59 @@ class EtcdClient:
         is needed, and ApiError for other failures.
         """
         is_page = request.limit > 1
+        known = self.revisions.highest
         body, _ = await self._call("/etcdserverpb.KV/Range", request.SerializeToString(), is_page=is_page)
-        return pb.RangeResponse.FromString(body)
+        response = pb.RangeResponse.FromString(body)
+        self.revisions.observe(response.header.revision, known)
+        return response
 
     async def txn(self, request: pb.TxnRequest) -> TxnResult:
-        """Run a transaction, with retries. It must be safe to repeat, as is any that compares a mod_revision."""
+        """Run a transaction that is safe to repeat, with retries. Objects are written through `at_most_once`."""
+        known = self.revisions.highest
         body, retried = await self._call(_TXN, request.SerializeToString())
-        return TxnResult(pb.TxnResponse.FromString(body), retried)
+        response = pb.TxnResponse.FromString(body)
+        self.revisions.observe(response.header.revision, known)
+        return TxnResult(response, retried)
 
-    async def create_txn(self, request: pb.TxnRequest) -> TxnResult:
-        """Run a transaction that is guarded only by the absence of keys, and apply it at most once.
+    async def txn_once(self, request: bytes, retries: RetryBudget) -> pb.TxnResponse:
+        """Send an encoded transaction that changes a key if it succeeds. Retry only while no connection can be made.
 
-        An attempt that got no response can still be applied late, even after a retry has created the object and it
-        has been deleted again, which would resurrect it. So each attempt also compares the revision of the
-        `CREATE_FENCE_KEY` key, and that key is written before every retry.
+        Raises ResponseLost if it may have reached etcd, and ApiError if etcd rejects it or is unreachable.
         """
-        retries, retried = _RetryBudget(), False
         while True:
-            fence, endpoint = self._fence, self.endpoints.current
-            guarded = request.SerializeToString() + _fenced(fence)
+            endpoint = self.endpoints.current
+            known = self.revisions.highest
             try:
-                body = await _attempt(endpoint.channel, _TXN, guarded)
+                body = await _attempt(endpoint.channel, _TXN, request)
             except RpcError as error:
-                _raise_known(error)
+                if _exceeds_message_limit(error):
+                    raise RequestTooLarge from None
+                if error.code is not Code.INTERNAL:  # gRPC reports a reset stream as INTERNAL
+                    _raise_known(error)
+                self.endpoints.report_failure(endpoint)
+                if error.code is not Code.UNAVAILABLE or not error.message.startswith(_NOT_CONNECTED):
+                    raise ResponseLost(error) from None
+                await retries.record_failure(error, len(self.endpoints.all))
+            else:
+                response = pb.TxnResponse.FromString(body)
+                self.revisions.observe(response.header.revision - response.succeeded, known)
+                self.revisions.observe(response.header.revision)
+                return response
+
+    async def replay(self, changes: pb.WatchCreateRequest, until: int, visit: Callable[[pb.Event], None]) -> None:
+        """Pass past events to `visit`, up to one at the revision `until`. After a failover they are passed again.
+
+        Raises RevisionCompacted if etcd no longer has them, and ApiError for other failures.
+        """
+        retries = RetryBudget()
+        while True:
+            endpoint = self.endpoints.current
+            try:
+                await _replay_from(endpoint.channel, changes, until, visit)
+                return
+            except RpcError as error:
                 self.endpoints.report_failure(endpoint)
                 await retries.record_failure(error, len(self.endpoints.all))
-                await self._move_fence(fence)
-                retried = True
-                continue
-            response = pb.TxnResponse.FromString(body)
-            if response.succeeded:
-                return TxnResult(response, retried)
-            found = response.responses.pop().response_range.kvs
-            there = found[0].mod_revision if found else 0
-            if there == fence:
-                return TxnResult(response, retried)
-            if retries.is_expired:
-                raise errors.unavailable(
-                    "etcd is busy: the create kept conflicting with retries from other API servers"
-                )
-            self._fence = max(self._fence, there)
-
-    async def _move_fence(self, passed: int) -> None:
-        """Invalidate the create transactions that are still in flight, so that etcd cannot apply them late.
-
-        Those transactions succeed only while CREATE_FENCE_KEY is at revision `passed`, so this writes that key again.
-        Do nothing if the key is already known to be newer. Raises ApiError on failure.
-        """
-        async with self._fencing:
-            if self._fence > passed:
-                return
-            request = pb.PutRequest(key=CREATE_FENCE_KEY).SerializeToString()
-            body, _ = await self._call("/etcdserverpb.KV/Put", request)
-            self._fence = max(self._fence, pb.PutResponse.FromString(body).header.revision)
 
     async def grant_lease(self, ttl_s: int) -> int:
         """Grant a lease and return its ID."""
@@ -181,11 +199,10 @@ class EtcdClient:
         """
         endpoint = self.endpoints.current
         try:
-            messages = endpoint.channel.stream(
-                "/etcdserverpb.Watch/Watch", requests, metadata=REQUIRE_LEADER_METADATA
-            )
-            async for message in messages:
-                yield pb.WatchResponse.FromString(message)
+            async for message in endpoint.channel.stream(_WATCH, requests, metadata=REQUIRE_LEADER_METADATA):
+                response = pb.WatchResponse.FromString(message)
+                self.revisions.observe(response.header.revision)
+                yield response
         finally:
             self.endpoints.report_failure(endpoint)
 
@@ -194,7 +211,7 @@ class EtcdClient:
 
         If `is_page` is set, a timeout raises ResponseTooLarge instead, so that the caller requests a smaller page.
         """
-        retries = _RetryBudget()
+        retries = RetryBudget()
         while True:
             endpoint = self.endpoints.current
             try:
@@ -214,6 +231,26 @@ def _attempt(channel: Channel, method: str, request: bytes) -> Awaitable[bytes]:
     return call if report_latency is None else _timed(call, report_latency)
 
 
+async def _replay_from(
+    channel: Channel, changes: pb.WatchCreateRequest, until: int, visit: Callable[[pb.Event], None]
+) -> None:
+    requests = WatchRequests()
+    requests.put(pb.WatchRequest(create_request=changes))
+    messages = channel.stream(_WATCH, requests, metadata=REQUIRE_LEADER_METADATA)
+    with contextlib.suppress(TimeoutError):
+        async with contextlib.aclosing(messages), asyncio.timeout(ATTEMPT_TIMEOUT_S) as silence:  # type: ignore[type-var]
+            async for message in messages:
+                response = pb.WatchResponse.FromString(message)
+                if response.compact_revision:
+                    raise RevisionCompacted(str(response.compact_revision))
+                for event in response.events:
+                    if event.kv.mod_revision >= until:
+                        return
+                    visit(event)
+                silence.reschedule(asyncio.get_running_loop().time() + ATTEMPT_TIMEOUT_S)
+    raise RpcError(Code.UNAVAILABLE, "a watch of its history did not finish")
+
+
 async def _timed(call: Awaitable[bytes], report_latency: Callable[[float], None]) -> bytes:
     clock = asyncio.get_running_loop().time
     begun_s = clock()
@@ -223,7 +260,7 @@ async def _timed(call: Awaitable[bytes], report_latency: Callable[[float], None]
         report_latency(clock() - begun_s)
 
 
-class _RetryBudget:
+class RetryBudget:
     """Tracks how much longer one etcd call may be retried, and how long to wait before the next attempt."""
 
     def __init__(self) -> None:
@@ -249,19 +286,6 @@ class _RetryBudget:
         if self.failures >= endpoints:
             await asyncio.sleep(self._backoff_s)
             self._backoff_s = min(2 * self._backoff_s, MAX_BACKOFF_S)
-
-
-@lru_cache(16)
-def _fenced(fence: int) -> bytes:
-    """Return bytes to append to an encoded transaction so that it succeeds only if CREATE_FENCE_KEY is at revision
-    `fence`.
-
-    If the transaction fails, its last response holds the current state of that key.
-    """
-    request = pb.TxnRequest()
-    request.compare.add(key=CREATE_FENCE_KEY, target=pb.Compare.MOD, result=pb.Compare.EQUAL, mod_revision=fence)
-    request.failure.add().request_range.key = CREATE_FENCE_KEY
-    return request.SerializeToString()
 
 
 class WatchRequests:
@@ -290,7 +314,7 @@ class WatchRequests:
 
 
 async def _probe_endpoint(channel: Channel) -> str:
-    request = pb.RangeRequest(key=CREATE_FENCE_KEY, keys_only=True).SerializeToString()
+    request = pb.RangeRequest(key=FENCE_KEY, keys_only=True).SerializeToString()
     try:
         await channel.unary("/etcdserverpb.KV/Range", request, timeout_s=ATTEMPT_TIMEOUT_S)
     except RpcError as error:
@@ -298,11 +322,17 @@ async def _probe_endpoint(channel: Channel) -> str:
     return ""
 
 
+def _exceeds_message_limit(error: RpcError) -> bool:
+    return error.code is Code.RESOURCE_EXHAUSTED and "larger than max" in error.message
+
+
 def _raise_known(error: RpcError) -> None:
     """Raise the exception that corresponds to an etcd error, unless retrying on another endpoint might succeed."""
     if error.code is Code.OUT_OF_RANGE:
         raise (RevisionCompacted if "compacted" in error.message else FutureRevision)(error.message) from None
-    if error.code is Code.RESOURCE_EXHAUSTED and "larger than max" in error.message:
+    if error.code is Code.NOT_FOUND and "lease not found" in error.message:
+        raise LeaseNotFound(errors.internal(error.message).status) from None
+    if _exceeds_message_limit(error):
         raise ResponseTooLarge(error.message) from None
     if error.code is Code.RESOURCE_EXHAUSTED:
         raise errors.status_error(500, "InternalError", f"etcd is rejecting writes: {error.message}") from None

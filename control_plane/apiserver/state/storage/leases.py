@@ -25,6 +25,11 @@ class LeasePool:
         self._made_at = 0.0
         self._objects = 0
 
+    def discard(self, lease: int) -> None:
+        """Stop handing out a lease that etcd does not have."""
+        if lease == self._lease:
+            self._lease = 0
+
     async def get_lease(self) -> int:
         """Return the ID of a lease that lasts at least the pool's TTL from now. Raises ApiError if etcd fails."""
         now = self._clock.monotonic()

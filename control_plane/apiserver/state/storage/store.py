@@ -9,8 +9,10 @@ from __future__ import annotations
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, field
+from operator import attrgetter
 from typing import Final
 
+from argosy.control_plane.apiserver.state.storage.at_most_once import AtMostOnceWriter, CompareFailed
 from argosy.control_plane.apiserver.state.storage.encryption.providers import (
     ENCRYPTED_PREFIX,
     DecryptionError,
@@ -19,16 +21,17 @@ from argosy.control_plane.apiserver.state.storage.encryption.providers import (
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
 from argosy.control_plane.apiserver.state.storage.etcd import (
     EtcdClient,
+    LeaseNotFound,
     ResponseTooLarge,
-    TxnResult,
     prefix_range_end,
 )
+from argosy.control_plane.apiserver.state.storage.keys import REGISTRY_PREFIX as REGISTRY_PREFIX
 from argosy.control_plane.apiserver.state.storage.leases import LeasePool
+from argosy.control_plane.apiserver.state.storage.write_tags import WriteTags, strip_tag
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import etcd_pb2 as pb
 
-REGISTRY_PREFIX: Final = "/registry/"
 _NO_KEY: Final = b"/registry"
 """A key that is never written, so reading it is a cheap way to get the current revision."""
 _MOD: Final = pb.Compare.MOD
@@ -64,6 +67,8 @@ class RangePage:
     size_bytes: int = 0
     undecryptable: Mapping[str, str] = field(default_factory=dict)
     """The keys whose values cannot be decrypted, each with the reason."""
+    newest: pb.KeyValue | None = None
+    """The key that changed last, as etcd stores it."""
 
 
 class RevisionConflict(Exception):
@@ -110,9 +115,16 @@ class EtcdStorage:
     """The API server's storage in etcd. `expiring` maps key prefixes to the lease pools that expire their keys."""
 
     def __init__(
-        self, client: EtcdClient, transformer: EncryptionTransformer, expiring: Mapping[str, LeasePool] | None = None
+        self,
+        client: EtcdClient,
+        transformer: EncryptionTransformer,
+        expiring: Mapping[str, LeasePool] | None = None,
+        writer_name: str = "",
     ) -> None:
+        """Create the storage. `writer_name` must differ between API servers, and between runs of each."""
         self._client = client
+        self._tags = WriteTags(writer_name)
+        self._writer = AtMostOnceWriter(client, self._tags)
         self._expiring = dict(expiring or {})
         self._transformer = transformer
         self._reading: asyncio.Task[int] | None = None
@@ -136,7 +148,7 @@ class EtcdStorage:
         failure.
         """
         key = kv.key.decode()
-        return StoredValue(key, self._transformer.decrypt(key, kv.value), kv.mod_revision)
+        return StoredValue(key, strip_tag(self._transformer.decrypt(key, kv.value)), kv.mod_revision)
 
     async def _open(self, kv: pb.KeyValue) -> StoredValue:
         """Fetch the key material for one etcd value and decrypt it. Raises ApiError 500 if it cannot be decrypted."""
@@ -171,7 +183,7 @@ class EtcdStorage:
         `allocations` are applied in the same transaction. Raises RevisionConflict if the key is not at `revision`,
         AllocationConflict if a Service IP or port is already allocated, and ApiError for other failures.
         """
-        return await self._put(key, value, revision, allocations)
+        return await self._put(key, self._tags.add_tag(value), revision, allocations)
 
     async def remove(self, key: str, revision: int, allocations: Allocations = NO_ALLOCATIONS) -> int:
         """Delete a key that is at `revision`, and return the revision of the deletion.
@@ -180,15 +192,11 @@ class EtcdStorage:
         """
         request = self._request(key, revision, allocations)
         request.success.add().request_delete_range.key = key.encode()
-        outcome = await self._client.txn(request)
-        if outcome.response.succeeded:
-            if self.on_write is not None:
-                self.on_write(outcome.response.header.revision)
-            return outcome.response.header.revision
-        current = await self._current(outcome)
-        if current is None and outcome.retried:
-            return outcome.response.header.revision
-        raise RevisionConflict(current)
+        return await self._commit(request, revision, allocations)
+
+    async def write_progress_marker(self) -> None:
+        """Cause an event on watches of the registry. When it arrives, all earlier changes have arrived too."""
+        await self._client.txn(self._writer.progress_request())
 
     async def read(self, key: str) -> StoredValue | None:
         """Return a key's latest value by a linearizable read, or None if it does not exist."""
@@ -242,8 +250,9 @@ class EtcdStorage:
             except DecryptionError as error:
                 unread[kv.key.decode()] = str(error)
         last = response.kvs[-1].key.decode() if response.kvs else ""
+        newest = max(response.kvs, key=attrgetter("mod_revision"), default=None)
         return RangePage(
-            items, response.more, response.count, revision or response.header.revision, last, size, unread
+            items, response.more, response.count, revision or response.header.revision, last, size, unread, newest
         )
 
     async def current_revision(self) -> int:
@@ -292,27 +301,44 @@ class EtcdStorage:
             raise errors.internal(str(error)) from None
         for prefix, pool in self._expiring.items():
             if key.startswith(prefix):
-                put.lease = await pool.get_lease()
-        outcome = await (self._client.txn(request) if revision else self._client.create_txn(request))
-        if outcome.response.succeeded:
-            self._transformer.record_stored(key, stored)
-            if self.on_write is not None:
-                self.on_write(outcome.response.header.revision)
-            return outcome.response.header.revision
-        current = await self._current(outcome)
-        if current is not None and outcome.retried and current.value == value:
-            if self.on_write is not None:
-                self.on_write(current.revision)
-            return current.revision
-        if (current.revision if current else 0) == revision:
-            for answer, claim in zip(outcome.response.responses[1:], allocations.acquire, strict=True):
-                if answer.response_range.kvs:
-                    raise AllocationConflict(claim, outcome.response.header.revision)
-        raise RevisionConflict(current)
+                written = await self._commit_with_lease(request, revision, allocations, pool)
+                break
+        else:
+            written = await self._commit(request, revision, allocations)
+        self._transformer.record_stored(key, stored)
+        return written
 
-    async def _current(self, outcome: TxnResult) -> StoredValue | None:
-        found = outcome.response.responses[0].response_range.kvs
-        return await self._open(found[0]) if found else None
+    async def _commit_with_lease(
+        self, request: pb.TxnRequest, revision: int, allocations: Allocations, pool: LeasePool
+    ) -> int:
+        put = request.success[-1].request_put
+        put.lease = await pool.get_lease()
+        try:
+            return await self._commit(request, revision, allocations)
+        except LeaseNotFound:
+            pool.discard(put.lease)
+        put.lease = await pool.get_lease()
+        return await self._commit(request, revision, allocations)
+
+    async def _commit(self, request: pb.TxnRequest, revision: int, allocations: Allocations) -> int:
+        try:
+            written = await self._writer.commit(request, requires_absence=not revision or bool(allocations.acquire))
+        except CompareFailed as failed:
+            raise await self._conflict(failed.response, revision, allocations) from None
+        if self.on_write is not None:
+            self.on_write(written)
+        return written
+
+    async def _conflict(
+        self, response: pb.TxnResponse, revision: int, allocations: Allocations
+    ) -> RevisionConflict | AllocationConflict:
+        found = response.responses[0].response_range.kvs
+        current = await self._open(found[0]) if found else None
+        if (current.revision if current else 0) == revision:
+            for answer, claim in zip(response.responses[1:], allocations.acquire, strict=True):
+                if answer.response_range.kvs:
+                    return AllocationConflict(claim, response.header.revision)
+        return RevisionConflict(current)
 
 
 def _consume_exception(task: asyncio.Task[int]) -> None:

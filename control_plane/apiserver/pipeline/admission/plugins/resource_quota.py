@@ -49,6 +49,7 @@ class ResourceQuotaAdmission(AdmissionPlugin):
         self._store = store
         self._clock = clock
         self._locks: OrderedDict[str, asyncio.Lock] = OrderedDict()
+        self._load_count = 0
         self._written: OrderedDict[str, CacheEntry] = OrderedDict()
         """This server's recent quota writes, which the cache may not reflect yet."""
 
@@ -131,6 +132,9 @@ class ResourceQuotaAdmission(AdmissionPlugin):
         """
         quota_key = entry.key
         async with self._lock(quota_key):
+            if self._load_count != self._quotas.cache.load_count:  # etcd may have been restored
+                self._load_count = self._quotas.cache.load_count
+                self._written.clear()
             latest = self._written.get(quota_key)
             current: CacheEntry | None = latest if latest is not None and latest.revision > entry.revision else entry
             for _ in range(MAX_ATTEMPTS):

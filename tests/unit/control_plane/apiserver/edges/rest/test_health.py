@@ -5,6 +5,7 @@ from __future__ import annotations
 import asyncio
 
 from argosy.control_plane.apiserver.background.aggregation import registration
+from argosy.control_plane.apiserver.edges.rest import health
 from tests.scene import scene
 
 REQUIRED_CHECKS = (
@@ -114,3 +115,15 @@ async def test_anonymous_users_see_only_overall_health(api, http) -> None:
     await bindings.delete("system:public-info-viewer")
     assert (await stranger.call("GET", "/version"))[0].status == 403
     assert (await stranger.call("GET", "/readyz"))[0].status == 200
+
+
+@scene("with_rest")
+async def test_health_follows_etcd(api, http, *, monkeypatch) -> None:
+    with monkeypatch.context() as patch:
+        patch.setattr(health, "ETCD_TIMEOUT_S", 0.05)
+        api.network.partition("api", "store")
+        for path in ("/readyz", "/readyz/etcd", "/readyz/etcd-readiness", "/livez", "/healthz"):
+            assert (await http.call("GET", path))[0].status == 500
+        assert (await http.call("GET", "/livez?exclude=etcd"))[0].status == 200
+    api.network.heal()
+    assert (await http.call("GET", "/readyz"))[0].status == 200

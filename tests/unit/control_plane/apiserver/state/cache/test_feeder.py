@@ -103,7 +103,15 @@ async def test_idle_but_responsive_etcd_watch_is_not_reopened() -> None:
 
     def watch(requests: AsyncIterator[bytes], call: Call) -> AsyncIterator[bytes]:
         began.append(str(call.metadata["hasleader"]))
-        return methods.stream[WATCH](requests, call)
+        return methods.stream[WATCH](as_newer_etcd(requests), call)
+
+    async def as_newer_etcd(requests: AsyncIterator[bytes]) -> AsyncIterator[bytes]:
+        """Ignore progress requests while the start revision is in the future, as etcd's `progressIfSync` does."""
+        yield (first := await anext(requests))
+        start = pb.WatchRequest.FromString(first).create_request.start_revision
+        async for request in requests:
+            if start <= world.local.state_machine.history.revision:
+                yield request
 
     await world.network.host("s1").serve("s1:1", Methods(methods.unary, {**methods.stream, WATCH: watch}))
     async with run_feeder(world.feeder):

@@ -5,6 +5,8 @@ from __future__ import annotations
 import asyncio
 import gc
 
+import pytest
+
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.storage import etcd as etcd_client
@@ -135,3 +137,14 @@ async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
         assert changed.current is not None and b'"2"' in changed.current.value
     else:
         raise AssertionError("made twice")
+
+
+@scene(real_time)
+async def test_write_above_the_message_limit_is_too_large():
+    async def txn(request, call):
+        raise RpcError(Code.RESOURCE_EXHAUSTED, "grpc: received message larger than max (2500000 vs. 2097152)")
+
+    two = TwoEndpointEtcd()
+    await two.serve(Methods({"/etcdserverpb.KV/Txn": txn}, {}))
+    with pytest.raises(etcd_client.RequestTooLarge):
+        await two.store.create("/registry/configmaps/default/a", OBJECT % (b"a", b"1"))
