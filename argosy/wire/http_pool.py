@@ -2,7 +2,8 @@
 
 `send` implements the seam in argosy/wire/http.py, and `open` streams a response. An idle connection is dropped as
 soon as the server closes it or sends unsolicited data. If a reused connection closes during a request, the request is
-retried once on a new one, but only if no byte of a response has arrived.
+retried once on a new one, but only if no byte of a response has arrived. `open` passes on other clients'
+requests, which must not take effect twice, so it retries only reads.
 """
 
 from __future__ import annotations
@@ -101,7 +102,9 @@ class PooledHttpClient:
                 self._insecure_context = insecure_tls_context()
             context = tls or self._insecure_context
         target = Target(url.host, url.port, context, server_name=server_name)
-        response = await self.open(target, request.method, url.path, tuple(request.headers.items()), request.body)
+        response = await self.open(
+            target, request.method, url.path, tuple(request.headers.items()), request.body, is_repeatable=True
+        )
         try:
             body = bytearray()
             async for chunk in response.body():
@@ -124,11 +127,12 @@ class PooledHttpClient:
         body: Body = b"",
         *,
         header_timeout_s: float | None = HEADER_TIMEOUT_S,
+        is_repeatable: bool = False,
     ) -> http1.Response:
         """Send a request and return the response once its headers arrive. Raises HttpFailure on failure.
 
         The caller reads the body and must `close` the response. A streamed request body cannot be resent, so it
-        always uses a new connection.
+        always uses a new connection. A write is resent only if it `is_repeatable`.
         """
         head = http1.encode_request_headers(target, method, path, headers, body)
 
@@ -143,6 +147,8 @@ class PooledHttpClient:
 
         pooled = await self._take(target) if isinstance(body, bytes) else None
         if pooled is not None:
+            if not is_repeatable and method not in ("GET", "HEAD", "OPTIONS"):
+                return await exchange(pooled)
             with contextlib.suppress(NoResponse):
                 return await exchange(pooled)
         return await exchange(await http1.connect(target))

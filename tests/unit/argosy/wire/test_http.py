@@ -1,11 +1,12 @@
 """Test the HTTP client on real connections, with every body framing and with misbehaving servers."""
 
 import asyncio
+import contextlib
 
 import pytest
 
 from argosy.wire.http import HttpError, MemoryHttpClient, Request, Response, StreamHttpClient
-from argosy.wire.http_pool import PooledHttpClient
+from argosy.wire.http_pool import NoResponse, PooledHttpClient, Target
 from tests.scene import real_time, scene
 
 OK_STATUS_LINE = b"HTTP/1.1 200 OK\r\n"
@@ -138,3 +139,23 @@ async def test_memory_http_matches_the_real_clients_limits_and_errors() -> None:
     http.remove_handler("a:80")
     with pytest.raises(HttpError, match="connection refused"):
         await http.send(Request("GET", "http://a/"), timeout_s=1.0)
+
+
+@pytest.mark.parametrize(("method", "copies"), [("GET", 2), ("POST", 1), ("PUT", 1), ("DELETE", 1)])
+@scene(real_time)
+async def test_proxied_write_is_not_resent_when_a_reused_connection_closes(*, method: str, copies: int) -> None:
+    unanswered = []
+
+    async def handle(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        with contextlib.closing(writer):
+            while b"/first" in (request := await reader.readuntil(b"\r\n\r\n")):
+                writer.write(OK_STATUS_LINE + b"Content-Length: 0\r\n\r\n")
+            unanswered.append(request)
+
+    async with await asyncio.start_server(handle, "127.0.0.1", 0) as server:
+        port = server.sockets[0].getsockname()[1]
+        pool = PooledHttpClient()
+        await pool.send(Request("GET", f"http://127.0.0.1:{port}/first"), timeout_s=60)
+        with pytest.raises(NoResponse):
+            await pool.open(Target("127.0.0.1", port, None), method, "/second")
+    assert len(unanswered) == copies
