@@ -30,6 +30,11 @@ class EtcdTlsFiles:
     key: str = ""
 
 
+def split_urls(servers: str) -> tuple[str, ...]:
+    """Return the URLs in the value of `--etcd-servers`."""
+    return tuple(url.strip() for url in servers.split(",") if url.strip())
+
+
 def parse_etcd_url(url: str) -> tuple[str, int]:
     """Return the host and port of an etcd URL. Raises ConfigError if it is invalid."""
     try:
@@ -48,11 +53,11 @@ def loopback_endpoints(urls: Sequence[str]) -> list[tuple[str, int]]:
 
 
 def validate_external_etcd(urls: Sequence[str], files: EtcdTlsFiles, *, uplink: bool) -> None:
-    """Check the URLs, files and reachability before startup. Raises ConfigError, or OSError for a file."""
+    """Check the URLs, files and quorum before startup. Raises ConfigError, or OSError for a file."""
     schemes = {urlsplit(url).scheme for url in urls}
-    for url in urls:
-        host, port = parse_etcd_url(url)
-        _check_reachable(url, host, port, uplink)
+    failures = {url: failure for url in urls if (failure := _connection_failure(url, uplink))}
+    if urls and failures.keys() == set(urls):
+        raise ConfigError(failures[urls[0]])
     if len(schemes) > 1:
         raise ConfigError("--etcd-servers: the URLs must be all http or all https")
     if schemes == {"https"} and not files.ca:
@@ -65,6 +70,42 @@ def validate_external_etcd(urls: Sequence[str], files: EtcdTlsFiles, *, uplink: 
         if path:
             with open(path, "rb"):
                 pass
+    if failures:
+        # The URLs may not name every member, so only etcd can tell whether the others are a quorum.
+        try:
+            read_key([url for url in urls if url not in failures], files, b"/registry")
+        except ConfigError as error:
+            raise ConfigError("; ".join([*failures.values(), str(error)])) from None
+
+
+def read_key(urls: Sequence[str], files: EtcdTlsFiles, key: bytes) -> bytes:
+    """Return a key's value, or b"" if it is absent. Raises ConfigError if no member responds with a quorum."""
+    import asyncio
+
+    from argosy.pb import etcd_pb2 as pb
+    from argosy.wire.http2.network import Http2Network
+    from argosy.wire.rpc import RpcError, Tls
+
+    tls = Tls.load(files.ca, files.certificate, files.key) if files.ca else None
+    request = pb.RangeRequest(key=key).SerializeToString()
+
+    async def read(host: str, port: int) -> bytes:
+        channel = Http2Network().dial(f"{host}:{port}", tls)
+        try:
+            timeout_s = time_limits.attempt_timeout_s(CONNECT_TIMEOUT_S)
+            return await channel.unary("/etcdserverpb.KV/Range", request, timeout_s=timeout_s)
+        finally:
+            await channel.close()
+
+    failure = ""
+    for url in [*urls, *urls]:  # an election fails the reads that wait for it
+        try:
+            found = pb.RangeResponse.FromString(asyncio.run(read(*parse_etcd_url(url)))).kvs
+        except RpcError as error:
+            failure = f"{url}: {error.message}"
+        else:
+            return found[0].value if found else b""
+    raise ConfigError(f"no etcd member responds with a quorum ({failure}); check the members and the certificates")
 
 
 def install_tls_files(layout: Layout, files: EtcdTlsFiles) -> None:
@@ -78,13 +119,15 @@ def install_tls_files(layout: Layout, files: EtcdTlsFiles) -> None:
                 write_file(f"{layout.pki_dir}/external-etcd{suffix}", file.read(), mode)
 
 
-def _check_reachable(url: str, host: str, port: int, uplink: bool) -> None:
+def _connection_failure(url: str, uplink: bool) -> str:
+    """Return why a member accepts no connection now, or "". Raises ConfigError if it could never be reached."""
+    host, port = parse_etcd_url(url)
     if ":" in host:
         raise ConfigError(f"--etcd-servers {url}: only IPv4 is supported for an external etcd")
     if not is_loopback(host):
         try:
             if ipaddress.ip_address(host) in ipaddress.ip_network(LAN_CIDR):
-                return
+                return ""
         except ValueError:
             pass
         if not uplink:
@@ -94,6 +137,6 @@ def _check_reachable(url: str, host: str, port: int, uplink: bool) -> None:
             )
     try:
         with socket.create_connection((host, port), timeout=time_limits.attempt_timeout_s(CONNECT_TIMEOUT_S)):
-            pass
+            return ""
     except OSError as error:
-        raise ConfigError(f"--etcd-servers {url}: cannot connect ({error})") from None
+        return f"--etcd-servers {url}: cannot connect ({error})"

@@ -47,7 +47,7 @@ def apply_to_existing(
         if value != getattr(existing, key) and not (key == "kubelet" and options.kubelet_config):
             current = f"{key.replace('_', ' ')} cannot change from {getattr(existing, key)}"
             raise ValueError(f"{_config_file_name(file_settings)}: {current}; {recreate_cluster_hint(existing.name)}")
-    result = existing
+    result = _with_etcd(existing, layout, options)
     if options.publish:
         result = replace(
             result, port_mappings=published_ports.resolve_port_mappings(options.publish, existing.port_mappings)
@@ -62,6 +62,22 @@ def apply_to_existing(
     if options.manifests:
         result = replace(result, manifests=flag_values.resolve_manifest_paths(options.manifests))
     return _with_nodes(result, options, file_settings)
+
+
+def _with_etcd(existing: ClusterConfig, layout: Layout, options: UpOptions) -> ClusterConfig:
+    """Return the config with the external etcd's new addresses. Raises ValueError if the cluster is running."""
+    from argosy.deploy.lifecycle import launch
+    from argosy.deploy.lifecycle.store import etcd_move
+    from argosy.deploy.spec.external_etcd import EtcdTlsFiles
+
+    files = EtcdTlsFiles(options.etcd_ca, options.etcd_certificate, options.etcd_key)
+    moved = etcd_move.apply_etcd_flags(layout, existing, options.etcd_servers, files)
+    if moved != existing and launch.is_running(layout):
+        raise ValueError(
+            f"--etcd-servers cannot change while cluster {existing.name!r} runs; run "
+            f"`argosy stop{cluster_name_flag(existing.name)}` and then this command again"
+        )
+    return moved
 
 
 def _with_ingress(existing: ClusterConfig, options: UpOptions) -> ClusterConfig:
@@ -100,14 +116,14 @@ def _check_counts(existing: ClusterConfig, options: UpOptions, file_settings: Fi
         "hollow-nodes": options.hollow_nodes,
         "apiservers": options.apiservers,
         "port": options.port or None,
-        "etcd-servers": options.etcd_servers or None,
+        "etcd-servers": None if existing.etcd_servers else options.etcd_servers or None,
     }
     current: dict[str, int | str] = {
         "nodes": count_static_nodes(existing),
         "hollow-nodes": existing.hollow_nodes,
         "apiservers": existing.apiservers,
         "port": existing.port,
-        "etcd-servers": ",".join(existing.etcd_servers) or "(built-in)",
+        "etcd-servers": "(built-in)",
     }
     for key, value in requested.items():
         if value is not None and value != current[key]:

@@ -30,7 +30,7 @@ def backup(
     """Back up a running cluster to a file.
 
     The backup holds the cluster's objects, configuration and loaded images. It also holds its private keys and
-    Secrets, so keep it safe.
+    Secrets, so keep it safe. Objects in an external etcd are left out.
     """
     from argosy.base.optional_dependencies import require_linux
     from argosy.deploy.lifecycle import launch
@@ -53,3 +53,5 @@ def backup(
             size_bytes = create.create_backup(layout, config, file, with_disks=with_disks)
     again = f"`{program_name()} restore {file} --name NEW`"
     print(f"Wrote {file} ({size_bytes / (1 << 20):.1f} MiB). Run {again} to create a cluster from it.")
+    if config.etcd_servers:
+        print("Note: the file holds no objects. Save them from the external etcd with `etcdctl snapshot save`.")

@@ -19,6 +19,9 @@ def restore(
     file: Annotated[str, typer.Argument(help="Backup file created by `argosy backup`.")],
     name: NameOption = DEFAULT_NAME,
     wait: WaitOption = "",
+    etcd_servers: Annotated[
+        str, typer.Option(help="Comma-separated URLs of the cluster's external etcd, if it has moved.")
+    ] = "",
 ) -> None:
     """Create a new cluster from a backup.
 
@@ -43,7 +46,7 @@ def restore(
         Progress().step("the cluster's files are restored", to="restore the cluster's files"),
         restore.open_backup(file, layout) as backup,
     ):
-        ports = restore.restore_files(backup, layout).port_mappings
+        ports = restore.restore_files(backup, layout, etcd_servers).port_mappings
     if ports:
         print(f"Published ports (they may differ from the original's): -p {' -p '.join(map(str, ports))}.")
     begun = RealClock().now()

@@ -111,6 +111,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
     from argosy.cli.cluster_config import endpoint_flags, process_flags
     from argosy.cli.startup import processes, resume
     from argosy.deploy.lifecycle import cleanup, launch
+    from argosy.deploy.lifecycle.store import etcd_move
     from argosy.deploy.machine import preflight
     from argosy.deploy.spec import cluster, external_etcd
 
@@ -134,7 +135,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
         flag_values.reject_conflicting_flags(existing, ("--cni", bool(options.cni), options.cni == existing.cni))
         _check_same(existing, options)
         config = replace(
-            existing,
+            etcd_move.apply_etcd_flags(layout, existing, options.etcd_servers, files),
             flags=process_flags.merge_process_flags(
                 existing.flags, process_flags.parse_process_flags(options.flag or [])
             ),
@@ -250,7 +251,7 @@ def _check_same(existing: ClusterConfig, options: ServerOptions) -> None:
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
         "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),
-        "etcd-servers": (options.etcd_servers.strip(",") or None, ",".join(existing.etcd_servers) or "(built-in)"),
+        "etcd-servers": (None if existing.etcd_servers else options.etcd_servers.strip(",") or None, "(built-in)"),
         "stores": (options.stores, existing.stores),
         "port": (options.port, existing.port),
     }

@@ -25,7 +25,7 @@ FORMAT_VERSION: Final = 2
 METADATA_FILE: Final = "backup.json"
 CONFIG_FILE: Final = "cluster.json"
 ETCD_SNAPSHOT_FILE: Final = "store.db"
-"""The etcd snapshot, as `etcdctl snapshot save` would write it."""
+"""The etcd snapshot, as `etcdctl snapshot save` would write it. It is empty for an external etcd."""
 
 
 class BackupMetadata(msgspec.Struct):

@@ -17,6 +17,7 @@ from argosy.deploy.spec.layout import Layout
 
 CA_FILES: Final = ("ca.crt", "ca.key", "etcd-ca.crt", "etcd-ca.key", "front-proxy-ca.crt", "front-proxy-ca.key")
 SERVICE_ACCOUNT_KEYS: Final = ("sa.key", "sa.pub")
+_EXTERNAL_ETCD_FILES: Final = ("external-etcd-ca.crt", "external-etcd.crt", "external-etcd.key")
 _SETTINGS: Final = ("registries.json", "manifests.sha256", "audit-policy.yaml")
 _FLAG_FILES_DIR: Final = "files"
 """The directory for host files that flags refer to, such as the encryption keys for Secrets."""
@@ -37,7 +38,7 @@ _IN_NODES: Final = ("agent", "proxy")
 
 def files_to_back_up(layout: Layout, config: ClusterConfig, *, with_images: bool = True) -> Iterator[tuple[str, str]]:
     """Yield each file's name in the backup, which is relative to the state directory, and its current path."""
-    names = [f"pki/{name}" for name in (*CA_FILES, *SERVICE_ACCOUNT_KEYS)] + list(_SETTINGS)
+    names = [f"pki/{name}" for name in (*CA_FILES, *SERVICE_ACCOUNT_KEYS, *_EXTERNAL_ETCD_FILES)] + list(_SETTINGS)
     if with_images and os.path.isdir(layout.loaded_images_dir):
         folder = os.path.relpath(layout.loaded_images_dir, layout.state_dir)
         names += [

@@ -29,8 +29,6 @@ def check_can_back_up(config: ClusterConfig, *, with_disks: bool) -> None:
         raise BackupError(
             f"this machine is only a node of {config.name!r}; run the backup on the control plane's machine"
         )
-    if config.etcd_servers:
-        raise BackupError(f"cluster {config.name!r} uses an external etcd; back it up with `etcdctl snapshot save`")
     if with_disks and not config.nodes:
         raise BackupError(f"--with-disks: cluster {config.name!r} has no nodes here")
 
@@ -46,7 +44,9 @@ def create_backup(layout: Layout, config: ClusterConfig, path: str, *, with_disk
         with image_loading.locked_catalog(layout):
             for name, file in cluster_files.files_to_back_up(layout, config):
                 writer.add_file(name, file)
-        if config.api_only:
+        if config.etcd_servers:
+            writer.add_bytes(archive.ETCD_SNAPSHOT_FILE, b"")
+        elif config.api_only:
             _add_from_process(writer, layout)
         else:
             _add_from_members(writer, layout, config)

@@ -20,6 +20,7 @@ from argosy.deploy.join import discovery
 from argosy.deploy.lifecycle import bring_up, cleanup, launch
 from argosy.deploy.lifecycle.backup import archive, cluster_files
 from argosy.deploy.lifecycle.backup.archive import BackupError, BackupMetadata, BackupReader
+from argosy.deploy.lifecycle.store import etcd_move
 from argosy.deploy.linux import netns
 from argosy.deploy.machine import preflight
 from argosy.deploy.network import host_addresses, machine_network
@@ -27,7 +28,7 @@ from argosy.deploy.network.network import build_topology
 from argosy.deploy.network.virtual_ip import VirtualIp
 from argosy.deploy.nodes import disks
 from argosy.deploy.rootless import limits, namespaces
-from argosy.deploy.spec import cluster, processes, restore_marker
+from argosy.deploy.spec import cluster, external_etcd, processes, restore_marker
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.port_mapping import PortMapping
@@ -62,9 +63,10 @@ def open_backup(path: str, layout: Layout) -> Iterator[BackupReader]:
         yield reader
 
 
-def restore_files(backup: BackupReader, layout: Layout) -> ClusterConfig:
+def restore_files(backup: BackupReader, layout: Layout, etcd_servers: str = "") -> ClusterConfig:
     """Write a backup's contents as the files of a new, stopped cluster, and return that cluster's configuration.
 
+    `etcd_servers` replaces the saved URLs of an external etcd.
     Nothing is written if an interrupted restore already wrote everything. On failure, all files are removed again.
     The caller starts the cluster and then calls `mark_restore_finished`. Raises BackupError, PreflightError,
     ConfigError, BadSnapshotFile or OSError.
@@ -73,6 +75,8 @@ def restore_files(backup: BackupReader, layout: Layout) -> ClusterConfig:
     if earlier is not None and earlier.has_all_files:
         return cluster.require_config(layout)
     saved = _saved_configuration(backup)
+    if etcd_servers and not saved.etcd_servers:
+        raise BackupError(f"--etcd-servers: {backup.path} is of a cluster with the built-in etcd; leave the flag out")
     if namespaces.is_outside(saved):
         preflight.check_can_run_rootless(uplink=saved.uplink)
         namespaces.enter(layout)
@@ -86,7 +90,7 @@ def restore_files(backup: BackupReader, layout: Layout) -> ClusterConfig:
         os.makedirs(layout.state_dir, mode=0o700, exist_ok=True)
         with restore_marker.hold_restore_lock(layout):
             restore_marker.write_marker(layout, marker)
-            config = _write_files(backup, layout, saved)
+            config = _write_files(backup, layout, saved, etcd_servers)
             for directory in (layout.state_dir, *cleanup.mounts_below((layout.state_dir,))):
                 open_files.sync_file_system(directory)
             restore_marker.write_marker(layout, replace(marker, has_all_files=True))
@@ -117,11 +121,14 @@ def _remove_partial_files(layout: Layout) -> None:
             os.unlink(entry.path)
 
 
-def _write_files(backup: BackupReader, layout: Layout, saved: ClusterConfig) -> ClusterConfig:
+def _write_files(backup: BackupReader, layout: Layout, saved: ClusterConfig, etcd_servers: str) -> ClusterConfig:
     apart = (archive.METADATA_FILE, archive.TRAILER_MEMBER, archive.ETCD_SNAPSHOT_FILE, archive.CONFIG_FILE)
     backup.extract(
         layout.state_dir, lambda name: name not in apart and not name.startswith(cluster_files.NODES_PREFIX)
     )
+    if saved.etcd_servers:
+        urls = external_etcd.split_urls(etcd_servers) or saved.etcd_servers
+        saved = etcd_move.with_etcd_at(layout, saved, urls, external_etcd.EtcdTlsFiles())
     config = _configuration(saved, backup.metadata, layout)
     for node in config.nodes:
         disks.ensure_disk(disks.node_data_dir(layout, node.name), node.disk_bytes)

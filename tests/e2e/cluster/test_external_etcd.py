@@ -2,19 +2,21 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import shutil
-import subprocess
-from collections.abc import Iterator
+import threading
+from collections import Counter
+from collections.abc import Collection, Iterator
 from pathlib import Path
 
 import pytest
 
-from argosy.host import real_host
-from argosy.testing import Cluster, run
-from argosy.wire import pki
+from argosy import ApiError, PatchType
+from argosy.testing import Cluster
 from tests.e2e.pods.test_images import build_sleeping_pod
+from tests.e2e.real_etcd import Etcd
 from tests.e2e.stream import WriteStream
-from tests.ports import free_ports
 
 pytestmark = [
     pytest.mark.peer,
@@ -22,61 +24,49 @@ pytestmark = [
 ]
 
 
-class Etcd:
-    """Debian's etcd, with its members on loopback ports. With `tls`, it requires client certificates."""
+class Appender:
+    """Appends unique items to one list from several threads, with JSON patches that are sent once."""
 
-    def __init__(self, folder: Path, members: int, *, tls: bool) -> None:
-        self._folder = folder
-        self._tls = tls
-        ports = free_ports(2 * members)
-        scheme = "https" if tls else "http"
-        self.urls = [f"{scheme}://127.0.0.1:{port}" for port in ports[:members]]
-        self._peers = [f"http://127.0.0.1:{port}" for port in ports[members:]]
-        self._processes: list[subprocess.Popen[bytes]] = []
-        if tls:
-            authority = pki.CertificateAuthority.create("etcd-test", real_host())
-            (folder / "ca.crt").write_bytes(authority.certificate)
-            authority.issue("etcd", hosts=["127.0.0.1"], server=True).write(str(folder / "server"))
-            authority.issue("argosy").write(str(folder / "client"))
-        for at in range(members):
-            self.start(at)
+    def __init__(self, cluster: Cluster) -> None:
+        self._cluster = cluster
+        self._stop = threading.Event()
+        self._threads = [threading.Thread(target=asyncio.run, args=(self._append(at),)) for at in range(3)]
+        self.sent: list[str] = []
+        self.acknowledged: list[str] = []
 
-    def start(self, at: int) -> None:
-        cluster = ",".join(f"m{other}={url}" for other, url in enumerate(self._peers))
-        line = ["etcd", "--name", f"m{at}", "--data-dir", str(self._folder / f"m{at}"), "--log-level", "error"]
-        line += ["--listen-client-urls", self.urls[at], "--advertise-client-urls", self.urls[at]]
-        line += ["--listen-peer-urls", self._peers[at], "--initial-advertise-peer-urls", self._peers[at]]
-        line += ["--initial-cluster", cluster]
-        if self._tls:
-            line += ["--client-cert-auth", "--trusted-ca-file", str(self._folder / "ca.crt")]
-            line += ["--cert-file", str(self._folder / "server.crt"), "--key-file", str(self._folder / "server.key")]
-        process = subprocess.Popen(line, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        self._processes[at:] = [process, *self._processes[at + 1 :]]
+    def __enter__(self) -> Appender:
+        account = {"metadata": {"name": "list", "namespace": "default"}, "imagePullSecrets": [{"name": "first"}]}
+        self._cluster.ask(lambda client: client.serviceaccounts.create(account))
+        for thread in self._threads:
+            thread.start()
+        return self
 
-    def kill(self, at: int) -> None:
-        self._processes[at].kill()
-        self._processes[at].wait()
+    def __exit__(self, *unused: object) -> None:
+        self._stop.set()
+        for thread in self._threads:
+            thread.join()
 
-    def stop(self) -> None:
-        for at in range(len(self._processes)):
-            self.kill(at)
+    def wait_for_appends(self) -> None:
+        wanted = len(self.acknowledged) + 15
+        self._cluster.eventually(lambda: len(self.acknowledged) >= wanted, timeout_s=120, poll_s=0.05)
 
-    def keys(self, prefix: str) -> list[str]:
-        """List the keys under `prefix` with etcdctl, which waits until etcd responds."""
-        line = ["etcdctl", "--endpoints", ",".join(self.urls), "--dial-timeout=60s", "--command-timeout=60s"]
-        line += ["get", "--prefix", "--keys-only", prefix]
-        if self._tls:
-            files = {"cacert": "ca.crt", "cert": "client.crt", "key": "client.key"}
-            line += [f"--{flag}={self._folder / name}" for flag, name in files.items()]
-        return run(line, environment={"ETCDCTL_API": "3"}).stdout.split()
+    def assert_stored_once(self, items: Collection[str]) -> Counter[str]:
+        """Check that no item is doubled and none of `items` is lost, and return all stored items."""
+        account = self._cluster.eventually(lambda: self._cluster.get("serviceaccount", "list"))
+        stored = Counter(item["name"] for item in account["imagePullSecrets"])
+        assert [name for name, count in stored.items() if count > 1] == []
+        assert set(items) - stored.keys() == set()
+        return stored
 
-    def up_flags(self) -> list[str]:
-        """Return the `argosy up` flags that connect a cluster to this etcd."""
-        flags = ["--etcd-servers", ",".join(self.urls)]
-        if self._tls:
-            files = {"ca": "ca.crt", "certificate": "client.crt", "key": "client.key"}
-            flags += [f"--etcd-{flag}={self._folder / name}" for flag, name in files.items()]
-        return flags
+    async def _append(self, writer: int) -> None:
+        async with self._cluster.client() as client:
+            while not self._stop.is_set():
+                self.sent.append(name := f"{writer}-{len(self.sent)}")
+                patch = [{"op": "add", "path": "/imagePullSecrets/-", "value": {"name": name}}]
+                with contextlib.suppress(ApiError):
+                    await client.serviceaccounts.patch("list", patch, namespace="default", type=PatchType.JSON)
+                    self.acknowledged.append(name)
+                await asyncio.sleep(0.05)
 
 
 @pytest.fixture(params=[pytest.param(False, marks=pytest.mark.soak), True], ids=["http", "https"])
@@ -87,29 +77,88 @@ def etcd(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Etcd]:
         assert running.keys("/") == []
         yield running
     finally:
-        running.stop()
+        running.close()
 
 
-def test_cluster_runs_on_external_etcd(etcd: Etcd, cluster_kubectl: str) -> None:
-    flags = [*etcd.up_flags(), "--hollow-nodes", "1"]
+@pytest.fixture
+def external(etcd: Etcd, cluster_kubectl: str) -> Iterator[Cluster]:
+    """Create a cluster with two API servers and a pod, while a minority of etcd's members is down."""
+    minority = range(len(etcd.urls) // 2)
+    for at in minority:
+        etcd.kill(at)
+    flags = [*etcd.up_flags(), "--hollow-nodes", "1", "--apiservers", "2"]
     cluster = Cluster.start(nodes=0, stores=0, flags=flags, kubectl=cluster_kubectl)
     try:
+        for at in minority:
+            etcd.start(at)
         assert "etcd-relay" in cluster.processes() and "etcd-1" not in cluster.processes()
-        cluster.apply(build_sleeping_pod("guest", "busybox:1.35"))
-        cluster.wait("pod/guest", "condition=Ready")
-        assert etcd.keys("/registry/pods/default/") == ["/registry/pods/default/guest"]
-        with WriteStream(cluster, "external") as stream:
-            stream.wait_for_writes()
-            etcd.kill(0)
-            if len(etcd.urls) > 1:
-                stream.wait_for_writes()
-            etcd.start(0)
-            stream.wait_for_writes()
-            cluster.kill("etcd-relay")
-            stream.wait_for_writes()
-        assert not stream.find_lost_writes()
-        assert cluster.get("pod", "guest")["status"]["containerStatuses"][0]["restartCount"] == 0
-        cluster.argosy("up", "--no-uplink")
+        run_pod(cluster, "guest")
+        yield cluster
     finally:
         cluster.stop()
-    assert "/registry/pods/default/guest" in etcd.keys("/registry/"), "what is not ours is not removed"
+
+
+def run_pod(cluster: Cluster, name: str) -> None:
+    cluster.apply(build_sleeping_pod(name, "busybox:1.35"))
+    cluster.wait(f"pod/{name}", "condition=Ready")
+
+
+def test_no_write_is_doubled_or_lost_through_faults_and_a_restore(
+    etcd: Etcd, external: Cluster, tmp_path: Path
+) -> None:
+    assert etcd.keys("/registry/pods/default/") == ["/registry/pods/default/guest"]
+    with Appender(external) as appender:
+        with WriteStream(external, "external") as stream:
+            for _ in range(2):
+                leader = external.eventually(etcd.leaders)[0]
+                etcd.kill(leader)
+                if len(etcd.urls) > 1:
+                    appender.wait_for_appends()
+                etcd.start(leader)
+                appender.wait_for_appends()
+                for relay in etcd.relays:
+                    relay.lose_replies()
+                    appender.wait_for_appends()
+            external.kill("etcd-relay")
+            stream.wait_for_writes()
+        assert any(relay.lost_bytes for relay in etcd.relays)
+        assert not stream.find_lost_writes()
+        saved = appender.assert_stored_once(list(appender.acknowledged))
+        external.eventually(lambda: etcd.keys("/registry/pods/"))  # the snapshot's member has caught up
+        etcd.etcdctl("snapshot", "save", str(tmp_path / "etcd.db"))
+        run_pod(external, "lost")
+        appender.wait_for_appends()
+        etcd.kill_all()
+        assert "etcd" in external.kubectl_result("get", "--raw", "/readyz").stderr
+        sent_before_restore = set(appender.sent)
+        etcd.restore(tmp_path / "etcd.db")
+        appender.wait_for_appends()
+    appender.assert_stored_once(saved.keys() | (set(appender.acknowledged) - sent_before_restore))
+    run_pod(external, "new")
+    assert external.kubectl("get", "pods", "-oname").split() == ["pod/guest", "pod/new"]
+    assert external.get("pod", "guest")["status"]["containerStatuses"][0]["restartCount"] == 0
+    external.argosy("up", "--no-uplink")
+
+
+def test_etcd_and_the_cluster_are_restored_and_moved(etcd: Etcd, external: Cluster, tmp_path: Path) -> None:
+    """Follows docs/guides/operating/external-etcd.md."""
+    backup = str(tmp_path / "cluster.backup")
+    assert "holds no objects" in external.argosy("backup", backup)
+    external.eventually(lambda: etcd.keys("/registry/pods/"))
+    etcd.etcdctl("snapshot", "save", str(tmp_path / "etcd.db"))
+    external.argosy("stop")
+    etcd.move()
+    etcd.restore(tmp_path / "etcd.db")
+    external.eventually(etcd.leaders)
+    moved = ("--etcd-servers", ",".join(etcd.urls))
+    external.argosy("up", *moved)
+    request = {"metadata": {"name": "default", "namespace": "default"}, "spec": {}}
+    issued = external.ask(lambda client: client.serviceaccounts.create(request, subresource="token"))
+    token = issued["status"]["token"]
+    external.argosy("down")
+    assert "cannot connect" in external.argosy("restore", backup, check=False)
+    external.argosy("restore", backup, *moved)
+    assert external.kubectl("get", "pods", "-oname").split() == ["pod/guest"]
+    reviews = ("authentication.k8s.io", "v1", "tokenreviews")
+    review = external.ask(lambda client: client.resource(*reviews).create({"metadata": {}, "spec": {"token": token}}))
+    assert review["status"]["authenticated"]
