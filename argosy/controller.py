@@ -138,7 +138,8 @@ class Controller(Generic[C]):
         self._informers = {
             resource: context.informers.informer(*resource[:3], fields=resource.fields) for resource in self.watches
         }
-        self._written: dict[str, dict[ResourceName, int]] = {}
+        self._written: dict[str, dict[ResourceName, range]] = {}
+        """By key, the resourceVersions at which each informer lacks a write. Lower ones follow an etcd restore."""
 
     @property
     def workers(self) -> int:
@@ -209,7 +210,9 @@ class Controller(Generic[C]):
         """Record that reconciling `key` wrote `obj`, so that `is_behind` can detect a stale cache."""
         version = meta.resource_version(obj)
         if version.isdecimal():
-            self._written.setdefault(key, {})[resource] = int(version)
+            cached = self._informers[resource].resource_version if resource in self._informers else ""
+            first = int(cached) if cached.isdecimal() else 0
+            self._written.setdefault(key, {})[resource] = range(first, int(version))
 
     def is_behind(self, key: str) -> bool:
         """Return whether an informer's cache is still missing a write that was made while reconciling `key`.
@@ -217,9 +220,9 @@ class Controller(Generic[C]):
         Only writes that were reported to the `wrote` method count. resourceVersions are compared as numbers, which
         Kubernetes allows since 1.35 (KEP-5504).
         """
-        for resource, version in self._written.get(key, {}).items():
+        for resource, stale_versions in self._written.get(key, {}).items():
             cached_version = self.informer(resource).resource_version
-            if cached_version.isdecimal() and int(cached_version) < version:
+            if cached_version.isdecimal() and int(cached_version) in stale_versions:
                 return True
         self._written.pop(key, None)
         return False

@@ -153,7 +153,7 @@ def test_etcd_and_the_cluster_are_restored_and_moved(etcd: Etcd, external: Clust
     moved = ("--etcd-servers", ",".join(etcd.urls))
     external.argosy("up", *moved)
     request = {"metadata": {"name": "default", "namespace": "default"}, "spec": {}}
-    issued = external.ask(lambda client: client.serviceaccounts.create(request, subresource="token"))
+    issued = external.ask(lambda client: client.serviceaccounts.create(request, name="default", subresource="token"))
     token = issued["status"]["token"]
     external.argosy("down")
     assert "cannot connect" in external.argosy("restore", backup, check=False)

@@ -449,7 +449,7 @@ class CacheFeeder:
         Raises RevisionCompacted if everything must be listed again.
         """
         clock, backoff_s = asyncio.get_running_loop().time, 0.0
-        while not self._reload_requested:
+        while True:
             before, begun_s, self._watch_abandoned = self.revision, clock(), False
             self._stream = asyncio.create_task(self._follow_once())
             try:
@@ -474,6 +474,8 @@ class CacheFeeder:
             self._is_history_unchecked = True
             await asyncio.sleep(backoff_s)
             await self._wait_for_history_check()
+            if self._reload_requested:
+                break
         raise RevisionCompacted("a reload was requested")
 
     async def _follow_once(self) -> None:
