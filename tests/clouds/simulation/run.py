@@ -170,6 +170,7 @@ class Run:
                 cloud.shrink_by_hand(group, rng.choice(running))
             case "reclaim" if running:
                 group.machines.remove(rng.choice(running))
+                self._shortages.pop(group.name, None)  # The replacement gets the full time to join.
             case "reboot" if running:
                 self._reboot(rng.choice(running))
             case "throttle":
