@@ -138,6 +138,7 @@ def measure_bits_per_s(sender: socket.socket, receiver: socket.socket, duration_
 
     def send() -> None:
         chunk = bytes(1 << 20)
+        sender.send(chunk)  # On a busy machine, the time may be up before this thread runs.
         while time.monotonic() < start_s + duration_s:
             sender.send(chunk)
         sender.shutdown(socket.SHUT_WR)
