@@ -180,7 +180,7 @@ class AtMostOnceWriter:
     def progress_request(self) -> pb.TxnRequest:
         """Return a transaction whose only effect is a unique event on watches of the registry."""
         request = pb.TxnRequest()
-        request.success.add(request_put=pb.PutRequest(key=PROGRESS_KEY, value=self._tags.add_tag(b"{}")))
+        request.success.add(request_put=pb.PutRequest(key=PROGRESS_KEY, value=b"%d" % self._tags.next_number()))
         return request
 
 

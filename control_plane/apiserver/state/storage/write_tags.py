@@ -20,12 +20,16 @@ class WriteTags:
     def __init__(self, writer: str) -> None:
         self._number = zlib.crc32(writer.encode())
 
+    def next_number(self) -> int:
+        """Return a number that no other write uses."""
+        self._number += 1
+        return self._number
+
     def add_tag(self, value: bytes) -> bytes:
         """Return a JSON object with a new tag appended. Any other value is returned unchanged."""
         if not value.endswith(b"}"):
             return value
-        self._number += 1
-        return value + f"{self._number:b}".encode().translate(_DIGITS_TO_BLANKS)
+        return value + f"{self.next_number():b}".encode().translate(_DIGITS_TO_BLANKS)
 
 
 def strip_tag(value: bytes) -> bytes:

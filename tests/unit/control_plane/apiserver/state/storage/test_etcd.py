@@ -148,3 +148,12 @@ async def test_write_above_the_message_limit_is_too_large():
     await two.serve(Methods({"/etcdserverpb.KV/Txn": txn}, {}))
     with pytest.raises(etcd_client.RequestTooLarge):
         await two.store.create("/registry/configmaps/default/a", OBJECT % (b"a", b"1"))
+
+
+@scene(real_time)
+async def test_progress_marker_is_not_an_object():
+    """A recording takes every JSON object in the registry for an API object."""
+    two = TwoEndpointEtcd()
+    await two.serve()
+    await two.store.write_progress_marker()
+    assert (await two.store.read("/registry/argosy.progress")).value.isdigit()
