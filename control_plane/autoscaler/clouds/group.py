@@ -24,6 +24,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     NodeGroup,
     ProviderError,
     count_missing,
+    describe_surplus,
 )
 from argosy.host import Clock
 
@@ -184,6 +185,8 @@ class ManagedGroup:
         headroom = members.size - working - found.min_size
         if working and headroom < 0:
             raise ProviderError(f"min size of {found.name} reached, nodes will not be deleted")
+        if going and (surplus := describe_surplus(members.size, members.instances)):
+            raise ProviderError(surplus, is_transient=True)
         size = members.size
         if placeholders := len(set(names)) - len(real):
             size -= self._cancel_launches(found, members, min(placeholders, headroom))

@@ -57,6 +57,8 @@ class GroupState:
     """True if no expected machine has joined in the provision time, as when the cloud keeps replacing them."""
     deleting_nodes: list[str] = field(default_factory=list)
     """The names of the Nodes of the `deleting` instances."""
+    surplus: str = ""
+    """Why scale-down waits for the provider to remove machines beyond the target size, or empty."""
     troubles: list[str] = field(default_factory=list)
     """What is stuck in the group. Unlike a `problem`, this does not stop the rest of its scaling."""
 

@@ -32,6 +32,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     NodeLookupUser,
     NodeProvider,
     ProviderError,
+    describe_surplus,
     read_provider_snapshot,
 )
 from argosy.control_plane.autoscaler.nodes.provider_choice import open_provider
@@ -311,6 +312,10 @@ class NodeAutoscaler(Controller[Config]):
             state.problem = ownership.group_doubt(name) or next(filter(None, doubts), "")
         if state.unready and not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
             state.troubles.append("too many of its nodes are not ready, so it is not scaled up")
+        if not state.problem:
+            state.surplus = describe_surplus(state.group.target_size, ownership.snapshot.instances[name])
+        if state.surplus:
+            state.troubles.append(state.surplus)
         state.troubles += self._scale_down.list_failures(state)
 
     def _report_problems(self, report: ScanReport) -> None:

@@ -20,6 +20,7 @@ from argosy.control_plane.autoscaler.nodes.provider import (
     ProviderError,
     ProviderSnapshot,
     count_missing,
+    describe_surplus,
 )
 from argosy.host import Clock
 from argosy.lookup.resource_names import NODES, PODS
@@ -98,6 +99,7 @@ class DeletionGuard:
         missing = max(0, count_missing(snapshot.groups[group].target_size, listed.values()))
         if lower_by > missing:
             _refuse_if("a smaller target would delete nodes of the provider's choice")
+        _refuse_if(describe_surplus(snapshot.groups[group].target_size, listed.values()))
         if missing and (lower_by or any(item.is_placeholder for item in instances)):
             _refuse_if(ownership.size_doubt(group))
         for instance in instances:

@@ -19,6 +19,8 @@ from argosy.objects.types import JsonObject
 class _Machine:
     older_nodes: frozenset[str]
     """The unmatched Nodes that existed before the machine was requested, and so are other machines."""
+    is_claimed: bool
+    """True if it appeared while the whole target size was the autoscaler's own request."""
     node_names: tuple[str, ...] = ()
     """The Nodes that it was last matched to."""
 
@@ -36,6 +38,8 @@ class _Group:
     older_nodes: frozenset[str]
     """The unmatched Nodes that existed when the group last listed all its machines."""
     is_owned: bool = False
+    claimed_size: int = 0
+    """The target size that the autoscaler's requests explain. Another cluster may have requested any more."""
     request: _Request | None = None
     machines: dict[str, _Machine] = field(default_factory=dict)
 
@@ -66,7 +70,7 @@ class OwnershipTracker:
         for name, group in self._groups.items():
             if name in snapshot.problems:
                 continue
-            _update_machines(group, matches[name], now_s)
+            _update_machines(group, matches[name], snapshot.groups[name].target_size, now_s)
             group.is_owned |= not snapshot.groups[name].is_discovered or any(matches[name].values())
             if count_missing(snapshot.groups[name].target_size, snapshot.instances[name]) <= 0:
                 group.older_nodes = unmatched
@@ -74,7 +78,8 @@ class OwnershipTracker:
     def record_request(self, name: str, count: int, expires_s: float) -> None:
         """Record that the group's next `count` machines, if they appear before `expires_s`, are new and ours."""
         group = self._groups[name]
-        group.is_owned |= not self.is_remote(name) and not self.group_doubt(name)
+        if not self.is_remote(name) and not self.group_doubt(name):
+            group.claimed_size = max(group.claimed_size, self.snapshot.groups[name].target_size + count)
         before = group.request or _Request(0, group.older_nodes, expires_s)
         group.request = _Request(before.count + count, before.older_nodes, expires_s)
 
@@ -96,7 +101,9 @@ class OwnershipTracker:
 
     def group_doubt(self, name: str) -> str:
         """Return why the group may belong to another cluster, or ""."""
-        if self._groups[name].is_owned or not any(map(_may_work, self.snapshot.instances[name])):
+        group = self._groups[name]
+        working = (group.machines.get(item.name) for item in self.snapshot.instances[name] if _may_work(item))
+        if group.is_owned or all(machine and machine.is_claimed for machine in working):
             return ""
         return (
             "none of its machines matches a Node's providerID, so they may belong to another cluster: "
@@ -134,7 +141,7 @@ class OwnershipTracker:
         return ""
 
 
-def _update_machines(group: _Group, matches: dict[str, tuple[str, ...]], now_s: float) -> None:
+def _update_machines(group: _Group, matches: dict[str, tuple[str, ...]], target_size: int, now_s: float) -> None:
     older_nodes: frozenset[str] = frozenset()
     if request := group.request:
         request.count -= len(matches.keys() - group.machines.keys())
@@ -143,7 +150,10 @@ def _update_machines(group: _Group, matches: dict[str, tuple[str, ...]], now_s: 
             older_nodes = request.older_nodes
         if request.count <= 0 or now_s >= request.expires_s:
             group.request = None
-    group.machines = {name: group.machines.get(name) or _Machine(older_nodes) for name in matches}
+    is_claimed = 0 < target_size <= group.claimed_size
+    if group.request is None:
+        group.claimed_size = min(group.claimed_size, target_size)
+    group.machines = {name: group.machines.get(name) or _Machine(older_nodes, is_claimed) for name in matches}
     for name, machine in group.machines.items():
         machine.node_names = matches[name] or machine.node_names
 

@@ -83,6 +83,20 @@ def count_missing(target_size: int, instances: Iterable[Instance]) -> int:
     )
 
 
+def describe_surplus(target_size: int, instances: Iterable[Instance]) -> str:
+    """Return why a group with too many machines, as during a rolling replacement, must not lose one, or "".
+
+    A deletion also lowers the target size, so the provider would still remove the surplus, perhaps a busy machine.
+    Failed machines do not count, because Azure may leave them out of a set's capacity.
+    """
+    if count_missing(target_size, (item for item in instances if item.error_class is None)) >= 0:
+        return ""
+    return (
+        "the group has more machines than its target size, so none is deleted: "
+        "wait for the provider to remove the surplus, or raise the size"
+    )
+
+
 @dataclass(frozen=True)
 class GroupOptions:
     """Per-group overrides of the flags with the same names. None means that the flag applies."""

@@ -142,8 +142,8 @@ class StatusRenderer:
             "minSize": group.min_size,
             "maxSize": group.max_size,
         }
-        if state.unhealthy_reason:
-            health["reason"] = state.unhealthy_reason
+        if reason := state.unhealthy_reason or report.problem:
+            health["reason"] = reason
         if group.warnings:
             health["warnings"] = list(group.warnings)
         info = {"backoffInfo": {"errorCode": backoff.code, "errorMessage": backoff.message}} if backoff else {}
@@ -152,7 +152,7 @@ class StatusRenderer:
         kept = {name: report.unremovable_reasons[name] for name in members if name in report.unremovable_reasons}
         if kept:
             down["unremovable"] = kept
-        status = "Unhealthy" if state.unhealthy_reason else "Healthy"
+        status = "Unhealthy" if reason else "Healthy"
         return {
             "name": name,
             "health": self._part(f"{name}/health", status, now_s, **health),

@@ -100,7 +100,7 @@ def find_unneeded_nodes(
     plan = ScaleDownPlan()
     candidates: list[UnneededNode] = []
     for name, state in states.items():
-        if state.problem:
+        if state.problem or state.surplus:
             continue
         nodes = [*state.ready, *state.unready]
         if state.group.target_size <= state.group.min_size:

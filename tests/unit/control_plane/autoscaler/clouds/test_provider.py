@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import threading
+from dataclasses import replace
 from pathlib import Path
 from typing import Any
 
@@ -169,3 +170,13 @@ def test_the_template_has_the_zone_label_of_the_disk_driver(cloud: Any, scaler: 
     driver = {"Aws": "ebs.csi.aws.com", "Gce": "gke.io", "Azure": "disk.csi.azure.com"}[type(cloud).__name__]
     labels = scaler.group("pool").template["metadata"]["labels"]
     assert labels[f"topology.{driver}/zone"] == labels["topology.kubernetes.io/zone"]
+
+
+def test_a_surge_since_the_last_scan_stops_a_deletion(
+    cloud: Any, scaler: Scaler, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    [old] = scaler.instances("pool")
+    monkeypatch.setattr(scaler.provider._cloud, "list_instances", lambda _: [old, replace(old, name="new")])
+    with pytest.raises(ProviderError, match="more machines than its target size"):
+        scaler.delete("pool", old.name)
+    assert cloud.target("pool") == 1

@@ -178,6 +178,7 @@ async def test_unreachable_provider_suspends_scaling_until_it_returns(cluster: N
     assert "the node provider is unavailable: the provider is unreachable" in cluster.status()
     told = yaml.safe_load(cluster.status())
     assert told["autoscalerStatus"] == "Running" and [item["name"] for item in told["nodeGroups"]] == ["small"]
+    assert told["nodeGroups"][0]["health"]["status"] == "Unhealthy"
     assert "the node provider is unavailable: the provider is unreachable" in cluster.events("NodeGroupsHeld")
     cluster.provider.faults.unreachable = False
     await cluster.settle(700)

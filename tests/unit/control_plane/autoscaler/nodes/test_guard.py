@@ -86,3 +86,33 @@ async def test_an_external_autoscaler_can_delete_only_a_drained_node(cluster: No
     cluster.remove_pods()
     await delete(request, Call(""))
     assert cluster.nodes() == []
+
+
+@scene(run)
+async def test_a_scale_up_from_zero_gives_no_claim_to_machines_that_others_request(cluster: NodesWorld) -> None:
+    cluster.start(DISCOVERED, max_node_provision_time=30)
+    cluster.provider.faults.never_registers = True
+    cluster.add_pods(1)
+    await cluster.settle(100)
+    await cluster.provider.increase_size("small", 1)
+    await cluster.settle(100)
+    assert cluster.provider.calls == ["increase small 1", "delete small small-1", "increase small 1"]
+    assert "may belong to another cluster" in cluster.status()
+
+
+@pytest.mark.parametrize("joins", [True, False])
+@scene(run)
+async def test_nothing_is_deleted_while_a_group_exceeds_its_target_size(cluster: NodesWorld, *, joins: bool) -> None:
+    cluster.start(group("small"), max_node_provision_time=60, scale_down_unneeded_time=30)
+    cluster.add_pods(2)
+    await cluster.settle(60)
+    cluster.provider.faults.never_registers = not joins
+    cluster.provider.faults.reported_target_size = 1
+    await cluster.provider.increase_size("small", 1)
+    await cluster.settle(800)
+    assert cluster.provider.calls == ["increase small 1"] * 2
+    assert "more machines than its target size" in cluster.events("NodeGroupUnhealthy")[0]
+    assert not cluster.events("ScaleDownFailed")
+    cluster.provider.faults.reported_target_size = None
+    await cluster.settle(100)
+    assert cluster.provider.calls[2:] == ["delete small small-2"]
