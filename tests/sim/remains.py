@@ -13,12 +13,13 @@ import orjson
 from argosy.control_plane.apiserver.pipeline.allocate.addresses import IP_ADDRESS_KEY_PREFIX
 from argosy.control_plane.apiserver.pipeline.allocate.ranges import NODE_PORT_KEY_PREFIX
 from argosy.control_plane.apiserver.pipeline.allocate.services import allocation_keys
+from argosy.control_plane.apiserver.state.storage.keys import PROGRESS_KEY
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.sim.world import World
 
 ROOT = "/registry/"
-INTERNAL_PREFIX = f"{ROOT}argosy/"
+INTERNAL_PREFIXES = (f"{ROOT}argosy/", PROGRESS_KEY.decode())
 """Keys that hold no object."""
 NODES = f"{ROOT}nodes/"
 PODS = f"{ROOT}pods/"
@@ -32,7 +33,7 @@ def find_orphan(world: World) -> str:
     objects: dict[str, JsonObject] = {
         key: orjson.loads(item.value)
         for key, item in live.items()
-        if key.startswith(ROOT) and INTERNAL_PREFIX not in key
+        if key.startswith(ROOT) and not key.startswith(INTERNAL_PREFIXES)
     }
     uids = {meta.uid(obj): None for obj in objects.values()}
     nodes = {key.removeprefix(NODES): None for key in objects if key.startswith(NODES)}
