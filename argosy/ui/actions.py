@@ -82,7 +82,7 @@ ACTIONS: Final = {
     "partition": _fault("Partition from the network", "partition"),
     "loss": _fault("Drop packets", "loss --percent={percent}"),
     "delay": _fault("Delay packets", "delay --by={by}"),
-    "rate": _fault("Limit bandwidth", "rate --to={rate}"),
+    "rate": _fault("Limit bandwidth", "bandwidth --to={rate}"),
     "fill-disk": _fault("Fill the disk", "fill-disk --percent={percent}"),
     "slow-disk": _fault("Slow down the disk", "slow-disk --by={by}"),
     "skew-clock": _fault("Skew the clock", "skew-clock --by={skew}"),
