@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import os
 import signal
 import socket
@@ -192,12 +193,17 @@ def test_faults_hold_while_others_start_and_end(layout: Layout, chaos: Chaos) ->
     chaos.partition("etcd-1", peers=["etcd-2"])
     chaos.delay("cp-1", delay_ms=60_000, direction="egress")
     done = threading.Event()
+    early_s = []
     with open_udp(layout, "etcd-1") as cut, open_udp(layout, "cp-1") as slow, open_udp(layout, "etcd-2") as receiver:
 
         def send() -> None:
             while not done.wait(0.002):
-                for sender in (cut, slow):
-                    sender.sendto(b"leak", (ADDRESSES["etcd-2"], PORT))
+                # Each packet says when it may arrive, because a slow machine can take longer than the delay.
+                cut.sendto(b"inf", (ADDRESSES["etcd-2"], PORT))
+                slow.sendto(b"%f" % (time.monotonic() + 60), (ADDRESSES["etcd-2"], PORT))
+                with contextlib.suppress(BlockingIOError):
+                    while True:
+                        early_s.append(float(receiver.recv(64)) - time.monotonic())
 
         thread = threading.Thread(target=send)
         thread.start()
@@ -207,8 +213,7 @@ def test_faults_hold_while_others_start_and_end(layout: Layout, chaos: Chaos) ->
         finally:
             done.set()
             thread.join()
-        with pytest.raises(BlockingIOError):
-            receiver.recv(4)
+    assert max(early_s, default=0) <= 0
     assert lapses.read_notices(layout) == []
 
 
