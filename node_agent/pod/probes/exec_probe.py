@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import re
+
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.node_agent.pod_spec.environment import expand_variables
 from argosy.node_agent.runtime.interface import TIMEOUT, UNAVAILABLE, Runtime, RuntimeFailure
 from argosy.objects.types import JsonObject
 
 MAX_OUTPUT_BYTES = 10 << 10
+_FROZEN = re.compile(r"container `\w+` is paused|cannot exec in a paused container")
+"""How crun and runc refuse to run a command in a frozen container. The CRI has no error code for it."""
 
 
 async def probe_exec(runtime: Runtime, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
@@ -22,6 +26,9 @@ async def probe_exec(runtime: Runtime, action: JsonObject, subject: ProbeTarget,
         shown = " ".join(command)
         if failure.reason == TIMEOUT:
             return ProbeResult(ProbeOutcome.FAILURE, f'command timed out: "{shown}" timed out after {timeout_s:g}s')
+        if _FROZEN.search(failure.message):
+            # An unknown result is discarded, which would keep a container ready and alive throughout a pause fault.
+            return ProbeResult(ProbeOutcome.FAILURE, f'"{shown}" cannot run because the container is paused')
         if failure.reason == UNAVAILABLE:
             return ProbeResult(ProbeOutcome.UNKNOWN, failure.message)
         return ProbeResult(ProbeOutcome.UNKNOWN, f"rpc error: code = Unknown desc = {failure.message}")

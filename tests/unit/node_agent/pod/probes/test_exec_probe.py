@@ -1,5 +1,7 @@
 """Tests for exec probes."""
 
+from unittest.mock import AsyncMock
+
 from argosy.node_agent.pod.probes.exec_probe import probe_exec
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeTarget
 from argosy.node_agent.runtime.interface import ExecResult, RuntimeFailure
@@ -26,3 +28,13 @@ async def test_a_missing_command_named_timeout_is_not_a_timeout(world: World, *,
     monkeypatch.setattr(world.runtime, "exec_sync", fail)
     result = await probe_exec(world.runtime, {"command": ["timeout", "1", "true"]}, ProbeTarget({}, {}, "id", ()), 1)
     assert result.outcome is ProbeOutcome.UNKNOWN
+
+
+@scene(run_on_node)
+async def test_the_probe_of_a_frozen_container_fails(world: World, *, monkeypatch) -> None:
+    subject = ProbeTarget({}, {}, "id", ())
+    for refusal in ("the container `id` is paused", "cannot exec in a paused container"):
+        failure = RuntimeFailure(f"OCI runtime exec failed: {refusal}: unknown")
+        monkeypatch.setattr(world.runtime, "exec_sync", AsyncMock(side_effect=failure))
+        result = await probe_exec(world.runtime, {"command": ["true"]}, subject, 1)
+        assert result.outcome is ProbeOutcome.FAILURE
