@@ -79,9 +79,14 @@ class Shaper:
         return True
 
     def _transmit(self, fate: Fate, size_bytes: int) -> bool:
-        """Postpone a packet as far as the bandwidth limit requires. Return False if the backlog is full."""
+        """Postpone a packet as far as the bandwidth limit requires. Return False if there is no room for it."""
         if not (bytes_per_s := self.shape.bits_per_s / 8):
             return True
+        # With an explicit queue this acts as tbf, which never sends a packet larger than its queue or its bucket.
+        if self.shape.limit_bytes and (
+            self.shape.limit_bytes < size_bytes or 0 < self.shape.burst_bytes < size_bytes
+        ):
+            return False
         if (self._link_free_s - fate.due_s) * bytes_per_s > self.shape.backlog_bytes:
             return False
         start_s = max(self._link_free_s, fate.due_s - self.shape.burst_bytes / bytes_per_s)

@@ -62,3 +62,10 @@ def test_only_a_relay_that_is_busy_with_packets_warns(packets: int, busy_s: floa
         meter.count(1000)
     warning = meter.check(1 - busy_s, 1)
     assert "9,000 packets/s (72 Mbit/s)" in warning if warns else not warning
+
+
+@pytest.mark.parametrize(
+    ("burst", "limit", "passed"), [(10_000, 100, 0), (100, 10_000, 0), (1000, 1000, 3), (0, 1000, 3)]
+)
+def test_a_packet_must_fit_both_the_bucket_and_the_queue(burst: int, limit: int, passed: int) -> None:
+    assert len(due_times(Shape(bits_per_s=800_000, burst_bytes=burst, limit_bytes=limit), 3, 1)) == passed
