@@ -28,6 +28,15 @@ def describe_early_ends(bindings: Bindings) -> list[str]:
     ]
 
 
+def describe_missed(experiment: JsonObject) -> list[str]:
+    """Return a warning for each record of an expired experiment that was never injected."""
+    return [
+        f"the duration ended before the fault on {record['id']} was seen in effect"
+        for record in records.records_of(experiment)
+        if not record["injectedCount"]
+    ]
+
+
 def describe_interruption(bindings: Bindings, now_s: float) -> list[str]:
     """Return a warning for a running experiment that has lost a PodFault, unless it is already recovering."""
     if all(record["phase"] != records.INJECTED for record in records.records_of(bindings.experiment)):

@@ -130,6 +130,8 @@ class ExperimentController(ChaosMeshController):
             after = records.after_recovering(before, is_healed=not faults, now_s=now_s)
             if reason == "Started":
                 warnings = caveats.describe_interruption(bindings, now_s)
+            elif reason == "TimeUp":
+                warnings = caveats.describe_missed(experiment)
         else:
             faults, error = await self._inject(key, bindings, left_s)
             bindings = Bindings(experiment, faults, self.informer(PODS).get)

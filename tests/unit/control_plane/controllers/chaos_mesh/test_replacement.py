@@ -120,3 +120,14 @@ async def test_gap_after_a_deleted_pod_fault_is_reported_but_a_pause_is_not(worl
     assert true_conditions(restored) == INJECTED
     (warning,) = restored["status"]["warnings"]
     assert "a PodFault was deleted" in warning
+
+
+@scene(with_mesh)
+async def test_experiment_warns_if_its_time_is_up_before_it_was_injected(world: MeshWorld) -> None:
+    await world.apply(experiment("PodChaos", action="pod-failure", duration="5s"))
+    await world.apply(experiment("IOChaos", action="latency", delay="1s", volumePath="/none", duration="5s"))
+    await world.cluster.settle(6)
+    assert "warnings" not in (await world.get("PodChaos"))["status"]
+    assert (await world.get("IOChaos"))["status"]["warnings"] == [
+        f"the duration ended before the fault on default/{pod}/main was seen in effect" for pod in ("web-0", "web-1")
+    ]
