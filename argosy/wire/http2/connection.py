@@ -150,6 +150,8 @@ class Connection(asyncio.Protocol):
         increase = CONNECTION_WINDOW_BYTES - frames.DEFAULT_WINDOW_BYTES
         settings = {
             frames.MAX_CONCURRENT_STREAMS: self._max_streams,
+            # This is the default, but niquests assumes a larger window unless the server states one, as Go does.
+            frames.INITIAL_WINDOW_SIZE: frames.DEFAULT_WINDOW_BYTES,
             frames.MAX_FRAME_SIZE: MAX_FRAME_BYTES,
             frames.MAX_HEADER_LIST_SIZE: MAX_HEADER_LIST_BYTES,
             **self._extra_settings,

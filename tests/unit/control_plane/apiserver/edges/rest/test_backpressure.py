@@ -156,6 +156,7 @@ async def test_max_concurrent_streams_matches_upstream() -> None:
         frames.parse_settings(bytes(wire.written[frames.FRAME_HEADER_BYTES : frames.FRAME_HEADER_BYTES + size]))
     )
     assert settings[frames.MAX_CONCURRENT_STREAMS] == 100
+    assert settings[frames.INITIAL_WINDOW_SIZE] == 65_535, "niquests overruns a window that is not stated"
     assert reset_stream_ids(wire) == [201]
     wire.abort()
 
