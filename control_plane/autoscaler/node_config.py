@@ -135,7 +135,9 @@ class NodeAutoscalerConfig:
         1800.0, "maximum node group backoff in seconds; the backoff doubles with each failure"
     )
     node_group_backoff_reset_timeout: float = _time(10800.0, "seconds after which a group's backoff is reset")
-    max_total_unready_percentage: float = option(45.0, "percentage of unready nodes above which autoscaling stops")
+    max_total_unready_percentage: float = option(
+        45.0, "percentage of unready nodes above which a group is not scaled up and the cluster is not scaled down"
+    )
     ok_total_unready_count: int = option(3, "number of unready nodes tolerated regardless of the percentage")
 
     scale_down_enabled: bool = option(True, "remove nodes that are not needed")

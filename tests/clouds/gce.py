@@ -51,6 +51,7 @@ class Gce:
         self.members: dict[str, dict[str, dict[str, Any]]] = {}
         self.noticed: set[str] = set()
         self.launch_error = ""
+        self.is_zone_down = False
         self.operation_error = ""
         self.is_slow = False
         """If true, operations keep running."""
@@ -130,6 +131,8 @@ class Gce:
     def _route(self, request: Request, path: list[str]) -> dict[str, Any]:
         token = request.args.get("pageToken")
         match request.method, *path:
+            case "GET", "aggregated", "instanceGroupManagers" if self.is_zone_down:
+                return {"items": {f"zones/{ZONE}": {"warning": {"code": "UNREACHABLE"}}}}
             case "GET", "aggregated", "instanceGroupManagers":
                 groups, following = paginate(list(self.groups.values()), token)
                 scopes: dict[str, Any] = {"zones/us-east1-b": {"warning": {"code": "NO_RESULTS_ON_PAGE"}}}

@@ -48,8 +48,8 @@ class Scaler:
     def instances(self, name: str) -> tuple[Instance, ...]:
         return self.look().instances[self.prefix + name]
 
-    def increase(self, name: str, count: int) -> None:
-        asyncio.run(self.provider.increase_size(self.prefix + name, count))
+    def increase(self, name: str, count: int) -> int:
+        return asyncio.run(self.provider.increase_size(self.prefix + name, count))
 
     def decrease(self, name: str, count: int) -> None:
         asyncio.run(self.provider.decrease_target_size(self.prefix + name, count))

@@ -264,9 +264,10 @@ def _instance(raw: JsonObject, is_spot: bool) -> Instance:
     provisioning = own.get("provisioningState", "").lower()
     state = _STATES.get(provisioning, InstanceState.RUNNING)
     power = next((code.lower().partition("/")[2] for code in statuses if code.lower().startswith("powerstate/")), "")
+    is_stopped = power in (*_POWERED_OFF, "stopping", "deallocating")
     if is_spot and state is InstanceState.RUNNING and power == "deallocated":
         evicted = LaunchFailure(InstanceErrorClass.OUT_OF_RESOURCES, "Evicted", "the spot machine was evicted")
-        return evicted.to_instance(name, provider_id, may_have_run=True)
+        return replace(evicted.to_instance(name, provider_id, may_have_run=True), is_stopped=True)
     # The provisioning state describes the last operation, so a machine that works or restarts can have failed too.
     if provisioning == "failed" and statuses and power in ("", *_POWERED_OFF):
         code = next(
@@ -276,8 +277,9 @@ def _instance(raw: JsonObject, is_spot: bool) -> Instance:
         failure = _failure(code.rpartition("/")[2], message)
         if power:  # It was not reclaimed, and can be started again.
             failure = replace(failure, error_class=InstanceErrorClass.OTHER)
-        return failure.to_instance(name, provider_id, may_have_run=failure.error_class is InstanceErrorClass.OTHER)
-    return Instance(name, state, provider_id)
+        failed = failure.to_instance(name, provider_id, may_have_run=failure.error_class is InstanceErrorClass.OTHER)
+        return replace(failed, is_stopped=is_stopped)
+    return Instance(name, state, provider_id, is_stopped=is_stopped)
 
 
 def _failure(code: str, message: str) -> LaunchFailure:

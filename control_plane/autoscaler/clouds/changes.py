@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from argosy.control_plane.autoscaler.clouds.api import LaunchFailure, LaunchHistory, Operation
@@ -38,6 +38,8 @@ class Change:
     """When the change began or, once it has ended, when it ended."""
     next_poll_s: float = -math.inf
     was_listed: bool = False
+    failure_if_unlisted: LaunchFailure = _NOT_APPLIED
+    """What to report if the lists never show this scale-up."""
 
 
 class GroupChanges:
@@ -92,8 +94,11 @@ class GroupChanges:
         if change.delta > 0:
             self._launched_s = change.at_s
             self._operation_failure = failure or self._operation_failure
+        if error is None:
+            return
         # A scale-up whose error is no failure was taken over by another operation.
-        if error is None or (change.delta > 0 and failure is None):
+        if change.delta > 0 and failure is None:
+            change.failure_if_unlisted = replace(_NOT_APPLIED, message=f"the resize was canceled: {error.message}")
             return
         # The change may have been applied in part, so only the list can tell the size.
         self.attempt(self._expected_size)
@@ -139,7 +144,7 @@ class GroupChanges:
                     and not self.recent
                     and not change.was_listed
                 ):
-                    self._operation_failure = _NOT_APPLIED
+                    self._operation_failure = change.failure_if_unlisted
         if not self.recent:
             self._former_sizes.clear()
         going = {name for change in self.recent for name in change.deleted}

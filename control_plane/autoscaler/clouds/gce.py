@@ -39,6 +39,7 @@ _STATES: Final = {
     **dict.fromkeys(("CREATING", "RECREATING", "CREATING_WITHOUT_RETRIES"), InstanceState.CREATING),
     **dict.fromkeys(("DELETING", "ABANDONING"), InstanceState.DELETING),
 }
+_STOPPED: Final = ("STOPPING", "STOPPED", "SUSPENDING", "SUSPENDED", "TERMINATED", "REPAIRING")
 _GROUP: Final = re.compile(
     r"(?:(?:https://\S+/)?projects/([^/]+)/zones/)?([a-z0-9-]+)/(?:instanceGroup(?:Manager)?s/)?([a-z0-9-]+)"
 )
@@ -110,7 +111,7 @@ class ManagedInstanceGroups:
         self._endpoint = endpoint
         self._named = {group.name: group for group in named}
         self._discoveries = discoveries
-        self._listed: list[str] = []
+        self._listed: dict[str, CloudGroup] = {}
         self._client = functools.cache(self._new_client)
 
     def _new_client(self, kind: str) -> Any:
@@ -136,8 +137,8 @@ class ManagedInstanceGroups:
             region = place.rpartition("-")[0] if scope.startswith("zones/") else place
             rules = self._discoveries if self._region in ("", region) else ()
             if listed.warning.code == "UNREACHABLE":
-                lost = [name for name in (*self._named, *self._listed) if name.startswith(f"{place}/")]
-                found |= {name: CloudGroup(name, 0, 0, 0, {}, f"{place} is unreachable") for name in lost}
+                lost = [group for group in (found | self._listed).values() if group.name.startswith(f"{place}/")]
+                found |= {group.name: replace(group, problem=f"{place} is unreachable") for group in lost}
             for item in listed.instance_group_managers:
                 name = f"{place}/{item.name}"
                 discovered = next((one for one in rules if one.prefix.match(item.name)), None)
@@ -151,7 +152,7 @@ class ManagedInstanceGroups:
         for name in regions.keys() - self._named.keys():
             prefix = f"gce://{self._project}/{regions[name]}-" if is_spread else ""
             found[name] = replace(found[name], is_discovered=True, region_prefix=prefix)
-        self._listed = list(found)
+        self._listed = found
         return list(found.values())
 
     def list_instances(self, group: CloudGroup) -> list[Instance]:
@@ -163,11 +164,13 @@ class ManagedInstanceGroups:
             state, errors = _STATES.get(item.current_action, InstanceState.RUNNING), item.last_attempt.errors.errors
             # The errors are those of the last attempt, so they are outdated once the machine starts.
             is_starting = item.instance_status in ("PROVISIONING", "STAGING", "RUNNING")
+            is_recreating = item.current_action == "RECREATING"
             if errors and state is InstanceState.CREATING and not is_starting:
                 failure = _failure(errors[0].code, errors[0].message)
-                found.append(failure.to_instance(name, provider_id, may_have_run=item.current_action == "RECREATING"))
+                instance = failure.to_instance(name, provider_id, may_have_run=is_recreating)
             else:
-                found.append(Instance(name, state, provider_id))
+                instance = Instance(name, state, provider_id)
+            found.append(replace(instance, is_stopped=is_recreating or item.instance_status in _STOPPED))
         return found
 
     def get_launch_history(self, group: CloudGroup) -> LaunchHistory:

@@ -151,8 +151,8 @@ class ManagedGroup:
         else:
             change.next_poll_s = now_s + parse_retry_after_s(status.retry_after, self._clock.now())
 
-    def increase(self, found: CloudGroup, count: int) -> None:
-        """Raise the target size by `count`, or further if the group may already be larger than that."""
+    def increase(self, found: CloudGroup, count: int) -> int:
+        """Raise the target size by `count`, or further if the group may already be larger, and return it."""
         members = self._read(found, needs_history=True)
         existing = members.size - members.missing
         size = self.changes.lowest_safe_size(max(members.size + count, found.target_size, existing))
@@ -160,6 +160,7 @@ class ManagedGroup:
             raise ProviderError(f"size increase too large - desired:{size} max:{found.max_size}")
         self.changes.attempt(size)
         self.changes.begin(members.size, size - members.size, self._cloud.resize(found, size))
+        return size
 
     def decrease(self, found: CloudGroup, count: int) -> None:
         """Lower the target size, unless the cloud might then pick machines to delete."""

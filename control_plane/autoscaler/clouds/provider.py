@@ -57,9 +57,9 @@ class CloudProvider:
             raise ProviderError(f"there is no node group {group}")
         return seen.instances
 
-    async def increase_size(self, group: str, count: int) -> None:
-        """Raise the node group's target size by `count` machines."""
-        await self._change(group, count, lambda managed, found: managed.increase(found, count))
+    async def increase_size(self, group: str, count: int) -> int:
+        """Raise the node group's target size by at least `count` machines, and return the new size."""
+        return await self._change(group, count, lambda managed, found: managed.increase(found, count))
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         """Delete the named instances from the node group and lower its target size accordingly."""
@@ -92,21 +92,21 @@ class CloudProvider:
             await self._call(self._reload)
         return self._cache
 
-    async def _change(self, name: str, count: int, change: Callable[[ManagedGroup, CloudGroup], None]) -> None:
+    async def _change(self, name: str, count: int, change: Callable[[ManagedGroup, CloudGroup], T]) -> T:
         """Apply `change` to a group's current state, since another client may have resized it."""
         if count <= 0:
             raise ProviderError(f"node group {name} cannot be changed by {count} nodes")
 
-        def work() -> None:
+        def work() -> T:
             self._is_changed = True
             found = self._list_groups().get(name)
             if found is None or found.problem:
                 problem = found.problem if found else "it no longer exists"
                 raise ProviderError(f"cannot scale node group {name}: {problem}")
             with self._groups[name].throttle.requests():
-                change(self._groups[name], found)
+                return change(self._groups[name], found)
 
-        await self._call(work)
+        return await self._call(work)
 
     async def _call(self, work: Callable[[], T]) -> T:
         async with self._lock:

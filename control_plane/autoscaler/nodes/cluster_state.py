@@ -5,7 +5,7 @@ This module does no I/O, and callers pass in the time. Upstream: clusterstate/cl
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Container, Iterable, Mapping
 from dataclasses import dataclass, field
 from typing import Final
 
@@ -55,6 +55,8 @@ class GroupState:
     """The part of the target size that has had no instance for longer than the maximum provision time."""
     is_stalled: bool = False
     """True if no expected machine has joined in the provision time, as when the cloud keeps replacing them."""
+    has_stopped_machines: bool = False
+    """True if the machine of an `unready` node has stopped."""
     deleting_nodes: list[str] = field(default_factory=list)
     """The names of the Nodes of the `deleting` instances."""
     surplus: str = ""
@@ -71,6 +73,11 @@ class GroupState:
     def registered_nodes(self) -> list[JsonObject]:
         """The group's Node objects, whether ready, starting or unready."""
         return [*self.ready, *self.starting, *self.unready]
+
+    @property
+    def has_too_many_unready(self) -> bool:
+        """Whether so many of the group's nodes are unready that more would probably fail too."""
+        return not _is_tolerated(len(self.unready), len(self.registered_nodes), self.settings)
 
     @property
     def upcoming_count(self) -> int:
@@ -214,10 +221,11 @@ class ClusterStateRegistry:
         elif node is not None:
             if is_node_ready(node):
                 state.ready.append(node)
-            elif now_s - self._start_time_s(state, instance, node, now_s) < state.settings.max_node_startup_time:
+            elif self._is_starting(state, instance, node, now_s):
                 state.starting.append(node)
             else:
                 state.unready.append(node)
+                state.has_stopped_machines |= instance.is_stopped
         else:
             key = (state.group.name, instance.name)
             seen[key] = None
@@ -228,11 +236,16 @@ class ClusterStateRegistry:
             else:
                 (state.long_unregistered if late else state.unregistered).append(instance)
 
-    def _start_time_s(self, state: GroupState, instance: Instance, node: JsonObject, now_s: float) -> float:
-        """Return when the node began to start. A machine from a warm pool has a Node from before it was requested."""
+    def _is_starting(self, state: GroupState, instance: Instance, node: JsonObject, now_s: float) -> bool:
+        """Return whether a node that is not ready can be expected to become so."""
+        if instance.is_stopped:
+            return False
         created_s = creation_time_s(node, now_s)
         request = self.requests.get(state.group.name)
-        return max(created_s, request.at_s) if request and instance.name not in request.older_instances else created_s
+        # A machine from a warm pool has a silent Node from before it was requested. Timestamps are whole seconds.
+        if request and instance.name not in request.older_instances and created_s < int(request.at_s):
+            return now_s - request.at_s < state.settings.max_node_startup_time
+        return not _is_silent(node) and now_s - created_s < state.settings.max_node_startup_time
 
     def _count_missing(self, state: GroupState, instances: int, now_s: float) -> None:
         name = state.group.name
@@ -298,6 +311,11 @@ def is_node_ready(node: JsonObject) -> bool:
     )
 
 
+def _is_silent(node: JsonObject) -> bool:
+    """Return whether the node's kubelet has stopped reporting."""
+    return (conditions.get(node, "Ready") or {}).get("status") == "Unknown"
+
+
 def mark_unready_if_starting(node: JsonObject, settings: NodeAutoscalerConfig, gpu_label: str) -> JsonObject:
     """Return a copy of the node with Ready set to False if it is still starting, and otherwise the node itself.
 
@@ -307,21 +325,28 @@ def mark_unready_if_starting(node: JsonObject, settings: NodeAutoscalerConfig, g
     """
     is_starting = any(is_startup_taint(taint, settings) for taint in meta.spec(node).get("taints") or ())
     lacks_driver = gpu_label in meta.labels(node) and not gpus.gpu_resource_name(node)
-    if not is_starting and not lacks_driver:
+    if not (is_starting or lacks_driver) or _is_silent(node):
         return node
     return {**node, "status": {**meta.status(node), "conditions": [{"type": "Ready", "status": "False"}]}}
 
 
-def is_cluster_healthy(nodes: Iterable[JsonObject], settings: NodeAutoscalerConfig, now_s: float) -> bool:
+def is_cluster_healthy(
+    nodes: Iterable[JsonObject], settings: NodeAutoscalerConfig, now_s: float, lost: Container[str] = ()
+) -> bool:
     """Return whether the number of unready nodes is low enough for autoscaling to continue.
 
-    When many nodes are unready, the fault is more likely in status reporting than in the nodes.
+    When many nodes are unready, the fault is more likely in status reporting than in the nodes. Young nodes count
+    as starting, unless `lost` names them.
     """
     total = unready = 0
     for node in nodes:
         total += 1
         young = now_s - creation_time_s(node, now_s) < settings.max_node_startup_time
-        unready += not is_node_ready(node) and not young
+        unready += not is_node_ready(node) and (not young or meta.name(node) in lost)
+    return _is_tolerated(unready, total, settings)
+
+
+def _is_tolerated(unready: int, total: int, settings: NodeAutoscalerConfig) -> bool:
     if unready <= settings.ok_total_unready_count:
         return True
     return unready * 100 <= settings.max_total_unready_percentage * total

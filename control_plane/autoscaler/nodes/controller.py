@@ -186,7 +186,7 @@ class NodeAutoscaler(Controller[Config]):
     async def scan(self) -> None:
         """Run one scan. Raises ApiError or ProviderError if a request fails.
 
-        An unhealthy cluster stops everything, and a scan that scales up does not scale down.
+        Neither an unhealthy cluster nor a scan that scales up scales down.
         """
         now_s = self.next_deadline_s = self.host.clock.now()
         if self._needs_previous_status:
@@ -215,14 +215,23 @@ class NodeAutoscaler(Controller[Config]):
             text = f"Nodes added to group {item.group} failed to register within {limit}"
             self.events.event(self._log_object, "Warning", "ScaleUpTimedOut", text)
         for state in states.values():
-            self._check_group(state, now_s)
-        if not is_cluster_healthy(self._nodes_in_service(report), self.config, now_s):
+            self._check_group(state)
+        lost = {meta.name(node) for state in states.values() for node in state.unready}
+        is_healthy = is_cluster_healthy(self._nodes_in_service(report), self.config, now_s, lost)
+        if not is_healthy and not self._is_outage_within_groups(report, lost, now_s):
             self._suspend_scaling(
                 report,
                 "too many nodes are not ready: autoscaling is suspended until they become ready or are removed",
             )
         elif not self.config.scale_up_from_zero and not any(map(is_node_ready, report.nodes)):
             self._suspend_scaling(report, "the cluster has no ready node, and --scale-up-from-zero is off")
+        elif not is_healthy:
+            self._suspend_scaling(
+                report, "too many nodes are not ready: scale-down is suspended until they become ready or are removed"
+            )
+            working = {name: state for name, state in states.items() if not state.has_too_many_unready}
+            await self._repairer.repair(working, now_s)
+            await self._scale(report, gpu_label, now_s)
         elif states and all(state.problem for state in states.values()):
             report.healthy = False
             await self._scale(report, gpu_label, now_s)  # This only tells pending pods why they get no node.
@@ -253,7 +262,7 @@ class NodeAutoscaler(Controller[Config]):
         if grown or any(state.upcoming_count and not state.problem for state in report.group_states.values()):
             report.scale_up_status = "InProgress"
         deadlines_s = self._deadlines_s(cluster)
-        if not grown and self.config.scale_down_enabled:
+        if not grown and not report.problem and self.config.scale_down_enabled:
             verdict = await self._scale_down.run_scale_down(cluster)
             report.unremovable_reasons = verdict.unremovable
             for item in verdict.unneeded.values():
@@ -303,14 +312,23 @@ class NodeAutoscaler(Controller[Config]):
             and node_key(node) not in self._node_cleaner.stopped
         ]
 
-    def _check_group(self, state: GroupState, now_s: float) -> None:
+    def _is_outage_within_groups(self, report: ScanReport, lost: set[str], now_s: float) -> bool:
+        """Return whether the cluster would be healthy without the groups' unready nodes, which `lost` names."""
+        if any(state.problem for state in report.group_states.values()):
+            return True  # Any node could belong to a held group, as when its whole zone is down.
+        others = [node for node in self._nodes_in_service(report) if meta.name(node) not in lost]
+        return is_cluster_healthy(others, self.config, now_s)
+
+    def _check_group(self, state: GroupState) -> None:
         """Hold a group none of whose machines can be identified, and record what else is wrong with it."""
         name = state.group.name
         ownership = self._guard.ownership
         if not state.problem and not state.registered_nodes and not state.unregistered:
             doubts = (ownership.machine_doubt(name, item) for item in state.long_unregistered)
             state.problem = ownership.group_doubt(name) or next(filter(None, doubts), "")
-        if state.unready and not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
+        if state.has_stopped_machines:
+            state.troubles.append("it has nodes whose machines have stopped")
+        if state.has_too_many_unready:
             state.troubles.append("too many of its nodes are not ready, so it is not scaled up")
         if not state.problem:
             state.surplus = describe_surplus(state.group.target_size, ownership.snapshot.instances[name])

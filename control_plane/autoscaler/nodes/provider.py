@@ -64,6 +64,8 @@ class Instance:
     error_message: str = ""
     may_have_run: bool = False
     """True if the machine may have worked before it failed, so that it is more than a failed launch."""
+    is_stopped: bool = False
+    """True if the machine is powered off, shutting down or being recreated."""
 
     @property
     def is_placeholder(self) -> bool:
@@ -166,8 +168,8 @@ class NodeProvider(Protocol):
         """Return the machines of the named node group."""
         ...
 
-    async def increase_size(self, group: str, count: int) -> None:
-        """Raise the group's target size by `count`."""
+    async def increase_size(self, group: str, count: int) -> int | None:
+        """Raise the group's target size by `count`. A provider that may set another size returns the one it set."""
 
     async def delete_nodes(self, group: str, names: Sequence[str]) -> None:
         """Delete these instances and lower the target size by the same number."""

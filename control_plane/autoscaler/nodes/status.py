@@ -48,7 +48,7 @@ class ScanReport:
 
     healthy: bool = True
     problem: str = ""
-    """The reason why all scaling is suspended, or empty."""
+    """The reason why scale-down or all scaling is suspended, or empty."""
     scale_up_status: str = "NoActivity"
     group_states: Mapping[str, GroupState] = field(default_factory=dict)
     backoffs: Mapping[str, BackoffEntry] = field(default_factory=dict)

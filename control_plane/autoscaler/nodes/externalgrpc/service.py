@@ -162,7 +162,7 @@ class _Service:
             await self._guard.observe(indexed.snapshot)
         return indexed
 
-    async def _change(self, change: Awaitable[None]) -> Message:
+    async def _change(self, change: Awaitable[object]) -> Message:
         try:
             await change
         finally:

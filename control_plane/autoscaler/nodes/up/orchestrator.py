@@ -14,7 +14,6 @@ from argosy.control_plane.autoscaler.nodes.cluster_state import (
     ClusterStateRegistry,
     GroupState,
     creation_time_s,
-    is_cluster_healthy,
 )
 from argosy.control_plane.autoscaler.nodes.guard import DeletionGuard
 from argosy.control_plane.autoscaler.nodes.provider import (
@@ -119,9 +118,9 @@ class ScaleUpOrchestrator:
             if candidate is None:
                 continue
             group, count = candidate.group, min(share, candidate.cluster_headroom)
-            if await self._increase(group, count, cluster.now_s):
+            if size := await self._increase(group, count, cluster.now_s):
                 added += [candidate.template] * count
-                grown[name] = f"{{{name} {group.target_size}->{group.target_size + count} (max: {group.max_size})}}"
+                grown[name] = f"{{{name} {group.target_size}->{size} (max: {group.max_size})}}"
         for info in option.pods if grown else ():
             text = f"pod triggered scale-up: [{' '.join(grown.values())}]"
             self._events.event(info.pod, "Normal", "TriggeredScaleUp", text)
@@ -189,7 +188,7 @@ class ScaleUpOrchestrator:
         if self._registry.backoff.get_active(group.name, now_s) is not None:
             return scale_up.BACKOFF_REASON
         is_held = state.problem or self._guard.ownership.group_doubt(group.name)
-        if is_held or not is_cluster_healthy(state.registered_nodes, state.settings, now_s):
+        if is_held or state.has_too_many_unready:
             return scale_up.NOT_READY_REASON
         if group.list_delay_s and now_s < self.previous_scan_s + group.list_delay_s:
             return scale_up.TAKEOVER_REASON
@@ -210,22 +209,25 @@ class ScaleUpOrchestrator:
                     grown.append(name)
         return grown
 
-    async def _increase(self, group: NodeGroup, count: int, now_s: float) -> bool:
+    async def _increase(self, group: NodeGroup, count: int, now_s: float) -> int | None:
+        """Request `count` more nodes, and return the new target size, or None if the request failed."""
         name = group.name
-        sizes = f"{group.target_size + count} instead of {group.target_size} (max: {group.max_size})"
-        text = f"Scale-up: setting group {name} size to {sizes}"
+        planned = group.target_size + count
+        before = f"instead of {group.target_size} (max: {group.max_size})"
+        text = f"Scale-up: setting group {name} size to {planned} {before}"
         self._events.event(self._log_object, "Normal", "ScaledUpGroup", text)
         self._guard.record_request(name, count)
         try:
-            await self._provider.increase_size(name, count)
+            size = await self._provider.increase_size(name, count) or planned
         except ProviderError as error:
             self._failures[name] += 1
             if not error.is_transient or self._failures[name] >= MAX_TRANSIENT_FAILURES:
                 self._registry.register_failed_scale_up(name, now_s, error.code, error.message)
             text = f"Scale-up failed for group {name}: {error.message}"
             self._events.event(self._log_object, "Warning", "FailedToScaleUpGroup", text)
-            return False
+            return None
         del self._failures[name]
         self._registry.register_scale_up(group, count, now_s)
-        self._events.event(self._log_object, "Normal", "ScaledUpGroup", f"Scale-up: group {name} size set to {sizes}")
-        return True
+        text = f"Scale-up: group {name} size set to {size} {before}"
+        self._events.event(self._log_object, "Normal", "ScaledUpGroup", text)
+        return size

@@ -144,3 +144,17 @@ def test_a_preempted_scale_up_fails_if_its_size_never_shows(microsoft: Azure, sc
     scaler.increase("pool", 1)
     assert scaler.instances("pool") == ()
     assert [item.error_code for item in scaler.look(after_s=120).instances["pool"]] == ["NotApplied"]
+    assert "It did not work" in scaler.instances("pool")[0].error_message
+
+
+def test_a_deallocated_machine_is_stopped(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("pool", 2)
+    microsoft.deallocate("pool_0")
+    assert [item.is_stopped for item in scaler.instances("pool")] == [True, False]
+
+
+def test_scale_in_protection_does_not_prevent_a_deletion(microsoft: Azure, scaler: Scaler) -> None:
+    microsoft.add("pool", 1)
+    microsoft.members["pool"]["pool_0"]["properties"]["protectionPolicy"] = {"protectFromScaleIn": True}
+    scaler.delete("pool", "pool_0")
+    assert scaler.group("pool").target_size == 0

@@ -114,3 +114,23 @@ def test_versions_and_instance_flexibility_override_the_template(google: Gce, sc
     }
     google.add("pool-b", instanceFlexibilityPolicy={"instanceSelections": ranks})
     assert [group.template["status"]["capacity"]["cpu"] for group in scaler.look().groups.values()] == ["4", "4"]
+
+
+@pytest.mark.parametrize("change", [{"currentAction": "RECREATING"}, {"instanceStatus": "TERMINATED"}])
+def test_a_recreating_or_terminated_machine_is_stopped(google: Gce, scaler: Scaler, change: dict[str, str]) -> None:
+    google.add("pool", 2)
+    next(iter(google.members["pool"].values())).update(change)
+    assert [item.is_stopped for item in scaler.instances("pool")] == [True, False]
+
+
+def test_an_increase_returns_the_new_size(google: Gce, scaler: Scaler) -> None:
+    google.add("pool", 2)
+    assert scaler.increase("pool", 1) == 3
+
+
+def test_a_group_in_an_unreachable_zone_keeps_its_last_size(google: Gce, scaler: Scaler) -> None:
+    google.add("pool", 2)
+    scaler.look()
+    google.is_zone_down = True
+    assert scaler.problem("pool") == f"{ZONE} is unreachable"
+    assert scaler.group("pool").target_size == 2

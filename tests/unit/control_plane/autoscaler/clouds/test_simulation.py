@@ -56,7 +56,12 @@ BUGS = {
     "stale-size": Bug("without a drain", 0, {"clouds.changes.GroupChanges._is_recent": returning(False)}),
     "repair-stops-all": Bug("no node for pod", 1, {"nodes.controller.NodeAutoscaler._scale": scale_unless_repairing}),
     "deleted-are-unready": Bug(
-        "no node for pod", 27, {"nodes.controller.NodeAutoscaler._nodes_in_service": lambda _, report: report.nodes}
+        "no node for pod",
+        27,
+        {
+            "nodes.controller.NodeAutoscaler._nodes_in_service": lambda _, report: report.nodes,
+            "nodes.controller.NodeAutoscaler._is_outage_within_groups": returning(False),
+        },
     ),
     "no-backoff": Bug("no node for pod", 25, {"nodes.up.orchestrator.MAX_TRANSIENT_FAILURES": math.inf}),
     "deletion-not-followed": Bug(

@@ -355,3 +355,19 @@ async def test_scale_up_from_zero_can_be_disabled(cluster: NodesWorld) -> None:
     cluster.api.put("nodes", node("fixed", cpu="1"))
     await cluster.settle(20)
     assert cluster.provider.calls == ["increase small 1"]
+
+
+@scene(run)
+async def test_events_report_the_size_that_the_provider_set(cluster: NodesWorld) -> None:
+    cluster.start(group("small"))
+    increase_size = cluster.provider.increase_size
+
+    async def increase_further(name: str, _count: int) -> int:
+        await increase_size(name, 3)
+        return 3
+
+    cluster.provider.increase_size = increase_further
+    cluster.add_pods(1)
+    await cluster.settle(60)
+    assert "Scale-up: group small size set to 3 instead of 0 (max: 5)" in cluster.events("ScaledUpGroup")
+    assert cluster.events("TriggeredScaleUp") == ["pod triggered scale-up: [{small 0->3 (max: 5)}]"]
