@@ -6,11 +6,12 @@ from collections.abc import Iterator, Sequence
 from typing import NamedTuple
 
 from argosy.base.verdict import Doubt
+from argosy.config_file.schema import suggest_name
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.load.series import Series
 from argosy.simulation.inputs.load.targets import Assignment, LoadFile, list_target_names
 from argosy.simulation.inputs.objects import IgnoredWorkload, Key
-from argosy.simulation.inputs.values import list_names
+from argosy.simulation.inputs.values import list_names, quote
 
 
 class MisdirectedLoad(NamedTuple):
@@ -30,6 +31,7 @@ def find_misdirected_load(
     for key in (each.key for each in ignored):
         by_name[key.name.casefold()] = key
         by_name[f"{key.namespace}/{key.name}".casefold()] = key
+    assigned = {series for parts in assignment.series.values() for series in parts}
     for series in (each for file in files if not file.workload for each in file.series):
         if series in assignment.chosen:
             continue
@@ -39,11 +41,20 @@ def find_misdirected_load(
         elif servers and series in assignment.guessed:
             reason = f"The load names no workload, and may be for {servers}, which is not simulated"
         else:
+            if series not in assigned and (hint := _suggest_unloaded(series, assignment, catalog)):
+                reason = f"The series {quote(series.name)} names no workload and was left out{hint}"
+                yield MisdirectedLoad(Doubt(reason, "Assign it with `--column WORKLOAD=COLUMN`, or remove it."), [])
             continue
         receivers = [key for key, parts in assignment.series.items() if series in parts]
         outcome = f"it went to {catalog.describe(receivers)}" if receivers else "it was left out"
         remedy = "Add that workload as a Deployment, or choose the receiver with `--load WORKLOAD=FILE`."
         yield MisdirectedLoad(Doubt(f"{reason}; {outcome}.", remedy), receivers)
+
+
+def _suggest_unloaded(series: Series, assignment: Assignment, catalog: Catalog) -> str:
+    """Return a hint if a series' name looks like a misspelling of a workload that has no load, and otherwise ""."""
+    unloaded = [key.name for key in catalog.objects if key not in assignment.series]
+    return next(filter(None, (suggest_name(name, unloaded) for name in list_target_names(series))), "")
 
 
 def _find_meant(series: Series, catalog: Catalog, by_name: dict[str, Key]) -> Key | None:

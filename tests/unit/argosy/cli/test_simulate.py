@@ -45,6 +45,14 @@ def test_an_assertion_is_inconclusive_if_the_loads_target_is_ignored() -> None:
         assert "The load is for Rollout default/shop, which is not simulated; it went to web." in text
 
 
+def test_an_assertion_is_inconclusive_if_a_misspelt_column_is_left_out() -> None:
+    write("checkout.yaml", deployment("checkout"))
+    write("load.csv", "time,web,chekout,errors\n0,10,9000,1\n")
+    done = invoke("-f", "checkout.yaml", "--assert", "lost<0.1%", "--json")
+    (doubt,) = json.loads(done.stdout)["doubts"]
+    assert done.exit_code == 3 and "did you mean checkout?" in doubt["reason"]
+
+
 @pytest.mark.soak
 def test_a_seed_gives_the_same_bytes_however_the_runs_are_spread() -> None:
     first, second = (invoke("--seeds", "3", "--json", "--jobs", jobs, "--html", jobs) for jobs in "13")
