@@ -36,7 +36,12 @@ def test_pod_faults_that_use_cgroups_take_effect(demo: Cluster) -> None:
 
 
 def test_pod_faults_hold_through_disturbances(demo: Cluster) -> None:
-    pod_faults.assert_faults_hold_through_disturbances(demo)
+    # Under emulation, the demo would fail its probes, and its restarts would starve the test.
+    demo.vm.run(f"kubectl scale {CLIENT} --replicas=0")
+    try:
+        pod_faults.assert_faults_hold_through_disturbances(demo)
+    finally:
+        demo.vm.run(f"kubectl scale {CLIENT} --replicas=3; kubectl rollout status {CLIENT}", timeout_s=SLOW_S)
 
 
 def test_service_install_takes_every_process_without_restarting_one(demo: Cluster) -> None:
