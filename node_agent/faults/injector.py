@@ -69,7 +69,9 @@ class InjectorServer:
             self._workers.stop(STAND_IN)
         elif not request.is_from_kubelet and not self._workers.pid(STAND_IN):
             return False  # The kubelet has returned since this request was queued.
-        self._reconciler.apply(request.injections)
+        # The stand-in reads before every change. On a starved node, a check here would make that read time out.
+        if request.is_from_kubelet or request.injections is not None:
+            self._reconciler.apply(request.injections)
         if is_kubelet_in_charge:
             self._stand_in_due_s = self._clock.monotonic() + KUBELET_SILENCE_S
         connection.sendall(msgspec.json.encode(self._reconciler.response()) + b"\n")

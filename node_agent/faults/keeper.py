@@ -18,7 +18,8 @@ from argosy.node_agent.faults.injection import STATE_FILE
 
 MAX_FAILURES: Final = 5
 """How often the injector may fail by itself. After that, only the kubelet starts it again."""
-HANG_TIMEOUT_S: Final = 60.0
+HANG_TIMEOUT_S: Final = 300.0
+"""Long enough for a check on a starved node. Killing a slow injector would only make it start over."""
 
 
 def _wait(injector: subprocess.Popen[bytes], state_file: str) -> int:
