@@ -119,8 +119,9 @@ def _inherited(node: ast.ClassDef) -> Iterator[ast.stmt]:
 
 def _methods(owner: str, body: list[ast.stmt]) -> Iterator[ApiEntry]:
     for node in body:
-        is_overload = isinstance(node, _Function) and "overload" in map(ast.unparse, node.decorator_list)
-        if isinstance(node, _Function) and _is_public(owner, node) and not is_overload:
+        decorators = map(ast.unparse, node.decorator_list) if isinstance(node, _Function) else ()
+        is_repeat = any(text == "overload" or text.endswith(".setter") for text in decorators)
+        if isinstance(node, _Function) and _is_public(owner, node) and not is_repeat:
             yield ApiEntry(f"{owner}.{node.name}", _signature(node), _docstring(node))
 
 
