@@ -57,7 +57,9 @@ def test_a_lost_response_resets_the_http2_stream_and_is_recorded(api: Cluster, t
     assert [line["key"] for line in lines if line.get("user") == firing["user"] and "op" in line] == [firing["key"]]
 
 
-def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(api: Cluster) -> None:
+def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(
+    api: Cluster, request: pytest.FixtureRequest
+) -> None:
     with (
         warnings.catch_warnings(action="ignore", category=ApiWarning),
         pytest.raises(FaultNeverFired, match="never fired: nothing matched; the API server does not serve podz"),
@@ -67,7 +69,7 @@ def test_a_fault_that_never_fired_fails_its_block_or_warns_when_the_test_ends(ap
     with api.chaos.api(user="nobody", status=500, must_fire=False):
         pass
     api.chaos.api(user="nobody", watch_drop=True, id="left")
-    teardown = fixtures.heal_faults.__wrapped__()
+    teardown = fixtures.heal_faults.__wrapped__(request)
     next(teardown)
     with pytest.warns(pytest.PytestWarning, match="API fault left .* never fired") as caught:
         next(teardown, None)
