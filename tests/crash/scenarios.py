@@ -43,13 +43,16 @@ READ_ONLY = {
 NOT_SWEPT = {
     "addons enable": "It is another name for `addons add`.",
     "addons disable": "It is another name for `addons remove`.",
+    "chaos bandwidth": "It is another name for `chaos rate`.",
     "chaos api": "It makes one API request, which creates an object or does not.",
     "chaos probe": "It only sends requests to the user's pods.",
     **{
         f"chaos pod {effect}": "It creates one object, which `chaos status` lists and `chaos heal` deletes."
         for effect in (
             *("kill", "kill-container", "fail", "pause", "cpu-stress", "memory-stress"),
-            *("partition", "delay", "loss", "bandwidth", "dns-error"),
+            *("partition", "delay", "loss", "bandwidth", "rate", "dns-error"),
+            *("io-delay", "slow-disk", "io-error", "disk-full", "fill-disk"),
+            *("http-delay", "http-abort", "http-status"),
         )
     },
     "kind-shim": "It writes a program into a directory, and no cluster is involved.",
