@@ -19,13 +19,13 @@ from argosy.controller import Context, Controller
 from argosy.informer import Informer
 from argosy.objects import meta, names, selectors
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
 from argosy.operators import status
 from argosy.operators.caches import OperatorInformers
 from argosy.operators.merge_patch import changes
 from argosy.operators.reconciler import PermanentError, Reconciler, Watch
 from argosy.operators.resource_types import ResourceLike, ResourceType, resolve
-from argosy.recording.patches import apply_merge_patch
 from argosy.work_queue import WorkQueue
 
 log = logs.get("argosy.operator")

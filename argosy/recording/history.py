@@ -10,8 +10,8 @@ from typing import Final
 from argosy import kinds
 from argosy.base import well_known
 from argosy.objects import meta
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.recording import patches
 from argosy.recording.file_format import RecordingLine
 from argosy.why.snapshot import ALL_KINDS, LogKey, Snapshot, qualified_kind
 
@@ -30,7 +30,7 @@ def resolve_patches(
     objects = {} if objects is None else objects
     for line in lines:
         if "patch" in line:
-            line = {**line, "object": patches.apply_merge_patch(objects.get(line["key"]), line["patch"])}
+            line = {**line, "object": apply_merge_patch(objects.get(line["key"]), line["patch"])}
         if "object" in line:
             objects[line["key"]] = line["object"]
         elif line["type"] == "change":
@@ -94,7 +94,7 @@ class History:
             first -= 1
         obj: JsonObject | None = lines[first - 1].get("object") if first else None
         for line in lines[first:end]:
-            obj = patches.apply_merge_patch(obj, line["patch"])
+            obj = apply_merge_patch(obj, line["patch"])
         return obj
 
     def objects_at(self, t: float, resource: str = "") -> dict[str, JsonObject]:

@@ -12,8 +12,9 @@ from typing import Final
 
 import msgspec
 
+from argosy.objects.merge_patch import apply_merge_patch, create_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.recording import fault_lines, patches, redaction
+from argosy.recording import fault_lines, redaction
 from argosy.recording.file_format import RecordingLine
 
 MAX_CONSECUTIVE_PATCHES: Final = 32
@@ -67,7 +68,7 @@ class LineConverter:
             return None
         key = _to_recording_key(line["key"], obj)
         is_update = known is not None and line["type"] == "change" and known[2] < MAX_CONSECUTIVE_PATCHES
-        patch = patches.create_merge_patch(known[1], obj) if known and is_update else None
+        patch = create_exact_patch(known[1], obj) if known and is_update else None
         self._objects[line["key"]] = key, obj, known[2] + 1 if known and patch is not None else 0
         return {**edited, "key": key, **({"object": obj} if patch is None else {"patch": patch})}
 
@@ -134,3 +135,10 @@ def update_current_state(current_state: dict[tuple[str, str], RecordingLine], li
             current_state["fault", line["id"]] = line
         case "fault":
             current_state.pop(("fault", line["id"]), None)
+
+
+def create_exact_patch(old: JsonObject, new: JsonObject) -> JsonObject | None:
+    """Return the merge patch from `old` to `new`, or None if it would lose a null or confuse true with 1."""
+    patch = create_merge_patch(old, new)
+    restored = msgspec.json.encode(apply_merge_patch(old, patch), order="sorted")
+    return patch if restored == msgspec.json.encode(new, order="sorted") else None

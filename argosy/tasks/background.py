@@ -93,6 +93,29 @@ async def run_with_restarts(loop: Callable[[], Awaitable[object]], name: str) ->
         backoff_s = min(2 * backoff_s, MAX_BACKOFF_S)
 
 
+async def wait_first(*work: Awaitable[T]) -> T:
+    """Wait until one of the awaitables is done, and return its result or raise its exception.
+
+    Coroutines run in new tasks, which are cancelled and awaited before this returns. Tasks and futures belong to the
+    caller and keep running. If several are done at once, a failure wins, and otherwise the earliest argument.
+    """
+    tasks = [asyncio.ensure_future(each) for each in work]
+    started = [task for task, each in zip(tasks, work, strict=True) if task is not each]
+    try:
+        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
+        results = [task.result() for task in tasks if task.done()]
+        return results[0]
+    finally:
+        await cancel_and_wait(*started)
+
+
+async def cancel_and_wait(*tasks: asyncio.Future[Any]) -> None:
+    """Cancel tasks and wait until all have ended. Their results and exceptions are discarded."""
+    for task in tasks:
+        task.cancel()
+    await asyncio.gather(*tasks, return_exceptions=True)
+
+
 def essential_callback(callback: Callable[P, None]) -> Callable[P, None]:
     """Wrap a timer callback so that its failure stops the component, like that of an essential task.
     Use it where the callback sets its own next timer.

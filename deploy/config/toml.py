@@ -1,4 +1,4 @@
-"""Writes and merges TOML, which Python's standard library only reads. Pure."""
+"""Writes TOML, which Python's standard library only reads. Pure."""
 
 from __future__ import annotations
 
@@ -33,14 +33,3 @@ def _value(value: Any) -> str:
     if isinstance(value, Mapping):
         return "{" + ", ".join(f"{quote_string(key)} = {_value(item)}" for key, item in value.items()) + "}"
     return quote_string(value) if isinstance(value, str) else str(value)
-
-
-def merge_patch(base: Mapping[str, Any], patch: Mapping[str, Any]) -> dict[str, Any]:
-    """Apply an RFC 7386 merge patch: tables are merged, and everything else is replaced."""
-    result = dict(base)
-    for key, item in patch.items():
-        there = result.get(key)
-        result[key] = (
-            merge_patch(there if isinstance(there, Mapping) else {}, item) if isinstance(item, Mapping) else item
-        )
-    return result

@@ -23,6 +23,7 @@ from argosy.deploy.linux import cgroups, programs, versions
 from argosy.deploy.nodes import oci_runtime
 from argosy.deploy.spec.cluster import ClusterConfig, Mount
 from argosy.deploy.spec.layout import Layout, lan_ipv6_cidr
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.wire.loopback import is_loopback
 
 SOCKET_PATH: Final = "/run/containerd/containerd.sock"
@@ -227,4 +228,4 @@ def _config(config_: ClusterConfig) -> str:
 
 
 def _patched(text: str, patch: dict[str, Any]) -> str:
-    return toml.dumps(toml.merge_patch(tomllib.loads(text), patch))
+    return toml.dumps(apply_merge_patch(tomllib.loads(text), patch))

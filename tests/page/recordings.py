@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from argosy.kinds import KINDS
-from argosy.recording import patches
+from argosy.objects.merge_patch import apply_merge_patch
 
 START_TIME_S = 1_800_000_000.0
 CONTROLLERS = "system:kube-controller-manager"
@@ -63,7 +63,7 @@ class RecordingBuilder:
         return key
 
     def patch(self, t: float, key: str, by: str = "me", **patch: object) -> None:
-        self.objects[key] = patches.apply_merge_patch(self.objects[key], patch)
+        self.objects[key] = apply_merge_patch(self.objects[key], patch)
         self._change(t, key, "update", by, patch=patch)
 
     def delete(self, t: float, key: str, by: str = "me") -> None:

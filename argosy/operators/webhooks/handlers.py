@@ -17,10 +17,10 @@ from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.custom_resources import CustomResource
 from argosy.objects import meta, selectors
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
 from argosy.operators.merge_patch import changes
 from argosy.operators.resource_types import ResourceLike, ResourceType, as_dict, resolve
-from argosy.recording.patches import apply_merge_patch
 
 log = logs.get("argosy.operator")
 

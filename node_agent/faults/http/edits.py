@@ -8,8 +8,8 @@ from urllib.parse import unquote_plus, urlencode
 
 from argosy.node_agent.faults.http.message import Message, Request, Response
 from argosy.objects.chaos.pod_faults import http_pairs
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.recording.patches import apply_merge_patch
 
 
 def new_body(options: JsonObject) -> bytes | None:

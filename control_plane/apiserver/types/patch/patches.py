@@ -16,7 +16,7 @@ from argosy.control_plane.apiserver.types.decode.request_body import (
     parse_media_type,
     unsupported_media_error,
 )
-from argosy.control_plane.apiserver.types.patch import json_patch, merge_patch, strategic
+from argosy.control_plane.apiserver.types.patch import json_patch, strategic
 from argosy.control_plane.apiserver.types.patch.errors import (
     format_go_value,
     malformed_patch_error,
@@ -25,6 +25,7 @@ from argosy.control_plane.apiserver.types.patch.errors import (
 from argosy.control_plane.apiserver.types.schema.schemas import CompiledSchema, invalid_patch_error
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
 
 JSON_PATCH = "application/json-patch+json"
@@ -83,7 +84,9 @@ def parse_patch(content_type: str, body: bytes, compiled: CompiledSchema) -> Pat
         )
     duplicates = find_duplicate_fields(body, document)
     if media == MERGE_PATCH:
-        return Patch(lambda obj: merge_patch.apply(obj, document), strict_errors=duplicates, merge_document=document)
+        return Patch(
+            lambda obj: meta.copy(apply_merge_patch(obj, document)), strict_errors=duplicates, merge_document=document
+        )
 
     def undecodable(message: str) -> ApiError:
         return invalid_patch_error(to_converter_message(message), format_go_value(document))

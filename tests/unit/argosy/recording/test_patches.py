@@ -8,8 +8,9 @@ import json
 from hypothesis import example, given
 from hypothesis import strategies as st
 
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.recording import patches
+from argosy.recording.line_converter import create_exact_patch
 
 KEYS = st.sampled_from("abc")
 VALUES = st.recursive(
@@ -25,15 +26,15 @@ OBJECTS = st.dictionaries(KEYS, VALUES)
 @example({"a": 1}, {"a": {}})
 @example({"a": 1}, {"a": {"b": None}})
 def test_applying_the_diff_gives_the_new_object(old: JsonObject, new: JsonObject) -> None:
-    before, patch = copy.deepcopy(old), patches.create_merge_patch(old, new)
+    before, patch = copy.deepcopy(old), create_exact_patch(old, new)
     if patch is None:
-        assert "null" in json.dumps(new)
+        assert any(word in json.dumps([old, new]) for word in ("null", "true", "false"))
     else:
-        assert json.dumps(patches.apply_merge_patch(old, patch), sort_keys=True) == json.dumps(new, sort_keys=True)
+        assert json.dumps(apply_merge_patch(old, patch), sort_keys=True) == json.dumps(new, sort_keys=True)
     assert old == before
 
 
 def test_patch_contains_only_changed_fields() -> None:
     old = {"spec": {"replicas": 1, "paused": True, "template": {"creationTimestamp": None}}}
     new = {"spec": {"replicas": 2, "template": {"creationTimestamp": None}}}
-    assert patches.create_merge_patch(old, new) == {"spec": {"replicas": 2, "paused": None}}
+    assert create_exact_patch(old, new) == {"spec": {"replicas": 2, "paused": None}}

@@ -91,3 +91,14 @@ async def test_an_essential_task_may_return_or_be_cancelled() -> None:
         return await asyncio.sleep(10, "done")
 
     assert await component() == "done"
+
+
+@scene(virtual_time)
+async def test_wait_first_ends_its_coroutines_and_leaves_the_callers_tasks() -> None:
+    mine = asyncio.create_task(asyncio.sleep(3, "mine"))
+    before = asyncio.all_tasks()
+    assert await background.wait_first(mine, asyncio.sleep(2, "slow"), asyncio.sleep(1, "fast")) == "fast"
+    assert asyncio.all_tasks() == before
+    assert await mine == "mine"
+    with pytest.raises(TimeoutError):
+        await background.wait_first(mine, fail())

@@ -12,6 +12,7 @@ import pytest
 from argosy.config_file.documents import ConfigFileError, parse_documents
 from argosy.deploy.config import registries, registry_hosts, toml
 from argosy.deploy.spec.layout import Layout
+from argosy.objects.merge_patch import apply_merge_patch
 
 CERTS = registry_hosts.HOSTS_DIR
 
@@ -124,4 +125,4 @@ def test_registry_passwords_are_stored_with_mode_0600(monkeypatch: pytest.Monkey
 def test_toml_is_read_as_it_was_written() -> None:
     tree = {"a": 1, "b": [True, 'x"\\\n\x7fé😀'], "c": {"d.e": {"f": 1.5, "g": {}}}, "h": [{"i": "j"}]}
     assert tomllib.loads(toml.dumps(tree)) == tree
-    assert toml.merge_patch(tree, {"a": 2, "c": {"k": 3}}) == {**tree, "a": 2, "c": {**tree["c"], "k": 3}}
+    assert apply_merge_patch(tree, {"a": 2, "c": {"k": 3}}) == {**tree, "a": 2, "c": {**tree["c"], "k": 3}}

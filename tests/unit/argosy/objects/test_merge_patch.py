@@ -5,9 +5,9 @@ from typing import Any
 from hypothesis import given
 from hypothesis import strategies as st
 
-from argosy.control_plane.apiserver.types.patch import merge_patch
+from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.meta import copy
-from tests.memory_api import apply_merge_patch
+from tests import memory_api
 from tests.unit.characters import ANY_CHARACTER
 
 Obj = dict[str, Any]
@@ -24,7 +24,7 @@ def test_merge_patch_examples_of_the_rfc() -> None:
         ({"e": None}, {"a": 1}, {"e": None, "a": 1}),
         ({}, {"a": {"bb": {"ccc": None}}}, {"a": {"bb": {}}}),
     ):
-        assert merge_patch.apply(live, patch) == result
+        assert apply_merge_patch(live, patch) == result
 
 
 _TREES = st.recursive(
@@ -38,5 +38,5 @@ _OBJECTS = st.dictionaries(st.sampled_from("abc"), _TREES, max_size=3)
 @given(_OBJECTS, _OBJECTS)
 def test_merge_patch_against_the_rfcs_algorithm(live: Obj, patch: Obj) -> None:
     before, patch_before = copy(live), copy(patch)
-    assert merge_patch.apply(live, patch) == apply_merge_patch(live, patch)
+    assert apply_merge_patch(live, patch) == memory_api.apply_merge_patch(live, patch)
     assert live == before and patch == patch_before
