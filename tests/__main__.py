@@ -4,22 +4,24 @@ The end-to-end tests mostly wait for clusters and are split into two equally lon
 The other tests run at a lower priority so that the clusters do not wait for CPU, and in two sessions so that they use
 both cores once the clusters are gone. Each output line is prefixed with its session.
 
-Hundreds of real processes on a busy machine can stall beyond any test's deadline. So if only a few tests fail, they
-are rerun alone at the end and reported as UNSTEADY if they then pass. Each is still a bug, in the test or in Argosy.
-Exits with 1 if a test fails again, or if too many failed to be chance.
+Any failure fails the run, and no test is rerun. Each session writes its CPU time per test file to
+.pytest_cache/SESSION/cpu-times.txt.
 """
 
 from __future__ import annotations
 
 import json
+import os
 import shutil
 import signal
 import subprocess
 import sys
 import threading
+import time
 from collections.abc import Mapping, Sequence
 from pathlib import Path
 
+from tests.cpu_time import CpuClock
 from tests.e2e import clients
 from tests.root import ROOT
 
@@ -39,8 +41,6 @@ NICE_COMMAND = ("nice", "-n", "5")
 CHECKS = ("make", "--no-print-directory", "lint", "types", "imports")
 # pytest remembers here what failed.
 CACHE = ROOT / ".pytest_cache"
-MAX_RERUN_TESTS = 3
-TESTS_FAILED = 1
 
 
 class LabeledProcess:
@@ -49,9 +49,6 @@ class LabeledProcess:
     def __init__(self, name: str, command: Sequence[str], output: threading.Lock) -> None:
         self.name = name
         self._output = output
-        self._start(command)
-
-    def _start(self, command: Sequence[str]) -> None:
         self.process = subprocess.Popen(
             command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace"
         )
@@ -80,9 +77,10 @@ class PytestSession(LabeledProcess):
 
     def __init__(self, name: str, arguments: Sequence[str], cache: Path, output: threading.Lock) -> None:
         self._cache = cache / name
-        self._command = (sys.executable, "-m", "pytest", *arguments, "-o", f"cache_dir={self._cache}")
+        reports = ("-o", f"cache_dir={self._cache}", f"--cpu-times={self._cache / 'cpu-times.txt'}")
+        command = (sys.executable, "-m", "pytest", *arguments, *reports)
         shutil.rmtree(self._cache, ignore_errors=True)
-        super().__init__(name, (*(NICE_COMMAND if name in LOW_PRIORITY_SESSIONS else ()), *self._command), output)
+        super().__init__(name, (*(NICE_COMMAND if name in LOW_PRIORITY_SESSIONS else ()), *command), output)
 
     def failed_tests(self) -> list[str]:
         """Return the node IDs of the tests that failed in the last run."""
@@ -91,31 +89,22 @@ class PytestSession(LabeledProcess):
         except FileNotFoundError:
             return []
 
-    def rerun_failed(self) -> int:
-        """Rerun only the failed tests, now that nothing else is running, and return the exit code."""
-        unsteady = self.failed_tests()
-        self._start((*self._command, "--last-failed"))
-        code = self.wait()
-        if code == 0:
-            for test in unsteady:
-                self.print_line(f"UNSTEADY {test}: failed beside others, passed alone")
-        return code
-
 
 def main(
     sessions: Mapping[str, Sequence[str]] = SESSIONS, cache: Path = CACHE, checks: Sequence[str] = CHECKS
 ) -> int:
     # A script's background process ignores SIGINT. The sessions would inherit that and could not be stopped.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # Hundreds of processes import the same modules, and only the first should have to compile them.
+    os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
+    cpu = CpuClock()
+    began_s = time.monotonic()
     output = threading.Lock()
     checking = [LabeledProcess("check", (*NICE_COMMAND, *checks), output)] if checks else []
     running = [PytestSession(name, arguments, cache, output) for name, arguments in sessions.items()]
-    stopped = False
 
     def stop(*_: object) -> None:
         """Send SIGINT to all child processes so that they clean up and exit, as on Ctrl-C."""
-        nonlocal stopped
-        stopped = True
         for session in [*checking, *running]:
             session.process.send_signal(signal.SIGINT)
 
@@ -124,17 +113,15 @@ def main(
         try:
             codes: dict[LabeledProcess, int] = {session: session.wait() for session in [*checking, *running]}
         except KeyboardInterrupt:
-            stopped = True
             continue
         break
-    if not stopped and sum(len(session.failed_tests()) for session in running) <= MAX_RERUN_TESTS:
-        codes.update({session: session.rerun_failed() for session in running if codes[session] == TESTS_FAILED})
     for session in running:
         # Repeat the failures at the end, where they are easy to find in a long log.
         for test in session.failed_tests() if codes[session] else ():
             session.print_line(f"FAILED {test}")
     for session, code in codes.items():
         session.print_line("passed" if code == 0 else f"failed, exit code {code}")
+    print(f"wall time {time.monotonic() - began_s:.0f} s, CPU time {cpu.read_s():.0f} s{cpu.caveat}")
     return 1 if any(codes.values()) else 0
 
 

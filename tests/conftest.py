@@ -4,13 +4,24 @@ from __future__ import annotations
 
 import gc
 from collections.abc import Generator
+from pathlib import Path
 
 import pytest
 
+from tests.cpu_time import CpuReport
 from tests.soak import SOAKING
 
 # These boot a VM, so they run only when they are named, as `make test-host` does.
 collect_ignore = ["host"]
+
+
+def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--cpu-times", type=Path, metavar="FILE", help="Write the CPU time per test file to FILE.")
+
+
+def pytest_configure(config: pytest.Config) -> None:
+    if path := config.getoption("--cpu-times"):
+        config.pluginmanager.register(CpuReport(path))
 
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:

@@ -1,11 +1,14 @@
 """`make test` runs every test there is."""
 
 import os
+import re
 import subprocess
 import sys
 import time
 from collections.abc import Sequence
 from pathlib import Path
+
+import pytest
 
 from tests.__main__ import SESSIONS
 from tests.root import ROOT
@@ -39,7 +42,14 @@ def build_runner_command(folder: Path, checks: tuple[str, ...] = (), **sessions:
             for number, body in enumerate(bodies)
         ]
         path.write_text("from pathlib import Path\n\n" + "\n".join(tests))
-        arguments[name] = (str(path), "-c", str(ROOT / "pyproject.toml"), "--rootdir", str(folder))
+        arguments[name] = (
+            str(path),
+            "-c",
+            str(ROOT / "pyproject.toml"),
+            "--rootdir",
+            str(folder),
+            "-ptests.conftest",
+        )
     call = f"m.main({arguments}, pathlib.Path({str(folder)!r}), {checks!r})"
     code = f"import sys, pathlib, tests.__main__ as m; sys.exit({call})"
     return [sys.executable, "-c", code]
@@ -56,18 +66,21 @@ def run_sessions(*arguments, **sessions) -> subprocess.CompletedProcess[str]:
 FAILS_ONCE = "assert tried.exists() or tried.touch()"
 
 
-def test_flaky_test_is_retried_and_reported(tmp_path: Path) -> None:
-    done = run_sessions(tmp_path, shaky=["pass", FAILS_ONCE], bad=["assert 1 == 2"])
+def test_a_test_that_fails_once_fails_the_run(tmp_path: Path) -> None:
+    done = run_sessions(tmp_path, shaky=["pass", FAILS_ONCE])
     assert done.returncode == 1
-    unsteady = [line for line in done.stdout.splitlines() if "UNSTEADY" in line]
-    assert unsteady == ["shaky | UNSTEADY test_shaky.py::test_1: failed beside others, passed alone"]
-    assert done.stdout.endswith("  bad | FAILED test_bad.py::test_0\nshaky | passed\n  bad | failed, exit code 1\n")
+    assert "shaky | FAILED test_shaky.py::test_1\nshaky | failed, exit code 1\n" in done.stdout
 
 
-def test_many_failures_are_not_treated_as_flaky(tmp_path: Path) -> None:
-    done = run_sessions(tmp_path, shaky=[FAILS_ONCE] * 4)
-    assert done.returncode == 1
-    assert "UNSTEADY" not in done.stdout
+def test_cpu_time_includes_daemons(tmp_path: Path) -> None:
+    orphan = [sys.executable, "-Sc", "import os, time\nif os.fork() == 0:\n  while time.process_time() < 0.6: pass"]
+    done = run_sessions(tmp_path, busy=[f"__import__('subprocess').run({orphan}, capture_output=True)"])
+    assert done.returncode == 0
+    assert re.match(r"wall time \d+ s, CPU time [1-9]\d* s", done.stdout.splitlines()[-1])
+    if "without daemons" in done.stdout:
+        pytest.skip("the kernel does not allow perf events")
+    (used_s,) = re.findall(r"(\S+) test_busy.py", (tmp_path / "busy/cpu-times.txt").read_text())
+    assert float(used_s) > 0.5
 
 
 def test_failing_check_fails_the_run(tmp_path: Path) -> None:
