@@ -4,9 +4,8 @@ import pytest
 
 from tests.root import ROOT
 
-PAGE = "".join(
-    (ROOT / "docs/guides/testing" / name).read_text(encoding="utf-8") for name in ("sdk.md", "operators.md")
-)
+GUIDES = [*(ROOT / "docs/sdk").glob("*.md"), ROOT / "docs/guides/testing/pytest.md"]
+PAGE = "".join(guide.read_text(encoding="utf-8") for guide in GUIDES)
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The shell blocks of docs/guides/testing/grpc.md work as written, with the third-party clients that they use."""
+"""The shell blocks of docs/sdk/grpc.md work as written, with the third-party clients that they use."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ import pytest
 from argosy.testing import Cluster
 from tests.root import ROOT
 
-PAGE = (ROOT / "docs/guides/testing/grpc.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/sdk/grpc.md").read_text(encoding="utf-8")
 SETUP, GRPCURL, NODE = re.findall(r"(?s)```sh\n(.*?)```", PAGE)
 
 

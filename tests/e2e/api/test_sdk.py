@@ -1,4 +1,4 @@
-"""The SDK on a real cluster: the examples of docs/guides/testing/sdk.md, logs, exec, and watches across a kill."""
+"""The SDK on a real cluster: the examples of docs/sdk/client.md, logs, exec, and watches across a kill."""
 
 from __future__ import annotations
 

@@ -1,4 +1,4 @@
-"""Tests for the optional static types, and for the examples of docs/guides/testing/types.md."""
+"""Tests for the optional static types, and for the examples of docs/sdk/types.md."""
 
 from __future__ import annotations
 
@@ -15,7 +15,7 @@ from tests.root import ROOT
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.conftest import with_api as with_api
 
-PAGE = (ROOT / "docs/guides/testing/types.md").read_text(encoding="utf-8")
+PAGE = (ROOT / "docs/sdk/types.md").read_text(encoding="utf-8")
 BUILTIN_EXAMPLE, CUSTOM_EXAMPLE = re.findall(r"(?s)```python\n(.*?)```", PAGE)
 PROGRAM = """
 from argosy import JsonObject, Resource, SyncClient, meta
