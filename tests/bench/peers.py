@@ -22,7 +22,7 @@ from tests.bench.bench import CannotMeasure, terminate, wait_until
 from tests.ports import free_ports
 
 TOKEN = "bench"
-START_S = 60.0
+START_S = 180.0
 
 
 def programs_dir() -> Path | None:
@@ -38,34 +38,63 @@ def programs_dir() -> Path | None:
     return Path(named)
 
 
+class KubeApiserver:
+    """kube-apiserver and its etcd, which keep their data in the new directory `files`."""
+
+    def __init__(self, programs: Path, files: Path) -> None:
+        files.mkdir()
+        client, peer, port = free_ports(3)
+        store = f"http://127.0.0.1:{client}"
+        self._address = f"https://127.0.0.1:{port}"
+        self._files = files
+        _write_etcd(files, store, f"http://127.0.0.1:{peer}")
+        private, public = pki.generate_signing_keys()
+        (files / "private.pem").write_bytes(private)
+        (files / "public.pem").write_bytes(public)
+        (files / "tokens").write_text(f'{TOKEN},admin,admin,"system:masters"\n')
+        self._etcd_command = [str(programs / "etcdx"), str(files / "etcd.yaml")]
+        self._server_command = [
+            *(str(programs / "kube-apiserver"), "--etcd-servers", store, "--cert-dir", str(files / "certificates")),
+            *("--bind-address", "127.0.0.1", "--secure-port", str(port), "--service-cluster-ip-range", "10.0.0.0/24"),
+            *("--authorization-mode", "RBAC", "--token-auth-file", str(files / "tokens")),
+            *("--service-account-issuer", "https://kubernetes.default.svc"),
+            *("--service-account-key-file", str(files / "public.pem")),
+            *("--service-account-signing-key-file", str(files / "private.pem")),
+        ]
+        self.kubeconfig = _write_kubeconfig(files, self._address)
+        self.processes: dict[str, subprocess.Popen[bytes]] = {}
+
+    def start(self) -> None:
+        self.processes["etcd"] = _spawn(self._etcd_command, self._files / "etcd.log")
+        self._start_server()
+
+    def restart(self) -> None:
+        """Kill kube-apiserver, start it again and wait until it is ready."""
+        self._kill_server()
+        self._start_server()
+
+    def close(self) -> None:
+        self._kill_server()
+        terminate(list(self.processes.values()))
+
+    def _kill_server(self) -> None:
+        # After SIGTERM, it would wait up to a minute for open watches.
+        if (server := self.processes.pop("server", None)) is not None:
+            server.kill()
+            server.wait()
+
+    def _start_server(self) -> None:
+        server = self.processes["server"] = _spawn(self._server_command, self._files / "kube-apiserver.log")
+        wait_until(lambda: _is_ready(self._address, self._files, server), "kube-apiserver is ready", START_S)
+
+
 @contextlib.contextmanager
 def kube_apiserver(programs: Path, files: Path) -> Iterator[tuple[Cluster, tuple[int, int]]]:
     """Run kube-apiserver and etcd, and yield a Cluster for them together with their PIDs."""
-    files.mkdir()
-    client, peer, port = free_ports(3)
-    store, address = f"http://127.0.0.1:{client}", f"https://127.0.0.1:{port}"
-    _write_etcd(files, store, f"http://127.0.0.1:{peer}")
-    private, public = pki.generate_signing_keys()
-    (files / "private.pem").write_bytes(private)
-    (files / "public.pem").write_bytes(public)
-    (files / "tokens").write_text(f'{TOKEN},admin,admin,"system:masters"\n')
-    server = [
-        *(str(programs / "kube-apiserver"), "--etcd-servers", store, "--cert-dir", str(files / "certificates")),
-        *("--bind-address", "127.0.0.1", "--secure-port", str(port), "--service-cluster-ip-range", "10.0.0.0/24"),
-        *("--authorization-mode", "RBAC", "--token-auth-file", str(files / "tokens")),
-        *("--service-account-issuer", "https://kubernetes.default.svc"),
-        *("--service-account-key-file", str(files / "public.pem")),
-        *("--service-account-signing-key-file", str(files / "private.pem")),
-    ]
-    running: list[subprocess.Popen[bytes]] = []
-    try:
-        running.append(_spawn([str(programs / "etcdx"), str(files / "etcd.yaml")], files / "etcd.log"))
-        running.append(_spawn(server, files / "kube-apiserver.log"))
-        cluster = Cluster("peer", _write_kubeconfig(files, address), "kubectl")
-        wait_until(lambda: _is_ready(address, files, running[1]), "kube-apiserver is ready", START_S)
-        yield cluster, (running[1].pid, running[0].pid)
-    finally:
-        terminate(running)
+    with contextlib.closing(KubeApiserver(programs, files)) as server:
+        server.start()
+        pids = (server.processes["server"].pid, server.processes["etcd"].pid)
+        yield Cluster("peer", server.kubeconfig, "kubectl"), pids
 
 
 @contextlib.contextmanager

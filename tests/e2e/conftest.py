@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import contextlib
 import json
 import subprocess
 import sys
@@ -15,7 +16,10 @@ import yaml
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
 from argosy.testing import Cluster
+from tests.e2e import balanced as balanced_clusters
 from tests.e2e import clients, namespaces
+from tests.e2e.balanced import BalancedCluster
+from tests.e2e.balancer import Balancer
 from tests.e2e.registry import HOST, PASSWORD, PRECONFIGURED_PORT, PRIVATE_PORT, PUBLIC_PORT, USER
 from tests.ports import free_ports
 from tests.root import ROOT
@@ -115,6 +119,31 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
         *("--flag", "autoscaler:--recommender-interval=2"),
         *("--flag", "autoscaler:--updater-interval=2"),
     ]
+
+
+@pytest.fixture(scope="session")
+def balanced_argosy(tmp_path_factory: pytest.TempPathFactory, cluster_kubectl: str) -> Iterator[BalancedCluster]:
+    with balanced_clusters.argosy(tmp_path_factory.mktemp("argosy"), cluster_kubectl) as started:
+        yield started
+
+
+@pytest.fixture(scope="session")
+def balanced_upstream(tmp_path_factory: pytest.TempPathFactory, cluster_kubectl: str) -> Iterator[BalancedCluster]:
+    with balanced_clusters.upstream(tmp_path_factory.mktemp("upstream"), cluster_kubectl) as started:
+        yield started
+
+
+@pytest.fixture(scope="session", params=["argosy", balanced_clusters.UPSTREAM])
+def balanced(request: pytest.FixtureRequest) -> BalancedCluster:
+    """Return an API server behind a load balancer: an API-only Argosy, and kube-apiserver as a soak test."""
+    return request.getfixturevalue(f"balanced_{request.param}")
+
+
+@pytest.fixture
+def balancer(balanced: BalancedCluster) -> Iterator[Balancer]:
+    """Start a balancer that only this test uses."""
+    with contextlib.closing(balanced.new_balancer()) as started:
+        yield started
 
 
 @pytest.fixture

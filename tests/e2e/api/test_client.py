@@ -1,7 +1,4 @@
-"""One suite for the client over gRPC, over REST, and against a real kube-apiserver if one is installed.
-
-The real server is taken from the directory that PEERS names, or from `kube-apiserver` and `etcd` in PATH.
-"""
+"""One suite for the client: over gRPC, and over REST through a load balancer to Argosy and to kube-apiserver."""
 
 from __future__ import annotations
 
@@ -11,8 +8,6 @@ import functools
 import itertools
 import json
 import os
-import shlex
-import shutil
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
@@ -35,8 +30,7 @@ from argosy import (
 )
 from argosy.election import LeaderElector, LeaseConfig
 from argosy.informer import InformerFactory
-from argosy.testing import Cluster
-from tests.bench import peers
+from tests.e2e.balanced import UPSTREAM, BalancedCluster
 from tests.scene import Body, scene
 
 GROUP = "client.example.com"
@@ -47,6 +41,7 @@ SELF_REVIEW = {"apiVersion": "authentication.k8s.io/v1", "kind": "SelfSubjectRev
 class Server:
     """An API server, the transport to reach it with, and the namespace that the tests work in."""
 
+    cluster: BalancedCluster
     kubeconfig: Path
     transport: Any
     namespace: str
@@ -61,18 +56,6 @@ class Server:
                 await body(client)
 
         asyncio.run(main())
-
-
-def upstream_programs(directory: Path) -> Path:
-    if (named := peers.programs_dir()) is not None:
-        return named
-    apiserver, etcd = shutil.which("kube-apiserver"), shutil.which("etcd")
-    if not apiserver or not etcd:
-        pytest.skip("kube-apiserver and etcd are not installed")
-    (directory / "kube-apiserver").symlink_to(apiserver)
-    (directory / "etcdx").write_text(f'#!/bin/sh\nexec {shlex.quote(etcd)} --config-file "$1"\n')
-    (directory / "etcdx").chmod(0o755)
-    return directory
 
 
 def crd(kind: str, scope: str) -> JsonObject:
@@ -94,10 +77,8 @@ def config_map(name: str, label: str = "", **data: str) -> JsonObject:
     return manifest("v1", "ConfigMap", name, label, data=data)
 
 
-@pytest.fixture(scope="module", params=["grpc", "rest", "upstream"])
-def server(
-    request: pytest.FixtureRequest, cluster: Cluster, tmp_path_factory: pytest.TempPathFactory
-) -> Iterator[Server]:
+@pytest.fixture(scope="module", params=["grpc", "rest", UPSTREAM])
+def server(request: pytest.FixtureRequest) -> Iterator[Server]:
     definitions = [crd("Gadget", "Namespaced"), crd("Planet", "Cluster")]
 
     async def set_up(client: Client) -> None:
@@ -112,15 +93,15 @@ def server(
             await client.customresourcedefinitions.delete(meta.name(definition))
             await client.customresourcedefinitions.wait(meta.name(definition), deleted=True)
 
-    with contextlib.ExitStack() as stack:
-        found = Server(cluster.kubeconfig, request.param, f"client-{request.param}-{os.getpid()}")
-        if request.param == "upstream":
-            directory = tmp_path_factory.mktemp("upstream")
-            upstream, _ = stack.enter_context(peers.kube_apiserver(upstream_programs(directory), directory / "files"))
-            found = Server(upstream.kubeconfig, "auto", "client")
-        found.run(set_up)
-        yield found
-        found.run(tear_down)
+    cluster = request.getfixturevalue("balanced_upstream" if request.param == "upstream" else "balanced_argosy")
+    namespace = f"client-{request.param}-{os.getpid()}"
+    if request.param == "grpc":
+        found = Server(cluster, cluster.backend.kubeconfig, "grpc", namespace)
+    else:
+        found = Server(cluster, cluster.kubeconfig, "auto" if cluster.is_upstream else "rest", namespace)
+    found.run(set_up)
+    yield found
+    found.run(tear_down)
 
 
 async def failure(call: Any) -> tuple[int, str]:
@@ -303,7 +284,9 @@ def test_the_sync_client(server: Server) -> None:
         next(events)
 
 
-def test_argosy_is_reached_over_grpc_with_a_token_alone(cluster: Cluster, tmp_path: Path) -> None:
+def test_argosy_is_reached_over_grpc_with_a_token_alone(balanced_argosy: BalancedCluster, tmp_path: Path) -> None:
+    cluster = balanced_argosy.backend
+    cluster.ask(lambda client: client.serviceaccounts.wait("default", until=bool))
     config = json.loads(cluster.kubectl("config", "view", "--raw", "--minify", "-o", "json"))
     config["users"][0]["user"] = {"tokenFile": "token"}
     (tmp_path / "kubeconfig").write_text(json.dumps(config))
@@ -324,8 +307,9 @@ def test_argosy_is_reached_over_grpc_with_a_token_alone(cluster: Cluster, tmp_pa
         client.configmaps.create(config_map("large", key="x" * 200_000))
 
 
-def test_api_faults_are_survived(server: Server, cluster: Cluster) -> None:
-    if server.kubeconfig != cluster.kubeconfig:
+def test_api_faults_are_survived(server: Server) -> None:
+    cluster = server.cluster
+    if cluster.is_upstream:
         pytest.skip("only Argosy injects faults")
     settings = {"transport": server.transport, "namespace": server.namespace, "user_agent": "faulty"}
 
