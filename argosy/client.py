@@ -101,6 +101,8 @@ class Client(BuiltinResources[Resource]):
         """The API server's URL or gRPC addresses, for use in messages."""
         if token:
             self._metadata["authorization"] = f"Bearer {token}"
+        self._connect_again: Callable[[str], Client] = lambda _: Client(network, addresses, tls, token=token)
+        """Creates another client for the same server and user, given the preferred transport."""
 
     def _set_up(self, channels: Sequence[Channel | ClusterChannel], field_manager: str, patience_s: float) -> None:
         self._channels = channels
@@ -169,6 +171,9 @@ class Client(BuiltinResources[Resource]):
         client.server, client._cluster, client._scopes = config.url, channel, scopes
         client.namespace, client.reports_warnings = config.namespace, True
         client.parse_json = msgspec.json.decode  # It is faster than orjson, but components do not import it.
+        client._connect_again = lambda preferred: Client._for_server(
+            config, "rest" if "rest" in (preferred, channel.transport) else channel.transport, user_agent, "", 0
+        )
         return client
 
     @staticmethod
@@ -200,6 +205,22 @@ class Client(BuiltinResources[Resource]):
             client._channels = [GrpcNetwork().dial(address, access.tls) for address in access.addresses]
             client._metadata = {"authorization": f"Bearer {access.token}"} if access.token else {}
         return client
+
+    def clone(self, *, transport: Literal["", "rest"] = "") -> Client:
+        """Return a client with the same server, credentials and settings, but with connections of its own.
+
+        Call it in the event loop that will use the new client. With `transport="rest"`, that client uses REST, unless
+        this one knows only gRPC addresses.
+        """
+        other = self._connect_again(transport)
+        other._field_manager = self._field_manager
+        other._local_cluster = self._local_cluster
+        other.patience_s = self.patience_s
+        other.reports_warnings = self.reports_warnings
+        other.namespace = self.namespace
+        if self._scopes is not None and other._scopes is None:
+            other.use_namespace(self.namespace)
+        return other
 
     @property
     def transport(self) -> str:

@@ -24,6 +24,7 @@ INTERNAL_MEMBERS = {
         "Client.is_reachable",
         "Client.try_blocking_call",
         "Client.resume_call",
+        "Client.clone",
     ),
     *("Resource.client", "Resource.target", "Resource.pause", "Cluster.skips", "Cluster.records"),
     "Fault.as_json",

@@ -163,3 +163,15 @@ async def test_requests_go_through_the_proxy(server: ScriptedServer, *, scheme: 
             await client.pods.get("x")
     assert (b"api.test" in asked[0], b"secret" in asked[0]) == (True, False)
     assert server.authorizations() == ["Bearer secret"]
+
+
+@scene("server.run")
+async def test_a_clone_has_the_same_settings_and_outlives_its_original(server: ScriptedServer) -> None:
+    client = server.connect(user={"token": "t"}, transport="auto", namespace="n", field_manager="m", patience_s=7)
+    async with client.clone(transport="rest") as clone:
+        await client.close()
+        await clone.pods.create({})
+    assert [request.path for request in server.seen] == [
+        "/api/v1/namespaces/n/pods?fieldManager=m&fieldValidation=Warn"
+    ]
+    assert (server.authorizations(), clone.patience_s) == (["Bearer t"], 7)
