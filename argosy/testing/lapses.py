@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import contextlib
 import os
 import warnings
 from collections.abc import Collection, Iterable
@@ -65,7 +64,10 @@ def _read_events(cluster: str, since_s: float) -> list[str]:
         )
         return [each["message"] for each in events.items if parse_rfc3339(each["lastTimestamp"]) >= int(since_s)]
 
-    with contextlib.suppress(UserError, OSError):  # The test may have stopped or removed the cluster.
-        if api_sockets(cluster):
+    try:
+        if api_sockets(cluster):  # The test may have stopped or removed the cluster.
             return FaultObjects.of_cluster(cluster).call(read, LIST_TIMEOUT_S)
+    except (UserError, OSError) as error:
+        problem = f"Argosy could not check whether a pod fault lapsed on cluster {cluster!r}: {error}"
+        warnings.warn(pytest.PytestWarning(problem), stacklevel=1)
     return []

@@ -1,0 +1,32 @@
+"""Tests that a lapse fails a test, and that a check which could not be made is reported."""
+
+from types import SimpleNamespace
+from unittest import mock
+
+import pytest
+
+from argosy.deploy.chaos.fault_objects import ApiUnavailable, FaultObjects
+from argosy.testing.lapses import check_lapses
+
+CLUSTERS = [SimpleNamespace(name="absent", api_only=False)]
+
+
+@pytest.fixture
+def read_events(monkeypatch):
+    call = mock.Mock()
+    monkeypatch.setattr("argosy.base.well_known.api_sockets", lambda _: ["socket"])
+    monkeypatch.setattr(FaultObjects, "of_cluster", lambda _: SimpleNamespace(call=call))
+    return call
+
+
+def test_a_lapse_fails_only_one_test(request, read_events):
+    read_events.return_value = ["the delay lapsed for 3 s"]
+    with pytest.raises(pytest.fail.Exception, match="the delay lapsed for 3 s"):
+        check_lapses(request.node, CLUSTERS, [], 0)
+    check_lapses(request.node, CLUSTERS, [], 0)
+
+
+def test_events_that_cannot_be_read_are_reported(request, read_events):
+    read_events.side_effect = ApiUnavailable("no response")
+    with pytest.warns(pytest.PytestWarning, match=r"could not check .*: no response"):
+        check_lapses(request.node, CLUSTERS, [], 0)
