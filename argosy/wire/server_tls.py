@@ -44,6 +44,7 @@ class ServerContext(ReloadingTlsContext):
     def __new__(cls, certificate: str, key: str) -> ServerContext:
         self = super().__new__(cls, ssl.PROTOCOL_TLS_SERVER)
         self.minimum_version = ssl.TLSVersion.TLSv1_2
+        self.options |= ssl.OP_NO_RENEGOTIATION  # RFC 9113, 9.2.1
         self.load_and_watch_cert(certificate, key)
         return self
 

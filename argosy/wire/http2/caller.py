@@ -242,6 +242,7 @@ def client_tls_context(tls: Tls) -> ssl.SSLContext:
     """Build a client's TLS context. Raises ssl.SSLError if the credentials are unusable."""
     context = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.options |= ssl.OP_NO_RENEGOTIATION  # RFC 9113, 9.2.1
     # As in grpcio, trust a configured CA even if it is an intermediate.
     context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
     if tls.ca:

@@ -53,7 +53,7 @@ class ClientCall(Http2Stream):
 
     _connection: ClientConnection
 
-    __slots__ = ("_changed", "_error", "_held_bytes", "_is_over", "_messages", "_partial")
+    __slots__ = ("_changed", "_error", "_has_headers", "_held_bytes", "_is_over", "_messages", "_partial")
 
     def __init__(self, connection: ClientConnection, stream_id: int) -> None:
         super().__init__(connection, stream_id)
@@ -61,6 +61,7 @@ class ClientCall(Http2Stream):
         self._held_bytes = 0
         """The size of the received messages that the caller has not read yet."""
         self._partial = bytearray()
+        self._has_headers = False
         self._is_over = False
         self._error: RpcError | None = None
         self._changed: asyncio.Future[None] | None = None
@@ -120,6 +121,8 @@ class ClientCall(Http2Stream):
 
     def receive(self, data: bytes, end: bool) -> None:
         """Handle a DATA frame's payload from the server. Raises Http2Error if it exceeds the flow control window."""
+        if not self._has_headers:
+            raise StreamError(frames.PROTOCOL_ERROR, "DATA before the response's headers")
         self.receive_window -= len(data)
         if self.receive_window < 0:
             raise Http2Error(frames.FLOW_CONTROL_ERROR, "the stream's flow control window was exceeded")
@@ -175,8 +178,13 @@ class ClientCall(Http2Stream):
 
     def receive_headers(self, part: ResponseHeaders, end: bool) -> None:
         """Handle a header block: the response's headers, its trailers, or a trailers-only response."""
+        if bool(part.status) == self._has_headers or (self._has_headers and not end):
+            raise StreamError(frames.PROTOCOL_ERROR, "expected headers with :status, then trailers without it")
         self._ended = end
-        if not end and ((part.status in (b"200", b"") and not part.has_other_type) or part.status.startswith(b"1")):
+        if not end and part.status.startswith(b"1"):
+            return
+        self._has_headers = True
+        if not end and part.status == b"200" and not part.has_other_type:
             return
         if part.code is None:  # A proxy's error page may follow, which is not a gRPC message.
             self.fail(
@@ -217,7 +225,7 @@ class ClientCall(Http2Stream):
         self._error = error
         if not (self._answered and self._ended):
             self._answered = self._ended = True
-            self._connection.reset_stream(self.id, frames.CANCEL)
+            self._connection.resets.send(self.id, frames.CANCEL)
         if self._pending or self._room is not None:
             self._pending.clear()
             self.wake_sender()
@@ -372,7 +380,8 @@ class ClientConnection(Connection):
     def _settings(self, flags: int, payload: bytes) -> None:
         super()._settings(flags, payload)
         if not flags & frames.ACK:
-            self._max_streams = dict(frames.parse_settings(payload)).get(
-                frames.MAX_CONCURRENT_STREAMS, self._max_streams
-            )
+            settings = dict(frames.parse_settings(payload))
+            if settings.get(frames.ENABLE_PUSH):
+                raise Http2Error(frames.PROTOCOL_ERROR, "a server must not enable push")
+            self._max_streams = settings.get(frames.MAX_CONCURRENT_STREAMS, self._max_streams)
             self._wake_waiting_calls(len(self._waiting_calls))

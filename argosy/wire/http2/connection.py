@@ -30,6 +30,7 @@ from argosy.wire.http2.headers import (
     encode_error_response,
 )
 from argosy.wire.http2.request_slots import LargeRequestSlots
+from argosy.wire.http2.resets import StreamResets
 from argosy.wire.http2.window_probes import BdpPingDelayer
 from argosy.wire.tcp_acknowledged import acknowledged_bytes
 
@@ -102,8 +103,7 @@ class Connection(asyncio.Protocol):
         self.large_response_slots = asyncio.Semaphore(MAX_LARGE_RESPONSES)
         self._last_stream_id = 0
         """The highest stream ID that the client opened."""
-        self._last_reset_id = 0
-        """The highest stream ID that this side ended early. Frames for closed streams up to it are ignored."""
+        self.resets = StreamResets(self.loop, self.write)
         self._goaway_id: int | None = None
         """The last stream ID to name in a GOAWAY, which must not grow once it has been sent."""
         self._receive_window = CONNECTION_WINDOW_BYTES
@@ -341,7 +341,9 @@ class Connection(asyncio.Protocol):
             stream.receive(payload, bool(flags & frames.END_STREAM))
         else:
             self._require_opened(stream_id)
-            if stream_id > self._last_reset_id:
+            if flags & frames.END_STREAM:
+                self.resets.cancel(stream_id)
+            if stream_id > self.resets.highest_id:
                 raise StreamError(frames.STREAM_CLOSED, "DATA on a closed stream")
 
     def _require_opened(self, stream_id: int) -> None:
@@ -393,16 +395,17 @@ class Connection(asyncio.Protocol):
 
     def _trailers(self, stream_id: int, block: bytes, ended: bool) -> None:
         fields = self._header_decoder.decode_fields(block)  # Even a discarded block may change the HPACK table.
+        self.resets.cancel(stream_id)
         if (stream := self._streams.get(stream_id)) is not None:
             stream.receive_trailers(fields, ended)
-        elif stream_id > self._last_reset_id or not ended:
+        elif stream_id > self.resets.highest_id or not ended:
             code = frames.STREAM_CLOSED if stream_id == self._last_stream_id else frames.PROTOCOL_ERROR
             raise Http2Error(code, f"HEADERS on stream {stream_id}, which was closed or skipped")
 
     def _respond_at_once(self, stream_id: int, block: bytes, ended: bool) -> None:
         self._control(self.frame_headers(stream_id, frames.END_STREAM, block))
         if not ended:
-            self.reset_stream(stream_id, frames.NO_ERROR)
+            self.resets.send(stream_id, frames.NO_ERROR)
 
     def _is_overloaded(self) -> bool:
         """Return whether the client has reached its limit of streams, handlers or unread response data."""
@@ -487,11 +490,12 @@ class Connection(asyncio.Protocol):
         if stream_id > self._last_stream_id or not stream_id % 2:
             raise error  # An idle stream cannot be reset, so the connection fails.
         log.debug("reset a stream", peer=self.peer, reason=error.reason)
-        self.ignore_late_frames(stream_id)
+        self.resets.record(stream_id)
         self._control(frames.encode_rst_stream(stream_id, error.code))
         self._drop_stream(stream_id, error.code)
 
     def _drop_stream(self, stream_id: int, code: int) -> None:
+        self.resets.cancel(stream_id)
         if (stream := self._streams.get(stream_id)) is not None:
             stream.handle_reset(code)
             self._waiting.pop(stream, None)
@@ -531,15 +535,6 @@ class Connection(asyncio.Protocol):
             self.owes_table_update = False
             block = EMPTY_TABLE_UPDATE + block
         return frames.encode_header_block(stream_id, flags, block, self.max_frame_bytes)
-
-    def reset_stream(self, stream_id: int, code: int) -> None:
-        """Send RST_STREAM with this error code."""
-        self.ignore_late_frames(stream_id)
-        self.write(frames.encode_rst_stream(stream_id, code))
-
-    def ignore_late_frames(self, stream_id: int) -> None:
-        """Accept frames that the peer sends before it learns that this side has ended the stream."""
-        self._last_reset_id = max(self._last_reset_id, stream_id)
 
     def _flush(self) -> None:
         self._flushing = False

@@ -140,7 +140,7 @@ class Http2Stream(ABC):
             self._answered = self._ended = True
             self._pending.clear()
             self.wake_sender()
-            self._connection.reset_stream(self.id, code)
+            self._connection.resets.send(self.id, code)
             self._connection.remove_stream(self)
 
     # Sending
@@ -232,4 +232,4 @@ class Http2Stream(ABC):
 
     def stop_peer_sending(self) -> None:
         """Send RST_STREAM with NO_ERROR, which tells the peer to stop sending on this stream."""
-        self._connection.reset_stream(self.id, frames.NO_ERROR)
+        self._connection.resets.send(self.id, frames.NO_ERROR)

@@ -299,14 +299,16 @@ class ResponseHeaders:
 
 
 def parse_response_headers(fields: HeaderFields) -> ResponseHeaders:
-    """Parse a gRPC response's header fields into its HTTP status, gRPC status code, message and metadata."""
+    """Parse one header block of a gRPC response. Raises StreamError if a field is malformed."""
     status, code, message = b"", None, ""
     has_other_type = False
     metadata: dict[str, str | bytes] = {}
-    for name, value in fields:
-        if name == b":status":
+    for position, (name, value) in enumerate(fields):
+        if name == b":status" and not position:
             status = value
-        elif name == b"grpc-status":
+            continue
+        validation.check_field(name, value)
+        if name == b"grpc-status":
             code = int(value) if value.isdigit() and len(value) <= 2 and int(value) <= _UNAUTHENTICATED else _UNKNOWN
         elif name == b"grpc-message":
             message = unquote(value.decode("latin-1"))

@@ -146,6 +146,7 @@ def server_tls_context(tls: Tls, protocols: Sequence[str]) -> ssl.SSLContext:
     """Build a server's TLS context, or raise ssl.SSLError. With `tls.ca`, clients need a certificate from it."""
     context = ReloadingTlsContext(ssl.PROTOCOL_TLS_SERVER)
     context.minimum_version = ssl.TLSVersion.TLSv1_2
+    context.options |= ssl.OP_NO_RENEGOTIATION  # RFC 9113, 9.2.1
     if tls.ca:
         context.sslobject_class = _Handshake
         context.verify_mode = ssl.CERT_REQUIRED

@@ -309,8 +309,7 @@ class RestStream(Http2Stream):
 
         The delay is for curl, which discards a response that arrives together with the reset.
         """
-        self._connection.ignore_late_frames(self.id)
-        self._connection.loop.call_later(RESET_DELAY_S, super().stop_peer_sending)
+        self._connection.resets.send_later(self.id, RESET_DELAY_S)
 
     async def _run(self) -> None:
         request = web.BaseRequest(

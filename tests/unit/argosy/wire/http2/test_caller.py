@@ -95,27 +95,34 @@ async def expect_rpc_error(call: Awaitable[bytes]) -> RpcError:
     return caught.value
 
 
+def head(block: bytes, flags: int = frames.END_HEADERS) -> bytes:
+    return frames.encode_frame(frames.HEADERS, flags, 1, block)
+
+
+OPENING = head(RESPONSE_HEADERS)
+
+
 def _page(status: bytes) -> bytes:
-    head = frames.encode_frame(frames.HEADERS, frames.END_HEADERS, 1, encode_literal(b":status", status))
-    return head + frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"<html>Bad Gateway</html>")
+    opening = head(encode_literal(b":status", status))
+    return opening + frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"<html>Bad Gateway</html>")
 
 
 @pytest.mark.parametrize(
     ("answer", "code"),
     [
-        (frames.encode_frame(frames.HEADERS, LAST, 1, encode_trailers(5, "not here", {})), Code.NOT_FOUND),
-        (frames.encode_frame(frames.HEADERS, LAST, 1, encode_trailers(99, "", {})), Code.UNKNOWN),
+        (head(RESPONSE_HEADERS + encode_trailers(5, "not here", {}), LAST), Code.NOT_FOUND),
+        (head(RESPONSE_HEADERS + encode_trailers(99, "", {}), LAST), Code.UNKNOWN),
         (frames.encode_frame(frames.HEADERS, LAST, 1, encode_literal(b":status", b"503")), Code.UNAVAILABLE),
         *((_page(status), Code.UNAVAILABLE) for status in (b"502", b"503", b"504")),
         (frames.encode_header_block(1, 0, b"\x88" + encode_literal(b"content-type", b"text/html"), 99), Code.UNKNOWN),
         (frames.encode_header_block(1, 0, encode_literal(b":status", b"103"), 99) + _page(b"503"), Code.UNAVAILABLE),
         (frames.encode_header_block(1, 1, encode_trailers(5, "a" * 70_000, {}), 16_384), Code.RESOURCE_EXHAUSTED),
-        (frames.encode_frame(frames.DATA, 0, 1, b"\1\0\0\0\0"), Code.INTERNAL),
+        (OPENING + frames.encode_frame(frames.DATA, 0, 1, b"\1\0\0\0\0"), Code.INTERNAL),
         (frames.encode_rst_stream(1, frames.INADEQUATE_SECURITY), Code.PERMISSION_DENIED),
         (_page(b"500"), Code.UNKNOWN),
-        (frames.encode_frame(frames.HEADERS, LAST, 1, OK_TRAILERS), Code.INTERNAL),
-        (frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"\0\0\0\0\1x"), Code.INTERNAL),
-        (frames.encode_frame(frames.DATA, 0, 1, b"\0\xff\0\0\0"), Code.RESOURCE_EXHAUSTED),
+        (head(RESPONSE_HEADERS + OK_TRAILERS, LAST), Code.INTERNAL),
+        (OPENING + frames.encode_frame(frames.DATA, frames.END_STREAM, 1, b"\0\0\0\0\1x"), Code.INTERNAL),
+        (OPENING + frames.encode_frame(frames.DATA, 0, 1, b"\0\xff\0\0\0"), Code.RESOURCE_EXHAUSTED),
         (frames.encode_rst_stream(1, frames.REFUSED_STREAM), Code.UNAVAILABLE),
         (frames.encode_rst_stream(1, frames.INTERNAL_ERROR), Code.INTERNAL),
         (frames.encode_goaway(0, frames.NO_ERROR), Code.UNAVAILABLE),
@@ -305,3 +312,30 @@ async def test_close_leaves_no_connection_for_the_event_loop_to_finish() -> None
     async with ScriptedServer(echo) as caller:
         await caller.unary("/t.T/Echo", b"")
     assert not caller.connections
+
+
+MESSAGE = frames.encode_frame(frames.DATA, 0, 1, b"\0\0\0\0\1a")
+OK = head(OK_TRAILERS, LAST)
+MALFORMED = {
+    "no headers": [MESSAGE, head(RESPONSE_HEADERS + OK_TRAILERS, LAST)],
+    "no :status": [head(RESPONSE_HEADERS[1:]), MESSAGE, OK],
+    "headers twice": [OPENING, MESSAGE, head(encode_literal(b"a", b"b")), OK],
+    ":status in trailers": [OPENING, MESSAGE, head(RESPONSE_HEADERS + OK_TRAILERS, LAST)],
+    "late :status": [head(RESPONSE_HEADERS[1:] + RESPONSE_HEADERS[:1]), MESSAGE, OK],
+    "a request's field": [head(RESPONSE_HEADERS + encode_literal(b":path", b"/")), MESSAGE, OK],
+    "a line break": [head(RESPONSE_HEADERS + encode_literal(b"a", b"b\nc")), MESSAGE, OK],
+    "push enabled": [frames.encode_settings({frames.ENABLE_PUSH: 1}), OPENING, MESSAGE, OK],
+}
+
+
+@pytest.mark.parametrize("name", MALFORMED)
+@scene(run)
+async def test_a_malformed_response_is_no_success(*, name: str) -> None:
+    async def script(peer: ScriptedConnection) -> None:
+        await peer.next(frames.DATA)
+        peer.send(*MALFORMED[name])
+        await echo(peer)
+
+    async with ScriptedServer(script) as caller:
+        with pytest.raises(RpcError):
+            await caller.unary("/t.T/Echo", b"")

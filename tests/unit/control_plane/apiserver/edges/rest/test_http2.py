@@ -13,6 +13,7 @@ from hpack.hpack import encode_integer
 
 from argosy.control_plane.apiserver.edges.rest import http2
 from argosy.wire.http2 import frames
+from argosy.wire.http2.resets import StreamResets
 from tests.scene import scene
 from tests.unit.argosy.wire.http2_client import RawClient
 from tests.unit.control_plane.apiserver.api_cases import CONFIG_MAPS
@@ -111,6 +112,25 @@ async def test_unauthorized_request_is_rejected_before_its_body_arrives(api, con
     assert int.from_bytes(reset.payload, "big") == frames.NO_ERROR
     client.ask(3, "/livez")
     assert await client.status(3) == (200, b"ok")
+
+
+@scene("with_clients")
+async def test_a_rejected_request_is_not_reset_once_its_client_has_closed_it(api, connect, *, monkeypatch) -> None:
+    due, reset = asyncio.Queue(), StreamResets._send_if_due
+    monkeypatch.setattr(StreamResets, "_send_if_due", lambda *arguments: due.put_nowait(arguments))
+    client = await connect(admin=False)
+    closing = {
+        1: frames.encode_rst_stream(1, frames.CANCEL),
+        3: frames.encode_frame(frames.DATA, frames.END_STREAM, 3),
+        5: b"",
+    }
+    for stream_id, frame in closing.items():
+        client.ask(stream_id, CONFIG_MAPS, method="POST", body=b"{", end=False)
+        assert (await client.status(stream_id))[0] == 403
+        client.send(frame)
+    for _ in closing:  # The timers are held back until here, so that a slow client cannot miss them.
+        reset(*await due.get())
+    assert (await client.read_until(frames.RST_STREAM)).stream_id == 5
 
 
 @scene("with_clients")
