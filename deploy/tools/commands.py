@@ -3,6 +3,7 @@ current."""
 
 from __future__ import annotations
 
+import html
 import re
 from collections.abc import Iterator
 from itertools import chain
@@ -15,7 +16,6 @@ from argosy.cli.app import COMMANDS, build_app
 from argosy.cli.help_layout import (
     ALIASES,
     COMMAND_HEADINGS,
-    FLAG_HEADINGS,
     GroupedFlagsCommand,
     first_paragraph,
     group_by_heading,
@@ -32,7 +32,7 @@ Most commands act on the cluster named `argosy`. To select another one, pass `--
 `argosy --install-completion` to let your shell complete commands and cluster names.
 
 """
-_IN_WORDS = re.compile(r"\s*\[default: ([^]]*)\]")
+_IN_WORDS = re.compile(r"\s*(?:\[default: ([^]]*)\]|Default: (.*?)\.(?= |$))")
 """Matches a default that a help text spells out, because the parameter's own default value does not express it."""
 
 
@@ -70,24 +70,30 @@ def _sections(command: Any, above: str) -> Iterator[str]:
     arguments = [item for item in parameters if item.param_type_name == "argument"]
     usage = " ".join([name, *(["[FLAGS]"] if len(parameters) > len(arguments) else []), *map(_metavar, arguments)])
     yield f"{text}\n    {usage}\n"
+    context = typer.Context(command)
     if not isinstance(command, GroupedFlagsCommand):
-        yield from [_table(parameters)] if parameters else []
+        yield from [_table(parameters, context)] if parameters else []
         return
     flags = {max(item.opts, key=len): item for item in parameters if item not in arguments}
-    yield from [_table(arguments)] if arguments else []
-    for heading, names in group_by_heading(flags, FLAG_HEADINGS, "Other options").items():
-        yield f"**{heading}**\n\n{_table([flags[name] for name in names])}"
+    yield from [_table(arguments, context)] if arguments else []
+    for heading, names in group_by_heading(flags, command.headings, "Other options").items():
+        yield f"**{heading}**\n\n{_table([flags[name] for name in names], context)}"
 
 
-def _table(parameters: list[Any]) -> str:
-    rows = "".join(f"| {_names(item)} | {_default(item)} | {_about(item)} |\n" for item in parameters)
+def _table(parameters: list[Any], context: typer.Context) -> str:
+    rows = "".join(f"| {_names(item, context)} | {_default(item)} | {_about(item)} |\n" for item in parameters)
     return f"| Name | Default | Description |\n|---|---|---|\n{rows}"
 
 
-def _names(item: Any) -> str:
+def _names(item: Any, context: typer.Context) -> str:
     if item.param_type_name == "argument":
-        return f"`{_metavar(item)}`"
-    return ", ".join(f"`{name}`" for name in sorted([*item.opts, *item.secondary_opts], key=len))
+        return _code(_metavar(item))
+    return _code(item.get_help_record(context)[0])
+
+
+def _code(text: str) -> str:
+    """Format text as code in a table cell. GitHub and the site disagree on how to escape `|` between backticks."""
+    return f"<code>{html.escape(text).replace('|', '&#124;')}</code>" if "|" in text else f"`{text}`"
 
 
 def _metavar(item: Any) -> str:
@@ -99,7 +105,7 @@ def _default(item: Any) -> str:
     """Return a parameter's default as a user would type it, or an empty string if it is off or empty."""
     in_words = _IN_WORDS.search(item.help or "")
     if in_words or isinstance(item.show_default, str):
-        return in_words[1] if in_words else str(item.show_default)
+        return _plain(in_words[1] or in_words[2]) if in_words else str(item.show_default)
     if item.required:
         return "required"
     if item.default is None or item.default is False or item.default == "":
@@ -114,8 +120,10 @@ def _about(item: Any) -> str:
 
 
 def _plain(text: str | None) -> str:
-    """Join a help text into one line and escape its Markdown characters."""
-    return re.sub(r"([*<]|\[(?=.*\]))", r"\\\1", " ".join((text or "").split()))
+    """Join a help text into one line and escape its Markdown characters, except in code."""
+    escapes = {"*": r"\*", "[": r"\[", "<": "&lt;"}
+    line = " ".join((text or "").split())
+    return re.sub(r"`[^`]*`|[*<]|\[(?=.*\])", lambda found: escapes.get(found[0], found[0]), line)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Generate docs/reference/python-api.md from the public modules' `__all__` lists (`make docs`).
+"""Generate docs/reference/python-api.md and python/ from the public modules' `__all__` lists (`make docs`).
 
 The sources are parsed, because signatures as written and the docstrings of attributes do not exist at run time.
 """
@@ -6,13 +6,16 @@ The sources are parsed, because signatures as written and the docstrings of attr
 from __future__ import annotations
 
 import ast
+import copy
 import functools
 import importlib.util
+import re
 from collections.abc import Iterator
 from dataclasses import dataclass
 from pathlib import Path
 
 OUTPUT_PATH = Path(__file__).resolve().parents[2] / "docs/reference/python-api.md"
+SUBJECTS_DIRECTORY = OUTPUT_PATH.with_name("python")
 PUBLIC_MODULES = ("argosy", "argosy.testing", "argosy.chaos", "argosy.aggregated")
 INTERNAL_MEMBERS = {
     *("Client.call", "Client.stream", "Client.write_options", "Client.pause"),
@@ -38,7 +41,42 @@ PAGE_HEADER = """\
 This page defines Argosy's public Python API: a name is public if it is listed here. Everything else is internal and
 can change, although import paths from earlier releases keep working. `make docs` generates the page from the code.
 """
+SYNC_TYPES = {
+    "AsyncGenerator": "SyncStream",
+    "AsyncIterator": "SyncStream",
+    **{name: f"Sync{name}" for name in ("Client", "Pods", "PortForward", "Process", "Resource")},
+}
+"""What a method of the sync client returns where its asyncio twin returns the key."""
+INTERNAL_DECORATORS = ("record_as_step(", "background.")
+MAX_SIGNATURE_COLUMNS = 80
 _Function = ast.FunctionDef | ast.AsyncFunctionDef
+
+
+@dataclass(frozen=True)
+class Subject:
+    """One page of the reference."""
+
+    stem: str
+    title: str
+    sources: str
+    """Space-separated prefixes of dotted names below `argosy`. A name goes to the page with its longest prefix."""
+
+
+SUBJECTS = (
+    Subject("client", "Client and errors", "client discovery objects.errors sdk"),
+    Subject("resources", "Resources and pods", "sdk.resource sdk.pods sdk.process sdk.port_forward sdk.conflicts"),
+    Subject("sync-client", "Sync client", "sync_client sdk.sync_handles sdk.loop_thread"),
+    Subject("objects", "Object helpers", "objects"),
+    Subject("custom-resources", "Custom resources", "custom_resources"),
+    Subject("operators", "Operators and webhooks", "operators"),
+    Subject("informers", "Informers", "informer"),
+    Subject("controllers", "Controllers", "controller election events host work_queue"),
+    Subject("testing", "Test clusters", "testing"),
+    Subject("simulation", "Simulated clusters", "testing.simulated testing.failures.SimulationFailed"),
+    Subject("faults", "Cluster and API faults", "deploy.chaos"),
+    Subject("pod-faults", "Pod faults", "deploy.chaos.pods"),
+    Subject("aggregated", "Aggregated API servers", "control_plane"),
+)
 
 
 @dataclass(frozen=True)
@@ -51,52 +89,91 @@ class ApiEntry:
     is_field: bool = False
 
 
-def render_page() -> str:
-    """Return the text of docs/reference/python-api.md."""
-    parts = [PAGE_HEADER.rstrip()]
+def render_pages() -> dict[Path, str]:
+    """Return the text of the index and of each subject's page, by path."""
+    pages = {}
+    index = [PAGE_HEADER.rstrip()]
     for module in PUBLIC_MODULES:
-        parts += [f"## `{module}`", _docstring(_parse(module)).partition("\n\nPYTEST_DONT_REWRITE")[0]]
-        for entry in public_entries(module):
-            if entry.is_field:
-                item = f"- `{entry.signature}`" + (
-                    f": {' '.join(entry.docstring.split())}" if entry.docstring else ""
-                )
-                parts.append(f"{parts.pop()}\n{item}" if parts[-1].startswith("- `") else item)
+        rows = ["| Subject | Names |", "|---|---|"]
+        for subject in SUBJECTS:
+            names = [name for name in _public_names(module) if _subject_of(module, name) is subject]
+            if not names:
                 continue
-            parts.append(f"{'####' if '.' in entry.name else '###'} `{entry.name}`")
-            parts += [f"```python\n{entry.signature}\n```"] if entry.signature else []
-            parts.append(entry.docstring)
-    return "\n\n".join(parts) + "\n"
+            path = SUBJECTS_DIRECTORY / f"{subject.stem}.md"
+            if path in pages:
+                raise ValueError(f"{path.name} would mix {module} with another module. Add a page to SUBJECTS.")
+            pages[path] = _render_subject(subject, module, names)
+            rows.append(_index_row(subject, names))
+        summary = _docstring(_parse(module)).partition("\n\nPYTEST_DONT_REWRITE")[0]
+        index += [f"## `{module}`", summary, "\n".join(rows)]
+    return {OUTPUT_PATH: "\n\n".join(index) + "\n", **pages}
 
 
 def public_entries(module: str) -> Iterator[ApiEntry]:
     """Yield each name in a module's `__all__`, followed by its members. pytest's hooks are left out."""
-    imports = (node for node in ast.walk(_parse(module)) if isinstance(node, ast.ImportFrom))
-    sources = {alias.name: str(node.module) for node in imports for alias in node.names}
-    for name in sorted(importlib.import_module(module).__all__, key=str.lower):
-        if name.startswith(("_", "pytest_")):
+    for name in _public_names(module):
+        yield from _entries(module, name)
+
+
+def _index_row(subject: Subject, names: list[str]) -> str:
+    page = f"{SUBJECTS_DIRECTORY.name}/{subject.stem}.md"
+    links: dict[str, str] = {}
+    for name in names:
+        # The site numbers headings that differ only in case, such as `Cluster` and `cluster`.
+        anchor = name.lower() + ("_1" if name.lower() in links else "")
+        links[anchor] = f"[`{name}`]({page}#{anchor})"
+    return f"| [{subject.title}]({page}) | {', '.join(links.values())} |"
+
+
+def _render_subject(subject: Subject, module: str, names: list[str]) -> str:
+    introduction = f"Import these names from `{module}`. The [index](../{OUTPUT_PATH.name}) lists the whole API."
+    parts = [f"# {subject.title}", "<!-- `make docs` generates this page from the code. -->", introduction]
+    for entry in (entry for name in names for entry in _entries(module, name)):
+        if entry.is_field:
+            item = f"- `{entry.signature}`" + (f": {' '.join(entry.docstring.split())}" if entry.docstring else "")
+            parts.append(f"{parts.pop()}\n{item}" if parts[-1].startswith("- `") else item)
             continue
-        body = _parse(sources[name]).body
-        node = next((each for each in body if _name(each) == name), None)
-        if node is None:
-            submodule = _parse(f"{sources[name]}.{name}")
-            yield ApiEntry(name, "", _docstring(submodule))
-            yield from _methods(name, submodule.body)
-        elif isinstance(node, ast.ClassDef):
-            yield from _class(node)
-        elif isinstance(node, _Function):
-            yield ApiEntry(name, _signature(node), _docstring(node))
-        else:
-            # Ruff formats complete statements in Markdown too, and wants double quotes.
-            yield ApiEntry(name, ast.unparse(node).replace("'", '"'), _text_after(node, body))
+        parts.append(f"{'###' if '.' in entry.name else '##'} `{entry.name}`")
+        parts += [f"```python\n{entry.signature}\n```"] if entry.signature else []
+        parts.append(entry.docstring)
+    return "\n\n".join(parts) + "\n"
 
 
-def _class(node: ast.ClassDef) -> Iterator[ApiEntry]:
+def _public_names(module: str) -> list[str]:
+    names = importlib.import_module(module).__all__
+    return sorted((name for name in names if not name.startswith(("_", "pytest_"))), key=str.lower)
+
+
+def _subject_of(module: str, name: str) -> Subject:
+    dotted = f"{_imports(module)[name]}.{name}"
+    subjects = {f"argosy.{prefix}": subject for subject in SUBJECTS for prefix in subject.sources.split()}
+    prefixes = [prefix for prefix in subjects if dotted.startswith(prefix)]
+    if not prefixes:
+        raise ValueError(f"No page of the reference covers {dotted}. Add its module to SUBJECTS.")
+    return subjects[max(prefixes, key=len)]
+
+
+def _entries(module: str, name: str) -> Iterator[ApiEntry]:
+    source = _imports(module)[name]
+    body = _parse(source).body
+    node = next((each for each in body if _name(each) == name), None)
+    if node is None:
+        submodule = _parse(f"{source}.{name}")
+        yield ApiEntry(name, "", _docstring(submodule))
+        yield from _methods(name, submodule.body)
+    elif isinstance(node, ast.ClassDef):
+        yield from _class(node, source)
+    elif isinstance(node, _Function):
+        yield ApiEntry(name, _signature(node), _docstring(node))
+    else:
+        yield ApiEntry(name, ast.unparse(node), _text_after(node, body))
+
+
+def _class(node: ast.ClassDef, module: str) -> Iterator[ApiEntry]:
     bases = ", ".join(base for base in map(ast.unparse, node.bases) if base not in INTERNAL_BASES)
     signature, docstring = f"class {node.name}" + (f"({bases})" if bases else ""), _docstring(node)
-    fields = [
-        (each, _text_after(each, node.body)) for each in node.body if isinstance(each, ast.Assign | ast.AnnAssign)
-    ]
+    body = [_as_method(each, node, module) for each in node.body]
+    fields = [(each, _text_after(each, body)) for each in body if isinstance(each, ast.Assign | ast.AnnAssign)]
     for init in node.body:
         if isinstance(init, _Function) and init.name == "__init__":
             signature += "\n" + _signature(init)
@@ -106,7 +183,44 @@ def _class(node: ast.ClassDef) -> Iterator[ApiEntry]:
         if _is_public(node.name, field):
             shown = _name(field) if bases == "Enum" else ast.unparse(field)
             yield ApiEntry(f"{node.name}.{_name(field)}", shown, text, is_field=True)
-    yield from _methods(node.name, [*node.body, *_inherited(node)])
+    yield from _methods(node.name, [*body, *_inherited(node)])
+
+
+def _as_method(member: ast.stmt, owner: ast.ClassDef, module: str) -> ast.stmt:
+    """Return the definition that `rate = bandwidth` or `get = direct(Resource.get)` stands for, or else `member`."""
+    if not isinstance(member, ast.Assign):
+        return member
+    value = member.value
+    if isinstance(value, ast.Name) and (method := _find_method(owner, value.id)):
+        alias = copy.copy(method)
+        alias.name = _name(member)
+        alias.body = [ast.Expr(ast.Constant(f"An alias of `{method.name}`."))]
+        return alias
+    while isinstance(value, ast.Call) and value.args:
+        value = value.args[0]
+    twin_name = owner.name.removeprefix("Sync")
+    if twin_name != owner.name and ast.unparse(value) == f"{twin_name}.{_name(member)}":
+        twin = next(each for each in _parse(_imports(module).get(twin_name, module)).body if _name(each) == twin_name)
+        if isinstance(twin, ast.ClassDef) and (method := _find_method(twin, _name(member))):
+            return _as_blocking(method, twin_name)
+    return member
+
+
+def _find_method(owner: ast.ClassDef, name: str) -> _Function | None:
+    """Return a method's last definition, which follows its overloads."""
+    members = reversed([*owner.body, *_inherited(owner)])
+    return next((each for each in members if isinstance(each, _Function) and each.name == name), None)
+
+
+def _as_blocking(method: _Function, twin_name: str) -> ast.FunctionDef:
+    """Return the sync client's version of a method. It links to the twin, whose docstring has asyncio examples."""
+    blocking = ast.FunctionDef(**vars(method))
+    returns = ast.unparse(method.returns) if method.returns else "None"
+    returns = re.sub(r"^(AsyncGenerator\[.*), None\]$", r"\1]", returns)
+    blocking.returns = ast.Name(re.sub(r"^\w+", lambda word: SYNC_TYPES.get(word[0], word[0]), returns))
+    link = f"{_subject_of('argosy', twin_name).stem}.md#{twin_name.lower()}{method.name}"
+    blocking.body = [ast.Expr(ast.Constant(f"The blocking version of [`{twin_name}.{method.name}`]({link})."))]
+    return blocking
 
 
 def _inherited(node: ast.ClassDef) -> Iterator[ast.stmt]:
@@ -132,11 +246,32 @@ def _is_public(owner: str, node: ast.stmt) -> bool:
 
 def _signature(node: _Function) -> str:
     decorators = [
-        f"@{text}\n" for text in map(ast.unparse, node.decorator_list) if not text.startswith("record_as_step(")
+        f"@{text}\n" for text in map(ast.unparse, node.decorator_list) if not text.startswith(INTERNAL_DECORATORS)
     ]
     head = f"{'async ' if isinstance(node, ast.AsyncFunctionDef) else ''}def {node.name}"
     returns = f" -> {ast.unparse(node.returns)}" if node.returns else ""
-    return f"{''.join(decorators)}{head}({ast.unparse(node.args)}){returns}"
+    parameters = _parameters(node.args)
+    text = f"{head}({', '.join(parameters)}){returns}"
+    if len(text) > MAX_SIGNATURE_COLUMNS:
+        text = f"{head}(\n" + "".join(f"    {each},\n" for each in parameters) + f"){returns}"
+    return "".join(decorators) + text
+
+
+def _parameters(arguments: ast.arguments) -> list[str]:
+    def show(parameter: ast.arg, default: ast.expr | None) -> str:
+        return ast.unparse(parameter) + (f" = {ast.unparse(default)}" if default else "")
+
+    positional = [*arguments.posonlyargs, *arguments.args]
+    defaults = [*[None] * (len(positional) - len(arguments.defaults)), *arguments.defaults]
+    shown = list(map(show, positional, defaults))
+    if arguments.posonlyargs:
+        shown.insert(len(arguments.posonlyargs), "/")
+    if arguments.vararg or arguments.kwonlyargs:
+        shown.append("*" + (ast.unparse(arguments.vararg) if arguments.vararg else ""))
+    shown += map(show, arguments.kwonlyargs, arguments.kw_defaults)
+    if arguments.kwarg:
+        shown.append(f"**{ast.unparse(arguments.kwarg)}")
+    return shown
 
 
 def _name(node: ast.stmt) -> str:
@@ -155,6 +290,13 @@ def _text_after(node: ast.stmt, body: list[ast.stmt]) -> str:
 
 
 @functools.cache
+def _imports(module: str) -> dict[str, str]:
+    """Return the module that each of a module's imported names comes from."""
+    imports = (node for node in ast.walk(_parse(module)) if isinstance(node, ast.ImportFrom))
+    return {alias.name: str(node.module) for node in imports for alias in node.names}
+
+
+@functools.cache
 def _parse(module: str) -> ast.Module:
     spec = importlib.util.find_spec(module)
     assert spec is not None and spec.origin is not None, module
@@ -162,4 +304,5 @@ def _parse(module: str) -> ast.Module:
 
 
 if __name__ == "__main__":
-    OUTPUT_PATH.write_text(render_page(), encoding="utf-8")
+    for page_path, page_text in render_pages().items():
+        page_path.write_text(page_text, encoding="utf-8")

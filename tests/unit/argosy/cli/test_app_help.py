@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import html
 import importlib.util
 import re
 from collections.abc import Iterator
@@ -56,6 +57,19 @@ def test_no_description_is_truncated(width: int) -> None:
             assert text.endswith((".", "]")), context.command_path
             assert "".join(text.split()) in "".join(shown.split()), context.command_path
         assert max(map(len, shown.splitlines())) <= 80, context.command_path
+
+
+def test_cli_reference_has_the_headings_and_value_syntax_of_help() -> None:
+    page = html.unescape((ROOT / "docs/reference/cli.md").read_text(encoding="utf-8"))
+    sections = dict(section.split("\n", 1) for section in re.split(r"\n#+ ", page))
+    for context in contexts(typer.main.get_command(build_app()), "argosy", 500):
+        if context.parent is None:
+            continue
+        shown = context.get_help()
+        section = sections[context.command_path]
+        assert re.findall(r"(?m)^\*\*(.*)\*\*$", section) == re.findall(r"(?m)^(\S+ .*):$", shown)
+        for flag in re.findall(r"(?m)^  (-\S+(?: \S+)*)", shown):
+            assert flag in section or "--help" in flag, context.command_path
 
 
 def test_every_command_is_listed_once_under_a_heading() -> None:
