@@ -1,0 +1,64 @@
+"""Nothing that a release offered is removed: Python names, the pytest plugin, commands, flags and JSON keys."""
+
+import re
+from types import ModuleType
+
+import pytest
+from packaging.version import Version
+
+from tests.released import command_line, json_output, pytest_plugin, python_names, snapshot
+from tests.root import ROOT
+
+PARTS = {"python": python_names, "pytest": pytest_plugin, "command": command_line, "json": json_output}
+
+
+@pytest.mark.parametrize(("prefix", "part"), PARTS.items(), ids=PARTS)
+def test_everything_that_was_released_is_still_offered(prefix: str, part: ModuleType) -> None:
+    current = part.describe()
+    for release in snapshot.list_releases():
+        released = {subject: words for subject, words in snapshot.read(release).items() if subject.startswith(prefix)}
+        assert released
+        breaks = snapshot.find_breaks(released, current)
+        assert not breaks, "\n".join([f"This breaks users of {release}. Keep the old form as an alias.", *breaks])
+
+
+def test_every_release_since_0_4_0_has_a_snapshot() -> None:
+    releases = re.findall(r"(?m)^## (\d[\d.]+)", (ROOT / "CHANGELOG.md").read_text())
+    assert snapshot.list_releases() == sorted(each for each in releases if Version(each) >= Version("0.4.0"))
+
+
+def test_every_command_with_json_output_has_a_producer() -> None:
+    commands = {
+        subject.removeprefix("command argosy ").removesuffix(" ()")
+        for subject, words in command_line.describe().items()
+        if {"--json=", "--output+="} & set(words)
+    }
+    # These print Kubernetes objects, or their --output names a file.
+    without_own_keys = {"recording show", "operator image", "image from-packages"}
+    assert commands - without_own_keys == {output for output in json_output.PRODUCERS if "." not in output}
+
+
+@pytest.mark.parametrize(
+    ("old", "new", "expected"),
+    [
+        ("a * b=", "a= c= b= * d= **kwargs", None),
+        ("a / b", "a b", None),
+        ("a * b=", "a **kwargs", "b was removed"),
+        ("a **kwargs", "a", "**kwargs was removed"),
+        ("a=", "a", "a is now required"),
+        ("a", "a * b", "b is now required"),
+        ("a b=", "a c= b=", "the positional parameters are no longer a, b"),
+        ("a b=", "a * b=", "the positional parameters are no longer a, b"),
+        ("a *args", "a b= *args", "the positional parameters are no longer a"),
+        ("a", "a /", "a is no longer a keyword"),
+        ("async a", "a", "changed between async and sync"),
+    ],
+)
+def test_a_signature_may_only_accept_more_calls(old: str, new: str, expected: str | None) -> None:
+    breaks = snapshot.find_breaks({"f()": old.split()}, {"f()": new.split()})
+    assert breaks == ([f"f(): {expected}"] if expected else [])
+
+
+def test_removed_subjects_and_words_are_reported_and_added_ones_are_not() -> None:
+    breaks = snapshot.find_breaks({"a": ["x", "y"], "b": []}, {"a": ["z", "x"], "c": []})
+    assert breaks == ["a: y was removed", "b was removed"]
