@@ -4,7 +4,7 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down test test-host test-versions check lint types imports unit soak proto docs site page picture bench spike deps clean
+.PHONY: help up down test test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike deps clean
 
 deps: ## Install everything that the tests need (the default target).
 	@PYTHON=$(PYTHON) deploy/install.sh test
@@ -56,14 +56,13 @@ unit: deps ## Run the unit tests. FILE= selects some of them.
 	$(BIN)/pytest $(or $(FILE),tests/unit)
 
 # Runs what `make test` has no time for: many more simulation seeds and property-test cases, every installed kubectl
-# version, and the tests marked `soak` (see tests/soak.py). To choose other seeds: make soak SEEDS=1000-3000
+# version, and the tests marked `soak`. To choose other seeds: make soak SHARD=sim SEEDS=1000-3000
 SEEDS ?= 0-999
-soak: deps ## Run the long tests that `make test` leaves out.
-	SOAK=1 $(BIN)/pytest tests/unit --timeout=3600 -m "hypothesis or seeds or soak"
-	SOAK=1 $(BIN)/pytest tests/e2e/api/test_kubectl.py tests/e2e/faults/test_network.py
-	SOAK=1 $(BIN)/pytest tests/e2e -m soak
-	$(BIN)/python -m tests.sim --seeds $(SEEDS) --replays 10
-	$(BIN)/python -m tests.sim.lost_replies 0-999
+soak: deps ## Run the long tests. SHARD= selects a shard of them.
+	$(BIN)/python -m tests.shards $(SHARD) --seeds $(SEEDS)
+
+soak-shards: ## List the shards of `make soak`.
+	@$(PYTHON) -m tests.shards --list --seeds $(SEEDS)
 
 # Slow results do not fail this target.
 bench: deps ## Run the benchmarks and compare with similar tools.

@@ -24,17 +24,8 @@ from pathlib import Path
 from tests.cpu_time import CpuClock
 from tests.e2e import clients
 from tests.root import ROOT
+from tests.targets import SESSIONS
 
-CORE_TEST_DIRS = (
-    *(f"tests/unit/control_plane/{name}" for name in ("apiserver", "autoscaler", "controllers")),
-    "tests/unit/etcd",
-)
-SESSIONS = {
-    "e2e": ("tests/e2e", "-m", "not apart"),
-    "apart": ("tests/e2e", "-m", "apart"),
-    "core": (*CORE_TEST_DIRS, "tests/conformance"),
-    "rest": ("tests/unit", *(f"--ignore={folder}" for folder in CORE_TEST_DIRS), "tests/sim", "tests/page"),
-}
 LOW_PRIORITY_SESSIONS = ("core", "rest")
 """The sessions that run at a lower CPU priority."""
 NICE_COMMAND = ("nice", "-n", "5")
@@ -121,11 +112,14 @@ def main(
             session.print_line(f"FAILED {test}")
     for session, code in codes.items():
         session.print_line("passed" if code == 0 else f"failed, exit code {code}")
+    if os.geteuid() != 0:
+        print("The tests that need root were left out; each session lists them above. `sudo make test` runs all.")
     print(f"wall time {time.monotonic() - began_s:.0f} s, CPU time {cpu.read_s():.0f} s{cpu.caveat}")
     return 1 if any(codes.values()) else 0
 
 
 if __name__ == "__main__":
     # Download before the sessions start, so that a failure is reported once and at the beginning.
-    clients.debian_kubectl()
+    if os.geteuid() == 0:
+        clients.debian_kubectl()
     sys.exit(main())

@@ -1,4 +1,4 @@
-"""The pytest hooks shared by all tests: skipping soak tests and tuning the garbage collector."""
+"""The pytest hooks shared by all tests: selecting tests, measuring them and tuning the garbage collector."""
 
 from __future__ import annotations
 
@@ -9,25 +9,23 @@ from pathlib import Path
 import pytest
 
 from tests.cpu_time import CpuReport
+from tests.selection import Selection
 from tests.soak import SOAKING
+from tests.targets import PYTEST_SHARDS
 
 # These boot a VM, so they run only when they are named, as `make test-host` does.
 collect_ignore = ["host"]
 
 
 def pytest_addoption(parser: pytest.Parser) -> None:
+    parser.addoption("--shard", choices=PYTEST_SHARDS, metavar="NAME", help="Run one shard of `make soak`.")
     parser.addoption("--cpu-times", type=Path, metavar="FILE", help="Write the CPU time per test file to FILE.")
 
 
 def pytest_configure(config: pytest.Config) -> None:
+    config.pluginmanager.register(Selection(config.getoption("--shard"), is_soaking=SOAKING))
     if path := config.getoption("--cpu-times"):
         config.pluginmanager.register(CpuReport(path))
-
-
-def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
-    for item in items:
-        if item.get_closest_marker("soak") and not SOAKING:
-            item.add_marker(pytest.mark.skip(reason="runs in `make soak`"))
 
 
 GC_THRESHOLD = 50_000

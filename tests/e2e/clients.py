@@ -7,6 +7,7 @@ import functools
 import json
 import shutil
 import subprocess
+import sysconfig
 import tempfile
 from pathlib import Path
 
@@ -48,7 +49,7 @@ def installed_kubectls() -> tuple[str, ...]:
     one.
     """
     found: dict[str, Path] = {}
-    on_path = shutil.which("kubectl")
+    on_path = shutil.which("kubectl") or shutil.which("kubectl", path=sysconfig.get_path("scripts"))
     if on_path:
         folder = Path(on_path).resolve().parent
         for path in folder.glob("kubectl.1.*"):

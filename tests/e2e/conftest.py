@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import contextlib
 import json
+import os
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -34,11 +35,40 @@ FIRST_SESSION_FILES = (
     "test_runtimes.py",
 )
 """These start their own clusters but run in the first session, so that both sessions take equally long."""
+UNPRIVILEGED_TESTS = (
+    "api/test_grpc_page.py",
+    "cluster/test_api_only.py",
+    "cluster/test_backup.py::test_api_only_",
+    "cluster/test_macos.py",
+    "cluster/test_wheel.py",
+    "cluster/test_why_without_root.py",
+    "faults/test_api_faults.py",
+    "faults/test_explore.py",
+    "faults/test_public_bugs.py",
+    "operators/",
+)
+"""These need no root, except for those of them that use the shared cluster."""
+API_ONLY_TESTS = (
+    "api/test_bad_input.py",
+    "api/test_client.py",
+    "api/test_custom_resources.py",
+    "api/test_policies.py",
+)
+"""These need only the API of the shared cluster, which is API-only without root."""
 
 
 def uses_shared_cluster(item: pytest.Item) -> bool:
     """Return whether a test runs on the shared cluster."""
     return "cluster" in getattr(item, "fixturenames", ())
+
+
+def needs_root(item: pytest.Item) -> bool:
+    """Return whether a test needs real nodes or network namespaces."""
+    name = item.nodeid.removeprefix("tests/e2e/")
+    if name.startswith(API_ONLY_TESTS):
+        return False
+    is_balanced = any(fixture.startswith("balanced") for fixture in getattr(item, "fixturenames", ()))
+    return uses_shared_cluster(item) or not (is_balanced or name.startswith(UNPRIVILEGED_TESTS))
 
 
 def is_in_second_session(item: pytest.Item) -> bool:
@@ -58,6 +88,8 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     for item in items:
         if "/e2e/" in str(item.path):
             item.add_marker(pytest.mark.e2e)
+            if needs_root(item):
+                item.add_marker(pytest.mark.root)
             if is_in_second_session(item):
                 item.add_marker(pytest.mark.apart)
 
@@ -92,6 +124,8 @@ def cluster_flags(request: pytest.FixtureRequest, published: tuple[int, int], re
     """Return the shared cluster's flags, which shorten timeouts to seconds and add registries on the LAN.
     The first session has only one etcd member, because none of its tests injects etcd faults.
     """
+    if os.geteuid() != 0:
+        return []
     is_second = any(uses_shared_cluster(item) and item.get_closest_marker("apart") for item in request.session.items)
     return [
         *("--stores", "3" if is_second else "1"),

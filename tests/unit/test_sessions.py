@@ -1,4 +1,4 @@
-"""`make test` runs every test there is."""
+"""Every test belongs to a target, and any failure fails `make test`."""
 
 import os
 import re
@@ -10,8 +10,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.__main__ import SESSIONS
 from tests.root import ROOT
+from tests.targets import SESSIONS, SOAK_GROUPS, find_soak_group
 
 
 def is_in_session(path: Path, arguments: Sequence[str]) -> bool:
@@ -21,7 +21,7 @@ def is_in_session(path: Path, arguments: Sequence[str]) -> bool:
     return any(map(path.is_relative_to, folders)) and not any(map(path.is_relative_to, left_out))
 
 
-def test_every_test_is_in_one_session() -> None:
+def test_every_test_is_in_one_session_and_one_soak_group() -> None:
     files = [path.relative_to(ROOT) for path in (ROOT / "tests").rglob("test_*.py")]
     assert len(files) > 100
     for path in files:
@@ -30,6 +30,8 @@ def test_every_test_is_in_one_session() -> None:
         having = [arguments for arguments in SESSIONS.values() if is_in_session(path, arguments)]
         markers = sorted(item[item.index("-m") + 1] if "-m" in item else "" for item in having)
         assert markers in (["apart", "not apart"], [""]), path
+        assert find_soak_group(str(path)), f"{path} is in no shard of `make soak`; add it in tests/targets.py"
+    assert [path for group in SOAK_GROUPS for path in group.paths if not (ROOT / path).exists()] == []
 
 
 def build_runner_command(folder: Path, checks: tuple[str, ...] = (), **sessions: list[str]) -> list[str]:

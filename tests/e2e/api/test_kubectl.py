@@ -5,6 +5,7 @@
 from __future__ import annotations
 
 import json
+import os
 import subprocess
 
 import pytest
@@ -16,6 +17,8 @@ from tests.soak import SOAKING
 
 def _kubectl_binaries() -> tuple[str, ...]:
     """Return Debian's kubectl (the oldest) and the newest one; in `make soak`, all versions in between too."""
+    if os.geteuid() != 0:  # The download needs root, as do these tests.
+        return (clients.newest_kubectl(),)
     return (
         clients.debian_kubectl(),
         *(clients.installed_kubectls() if SOAKING else clients.installed_kubectls()[-1:]),

@@ -221,6 +221,7 @@ assert not there, there
         assert not Path("/var/lib/argosy", NAME).exists()
 
 
+@pytest.mark.root
 def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -> None:
     """Run README's example, and use the SDK from an environment without the server dependencies.
 

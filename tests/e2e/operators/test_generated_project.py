@@ -73,7 +73,7 @@ def test_it_runs_in_pods_with_its_own_service_account(cluster: Cluster, tmp_path
         cluster.kubectl("delete", "--ignore-not-found", "--wait=false", "-f", "-", stdin=installed)
 
 
-@pytest.mark.soak
+@pytest.mark.upstream
 def test_it_runs_against_kube_apiserver_with_its_own_service_account(tmp_path: Path) -> None:
     programs, project = upstream_programs(tmp_path), create_project(tmp_path, "--webhooks")
     with peers.kube_apiserver(programs, tmp_path / "peer") as (peer, _):

@@ -1,0 +1,67 @@
+"""The pytest plugin that deselects the tests of other targets, and those that need root if the user is not root."""
+
+from __future__ import annotations
+
+import os
+from collections import Counter
+from collections.abc import Collection
+
+import pytest
+
+from tests import targets
+
+SOAK_ONLY_MARKERS = frozenset({"soak", "upstream"})
+SOAK_MARKERS = SOAK_ONLY_MARKERS | {"seeds", "hypothesis"}
+
+
+def _markers(item: pytest.Item) -> set[str]:
+    return {marker.name for marker in item.iter_markers()}
+
+
+def _file(item: pytest.Item) -> str:
+    return item.nodeid.partition("::")[0]
+
+
+def _soak_group(item: pytest.Item) -> targets.SoakGroup | None:
+    """Return the group that runs a test, or None if `make soak` would only repeat what `make test` does."""
+    markers = _markers(item)
+    if "upstream" in markers:
+        return targets.UPSTREAM_GROUP
+    if markers & SOAK_MARKERS or hasattr(getattr(item, "module", None), "SOAKING"):
+        return targets.find_soak_group(_file(item))
+    return None
+
+
+class Selection:
+    """Deselects tests, and says in the summary what was left out for lack of root."""
+
+    def __init__(self, shard: str | None, *, is_soaking: bool) -> None:
+        if shard and not is_soaking:
+            raise pytest.UsageError(f"--shard needs SOAK=1; run `make soak SHARD={shard}`")
+        self._shard = shard
+        self._is_soaking = is_soaking
+        self._needing_root: Counter[str] = Counter()
+
+    @pytest.hookimpl(trylast=True)  # Other plugins add markers first.
+    def pytest_collection_modifyitems(self, config: pytest.Config, items: list[pytest.Item]) -> None:
+        for item in items:
+            if "upstream" in _markers(item) and not item.nodeid.startswith(targets.UPSTREAM_GROUP.paths):
+                raise pytest.UsageError(f"{item.nodeid} belongs to no target; see UPSTREAM_GROUP in tests/targets.py")
+        kept = set(self._select_target(items))
+        if os.geteuid() != 0:
+            privileged = {item for item in kept if "root" in _markers(item)}
+            self._needing_root.update("/".join(_file(item).split("/")[:3]) for item in privileged)
+            kept -= privileged
+        config.hook.pytest_deselected(items=[item for item in items if item not in kept])
+        items[:] = [item for item in items if item in kept]
+
+    def _select_target(self, items: list[pytest.Item]) -> Collection[pytest.Item]:
+        if self._shard:
+            group = targets.PYTEST_SHARDS[self._shard]
+            members = [item for item in items if _soak_group(item) is group]
+            return members[group.shards.index(self._shard) :: group.parts]
+        return [item for item in items if self._is_soaking or not _markers(item) & SOAK_ONLY_MARKERS]
+
+    def pytest_terminal_summary(self, terminalreporter: pytest.TerminalReporter) -> None:
+        for path, count in sorted(self._needing_root.items()):
+            terminalreporter.write_line(f"Left out because they need root: {count} of the tests in {path}")

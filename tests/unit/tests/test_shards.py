@@ -1,0 +1,78 @@
+"""Each long test runs in exactly one shard of `make soak`, and `make test` deselects it."""
+
+import os
+import re
+from collections.abc import Callable
+from pathlib import Path
+
+import pytest
+
+from tests import shards, targets
+from tests.selection import Selection
+
+SAMPLE = """
+import pytest
+def test_plain(): pass
+@pytest.mark.root
+def test_root(): pass
+@pytest.mark.seeds
+def test_seeds(): pass
+@pytest.mark.soak
+def test_soak(): pass
+"""
+Collect = Callable[..., str]
+
+
+@pytest.fixture
+def collect(tmp_path: Path, capsys: pytest.CaptureFixture[str], monkeypatch: pytest.MonkeyPatch) -> Collect:
+    """Return a function that lists the selected tests of a sample project."""
+    file = tmp_path / "tests" / "page" / "test_selection_sample.py"
+    file.parent.mkdir(parents=True)
+    file.write_text(SAMPLE)
+    (tmp_path / "pytest.ini").write_text("[pytest]\nmarkers =\n root\n seeds\n soak\n")
+
+    def run(shard: str | None = None, uid: int = 0) -> str:
+        flags = ["--collect-only", "-qs", "--disable-plugin-autoload", "--import-mode=importlib"]
+        monkeypatch.setattr(os, "geteuid", lambda: uid)
+        pytest.main([str(file), *flags], [Selection(shard, is_soaking=bool(shard))])
+        return capsys.readouterr().out
+
+    return run
+
+
+def list_names(printed: str) -> list[str]:
+    return re.findall(r"::test_(\w+)", printed)
+
+
+def test_soak_tests_are_deselected(collect: Collect) -> None:
+    printed = collect()
+    assert list_names(printed) == ["plain", "root", "seeds"] and "1 deselected" in printed
+
+
+def test_an_ordinary_user_is_told_what_was_left_out(collect: Collect) -> None:
+    printed = collect(uid=1000)
+    assert list_names(printed) == ["plain", "seeds"] and "need root: 1 of the tests in tests/page" in printed
+
+
+def test_the_shards_of_a_group_run_each_long_test_once(collect: Collect) -> None:
+    names = [*targets.find_soak_group("tests/page").shards, "e2e"]
+    assert list_names("".join(map(collect, names))) == ["seeds", "soak"]
+
+
+def test_the_simulator_shards_run_each_seed_once() -> None:
+    built = shards.build_shards(shards.parse_seeds("7-207")).values()
+    parts = [shards.parse_seeds(words[1].removeprefix("--seeds=")) for words in built if words[0] == "tests.sim"]
+    assert [seed for part in parts for seed in part] == list(range(7, 208))
+
+
+def test_a_failed_shard_fails_the_run_after_the_others_have_run(capfd: pytest.CaptureFixture[str]) -> None:
+    assert shards.run_shards({"bad": ["no_such_module"], "good": ["__hello__"]}) == 1
+    printed = capfd.readouterr().out
+    assert "Hello world!" in printed and printed.endswith("Failed: bad\n")
+
+
+def test_a_group_is_listed_and_an_unknown_shard_is_rejected(capsys: pytest.CaptureFixture[str]) -> None:
+    assert shards.main(["sim", "--list", "--seeds=1-2"]) == 0
+    assert capsys.readouterr().out == "sim-1\n"
+    with pytest.raises(SystemExit, match="2"):
+        shards.main(["sim-0"])
