@@ -10,6 +10,7 @@ leader stops after failing to renew for `renew_s`, which is before another candi
 from __future__ import annotations
 
 import asyncio
+import math
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass
 from typing import Final
@@ -18,7 +19,7 @@ from argosy import logs
 from argosy.access_warnings import AccessTracker
 from argosy.client import Client
 from argosy.host import Host
-from argosy.objects import meta
+from argosy.objects import errors, meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
@@ -28,6 +29,7 @@ log = logs.get("argosy.election")
 
 JITTER: Final = 1.2
 MISSED_RENEWALS: Final = 3
+MIN_ATTEMPT_S: Final = 1.0
 
 
 @dataclass(frozen=True)
@@ -87,6 +89,14 @@ class LeaderElector:
         """The seconds for which this candidate would remain leader without another renewal."""
         return max(0.0, self._lead_until_s - self._host.clock.monotonic())
 
+    @property
+    def expires_in_s(self) -> float:
+        """The seconds until another candidate may take over from this one. Zero if that has happened."""
+        if self.leader != self._config.identity:
+            return 0.0
+        expires_s = self._lead_until_s - self._config.renew_s + self._config.lease_s
+        return max(0.0, expires_s - self._host.clock.monotonic())
+
     async def run(self, lead: Callable[[], Awaitable[None]]) -> None:
         """Take part in the election until cancelled, and run `lead()` while this candidate is the leader.
 
@@ -101,17 +111,18 @@ class LeaderElector:
             renewing = background.spawn(self._renew_until_lost(), "lease renewal")
             lost = False
             try:
-                await _wait_first(leading, renewing)
+                await background.wait_first(leading, renewing)
                 lost = renewing.done()
                 if not lost:
                     await leading
                     return
                 log.warning("lost the lease", lease=self._config.name, identity=self._config.identity)
             finally:
-                for task in (leading, renewing):
-                    task.cancel()
-                await asyncio.gather(leading, renewing, return_exceptions=True)
-                self.is_leader = False
+                try:
+                    await background.cancel_and_wait(leading)  # Renewals go on for as long as this takes.
+                finally:
+                    await background.cancel_and_wait(renewing)
+                    self.is_leader = False
                 if not lost:
                     await self._release()
 
@@ -120,25 +131,33 @@ class LeaderElector:
             await asyncio.sleep(self._config.retry_s * (1 + (JITTER - 1) * self._host.rng.random()))
 
     async def _renew_until_lost(self) -> None:
-        clock = self._host.clock
+        pause_s = self._config.retry_s
         while True:
-            await asyncio.sleep(min(self._config.retry_s, max(0.0, self._lead_until_s - clock.monotonic())))
-            left_s = self._lead_until_s - clock.monotonic()
+            await asyncio.sleep(min(pause_s, self.leads_for_s))
+            left_s = self.leads_for_s
             if left_s <= 0:
                 return
-            try:
-                async with asyncio.timeout(left_s):
-                    renewed = await self._try_acquire_or_renew()
-            except TimeoutError:
+            pause_s = self._config.retry_s
+            if await self._try_acquire_or_renew(left_s):
+                continue
+            if self.leader not in ("", self._config.identity):
                 return
-            if not renewed and self.leader not in ("", self._config.identity):
-                return
+            spent_s = left_s - self.leads_for_s
+            pause_s = max(0.0, pause_s - spent_s)
 
-    async def _try_acquire_or_renew(self) -> bool:
-        """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails."""
+    async def _try_acquire_or_renew(self, left_s: float = math.inf) -> bool:
+        """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails.
+
+        An attempt gets half of the renew deadline, so that a request that hangs leaves time for another.
+        """
         begun_s = self._host.clock.monotonic()
         try:
-            written = await self._renew_without_read() or await self._take_over()
+            async with asyncio.timeout(min(left_s, max(MIN_ATTEMPT_S, self._config.renew_s / 2))):
+                written = await self._renew_without_read() or await self._take_over()
+        except TimeoutError:
+            log.debug("lease attempt timed out", lease=self._config.name)
+            self._access.failed(errors.timeout("the request for the Lease got no response"), "update")
+            return False
         except ApiError as error:
             log.debug("lease attempt failed", lease=self._config.name, code=error.code, error=error.message)
             self._access.failed(error, "update")
@@ -204,7 +223,7 @@ class LeaderElector:
         spec = {
             **before,
             "holderIdentity": config.identity,
-            "leaseDurationSeconds": max(1, round(config.lease_s)),
+            "leaseDurationSeconds": math.ceil(config.lease_s),
             "acquireTime": before.get("acquireTime", now) if mine else now,
             "renewTime": now,
             "leaseTransitions": transitions + (old is not None and not mine),
@@ -232,16 +251,3 @@ class LeaderElector:
                     await self._leases.update({**found, "spec": {**meta.spec(found), **released}})
         except (ApiError, TimeoutError) as error:
             log.debug("failed to release the lease", lease=self._config.name, error=error)
-
-
-async def _wait_first(*tasks: asyncio.Future[None]) -> None:
-    """Wait until one task is done. Unlike asyncio.wait, this does not depend on hash order."""
-    ended: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-
-    def end(_task: asyncio.Future[None]) -> None:
-        if not ended.done():
-            ended.set_result(None)
-
-    for task in tasks:
-        task.add_done_callback(end)
-    await ended

@@ -26,6 +26,9 @@ log = logs.get("argosy.work_queue")
 BACKOFF_BASE_S: Final = 0.005
 BACKOFF_MAX_S: Final = 1000.0
 BURST: Final = 20
+TIME_SLICE_S: Final = 0.02
+"""How long a worker may take key after key before it lets other tasks run."""
+HOLD_POLL_S: Final = 0.1
 SECONDS: Final = tuple(10.0**exponent for exponent in range(-8, 2))
 """Upstream's histogram buckets (component-base `metrics/prometheus/workqueue`)."""
 
@@ -58,6 +61,14 @@ class WorkQueue:
         the burst. With a `clock`, the queue records latency histograms.
         """
         self._clock = clock
+        self.may_start: Callable[[], bool] = lambda: True
+        """Workers start no reconcile while this returns False."""
+        self.is_closed = False
+        """Set by `close`. It ends a worker whose reconcile swallowed its cancellation."""
+        self.running = 0
+        """The number of reconciles in progress."""
+        self.retries_terminating = False
+        """Whether a write that a terminating namespace rejected is retried, because the key may outlive it."""
         self.added = self.retried = 0
         self.waited = Histogram(SECONDS)
         self.worked = Histogram(SECONDS)
@@ -180,6 +191,7 @@ class WorkQueue:
 
     def close(self) -> None:
         """Cancel all timers. Keys that are already queued stay."""
+        self.is_closed = True
         for timer in (*self._timers.values(), *self._rate_limited.values()):
             timer.cancel()
         self._timers.clear()
@@ -226,6 +238,7 @@ async def run_workers(
 
     A failed key is retried with backoff unless its namespace is terminating. A failure never stops a worker.
     """
+    queue.is_closed = False
     tasks = [
         background.spawn(_run_worker(queue, reconcile, name, report), f"{name} worker {number}")
         for number in range(count)
@@ -234,34 +247,54 @@ async def run_workers(
         await asyncio.gather(*tasks)
     finally:
         queue.close()
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await background.cancel_and_wait(*tasks)
 
 
 async def _run_worker(queue: WorkQueue, reconcile: Reconcile, name: str, report: Report) -> None:
-    while True:
+    clock = queue._clock
+    slice_ends_s = 0.0
+    while not queue.is_closed:
+        # Neither `get` nor a reconcile has to suspend.
+        if clock is not None and len(queue) and 0 < slice_ends_s < clock.monotonic():
+            await asyncio.sleep(0)
+            slice_ends_s = 0.0
         key = await queue.get()
+        if clock is not None and not slice_ends_s:
+            slice_ends_s = clock.monotonic() + TIME_SLICE_S
         try:
-            requeue_after_s = await reconcile(key)
-        except ApiError as error:
-            if error.namespace_terminating:
-                # Retries would fail until the namespace and its objects are gone.
-                log.debug(
-                    "not retrying, because the namespace is terminating", queue=name, key=key, error=error.message
-                )
-                queue.forget(key)
-                continue
-            pause_s = queue.add_failed(key)
-            expected = error.reason in ("Conflict", "AlreadyExists") or error.is_of_another or report(error)
-            level = log.debug if expected else log.warning
-            level("reconcile failed", queue=name, key=key, pause_s=pause_s, code=error.code, error=error.message)
-        except Exception:
-            pause_s = queue.add_failed(key)
-            log.exception("reconcile failed", queue=name, key=key, pause_s=pause_s)
-        else:
-            queue.forget(key)
-            if requeue_after_s is not None:
-                queue.add_after(key, requeue_after_s)
+            while not queue.may_start():  # noqa: ASYNC110  # it may depend on another thread
+                await asyncio.sleep(HOLD_POLL_S)
+            await _process(queue, key, reconcile, name, report)
         finally:
             queue.done(key)
+
+
+async def _process(queue: WorkQueue, key: str, reconcile: Reconcile, name: str, report: Report) -> None:
+    worker = asyncio.current_task()
+    assert worker is not None
+    cancellations = worker.cancelling()  # Before Python 3.13, a TaskGroup that failed can leave this above zero.
+    queue.running += 1
+    try:
+        requeue_after_s = await reconcile(key)
+    except ApiError as error:
+        if error.namespace_terminating and not queue.retries_terminating:
+            # Retries would fail until the namespace and its objects are gone.
+            log.debug("not retrying, because the namespace is terminating", queue=name, key=key, error=error.message)
+            queue.forget(key)
+            return
+        pause_s = queue.add_failed(key)
+        is_race = error.reason in ("Conflict", "AlreadyExists") or error.is_of_another or error.namespace_terminating
+        level = log.debug if is_race or report(error) else log.warning
+        level("reconcile failed", queue=name, key=key, pause_s=pause_s, code=error.code, error=error.message)
+    except (Exception, asyncio.CancelledError) as error:
+        # A reconcile that awaits a cancelled task gets CancelledError too.
+        if isinstance(error, asyncio.CancelledError) and worker.cancelling() > cancellations:
+            raise
+        pause_s = queue.add_failed(key)
+        log.exception("reconcile failed", queue=name, key=key, pause_s=pause_s)
+    else:
+        queue.forget(key)
+        if requeue_after_s is not None:
+            queue.add_after(key, requeue_after_s)
+    finally:
+        queue.running -= 1

@@ -154,3 +154,54 @@ async def test_the_lease_is_released_although_the_response_to_the_last_renewal_w
     world.api.change("leases", "kube-system/test", {"spec": {"renewTime": "2026-01-01T00:00:00.000000Z"}})
     await stop(leader)
     assert world.api.one("leases", "kube-system/test")["spec"]["holderIdentity"] == ""
+
+
+@pytest.mark.parametrize("hangs_from_s", [0, 5])
+@scene(virtual_time)
+async def test_a_request_that_hangs_is_repeated_in_time(hangs_from_s: int) -> None:
+    world = ElectionHarness()
+    await world.start()
+    client = Client(world.network.host("a"), ["api:6444"])
+    call = client.call
+    hung, terms = [], []
+
+    async def hanging_once(*args: object, **named: object) -> object:
+        if not hung and world.host.clock.monotonic() >= hangs_from_s:
+            hung.append(args)
+            await asyncio.Event().wait()
+        await asyncio.sleep(1.5)
+        return await call(*args, **named)
+
+    async def lead() -> None:
+        terms.append(world.host.clock.monotonic())
+        await asyncio.Event().wait()
+
+    client.call = hanging_once
+    config = LeaseConfig("test", "a", lease_s=20, renew_s=12)
+    leader = asyncio.create_task(LeaderElector(client, world.host, config).run(lead))
+    await asyncio.sleep(60)
+    assert (len(hung), len(terms)) == (1, 1)
+    await stop(leader)
+
+
+@scene(virtual_time)
+async def test_the_lease_is_renewed_while_the_leaders_work_cleans_up() -> None:
+    world = ElectionHarness()
+    await world.start()
+
+    async def lead() -> None:
+        try:
+            await asyncio.Event().wait()
+        finally:
+            await asyncio.sleep(60)
+
+    client = Client(world.network.host("a"), ["api:6444"])
+    first = asyncio.create_task(LeaderElector(client, world.host, LeaseConfig("test", "a")).run(lead))
+    await asyncio.sleep(1)
+    second = world.start_candidate("b")
+    first.cancel()
+    await asyncio.sleep(59)
+    assert world.leading == []
+    await asyncio.sleep(5)
+    assert world.leading == ["b"]
+    await stop(first, second)

@@ -151,3 +151,41 @@ async def test_hot_key_is_rate_limited_and_its_updates_are_coalesced() -> None:
     assert busy[:BURST] == [pytest.approx(0.01 * number) for number in range(BURST)]
     assert len(busy) == pytest.approx(BURST + 30, abs=3)
     assert busy[-1] >= 2.99
+
+
+@scene(virtual_time)
+async def test_awaiting_a_cancelled_task_fails_only_that_key() -> None:
+    queue, runs = WorkQueue(), []
+
+    async def reconcile(key: str) -> None:
+        runs.append(key)
+        if len(runs) == 1:
+            raise asyncio.CancelledError
+
+    queue.add("a")
+    workers = asyncio.create_task(run_workers(queue, reconcile, count=1, name="test"))
+    await asyncio.sleep(1)
+    assert (runs, workers.done()) == (["a", "a"], False)
+    workers.cancel()
+
+
+@scene(virtual_time)
+async def test_a_busy_worker_lets_other_tasks_run() -> None:
+    runs = []
+
+    class BusyClock:
+        def monotonic(self) -> float:
+            return len(runs) * 0.04
+
+    async def reconcile(key: str) -> None:
+        runs.append(key)
+        if len(runs) == 1:
+            asyncio.get_running_loop().call_soon(runs.append, "other")
+
+    queue = WorkQueue(clock=BusyClock())
+    for key in "ab":
+        queue.add(key)
+    workers = asyncio.create_task(run_workers(queue, reconcile, count=1, name="test"))
+    await asyncio.sleep(1)
+    assert runs == ["a", "other", "b"]
+    workers.cancel()
