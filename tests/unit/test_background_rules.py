@@ -18,6 +18,8 @@ REVIEWED = {
     "argosy/cli/ctrl_c.py:as_keyboard_interrupt": "the timer only sends a signal",
     "argosy/cli/recordings/ui.py:_live": "Python prints the thread's traceback on the user's terminal",
     "argosy/cli/recordings/ui.py:_open_browser": "Python prints the thread's traceback on the user's terminal",
+    "argosy/operators/threads.py:_run_tracked": "it returns the job's future to its caller",
+    "argosy/operators/threads.py:run_beside": "`wait_first` raises the task's failure",
     "argosy/streaming/http1.py:send_request": "a failed upload closes the connection, which fails the response",
     "argosy/sdk/loop_thread.py:__init__": "the thread runs an event loop, whose calls raise in the caller",
     "argosy/sdk/process.py:_send": "waiting on a queue or an event cannot fail",

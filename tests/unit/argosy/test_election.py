@@ -156,9 +156,9 @@ async def test_the_lease_is_released_although_the_response_to_the_last_renewal_w
     assert world.api.one("leases", "kube-system/test")["spec"]["holderIdentity"] == ""
 
 
-@pytest.mark.parametrize("hangs_from_s", [0, 5])
+@pytest.mark.parametrize("hangs_from_s", [0, 10])
 @scene(virtual_time)
-async def test_a_request_that_hangs_is_repeated_in_time(hangs_from_s: int) -> None:
+async def test_a_request_that_hangs_is_repeated_in_time(*, hangs_from_s: int) -> None:
     world = ElectionHarness()
     await world.start()
     client = Client(world.network.host("a"), ["api:6444"])
