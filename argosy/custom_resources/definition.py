@@ -33,6 +33,8 @@ class Definition:
     storage: bool = False
     deprecated: bool | str = False
     """True, or the text of the warning that clients of this version get."""
+    owns_crd: bool | None = None
+    """Whether the CRD is generated from this class, or None if the class does not say."""
     has_status: bool = False
 
     @property
@@ -91,6 +93,8 @@ def _plural(singular: str) -> str:
 def _check(class_name: str, definition: Definition) -> None:
     if not _GROUP.fullmatch(definition.group):
         raise TypeError(f"{class_name}: group {definition.group!r} must be a lowercase domain, such as example.com")
+    if not isinstance(definition.owns_crd, bool | None):
+        raise TypeError(f"{class_name}: owns_crd must be True or False, not {definition.owns_crd!r}")
     if definition.scope not in ("Namespaced", "Cluster"):
         raise TypeError(f'{class_name}: scope {definition.scope!r} must be "Namespaced" or "Cluster"')
     for option, names in (

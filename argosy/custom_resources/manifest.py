@@ -7,9 +7,9 @@ from collections.abc import Mapping
 from typing import Final
 
 from argosy.custom_resources.definition import Definition
-from argosy.custom_resources.markers import Column
-from argosy.custom_resources.model import to_json
-from argosy.custom_resources.schema import PRESERVE_UNKNOWN, object_schema
+from argosy.custom_resources.markers import PRESERVE_UNKNOWN, Column
+from argosy.custom_resources.round_trip import to_json
+from argosy.custom_resources.schema import object_schema
 from argosy.objects.types import JsonObject
 
 _SHARED: Final = ("group", "kind", "plural", "singular", "scope")
@@ -26,6 +26,8 @@ def build_crd(versions: Mapping[type, Definition], conversion: JsonObject | None
     definitions = list(versions.values())
     first = definitions[0]
     shown = " and ".join(cls.__name__ for cls in versions)
+    if any(definition.owns_crd is False for definition in definitions):
+        raise TypeError(f"{shown}: owns_crd=False says that {first.name} belongs to other software; install its CRD")
     for option in _SHARED:
         if len(values := {getattr(definition, option) for definition in definitions}) > 1:
             raise TypeError(f"{shown} cannot share a CRD, because they differ in {option}: {sorted(values)}")

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import copy
 from collections.abc import Mapping, Sequence
-from functools import cache, partial
-from typing import Any, ClassVar, Self, dataclass_transform
+from functools import partial
+from typing import TYPE_CHECKING, Any, ClassVar, Self, dataclass_transform
 
 import msgspec
 
+from argosy.custom_resources import pydantic_models
 from argosy.custom_resources.markers import Rule
+from argosy.custom_resources.round_trip import Tracked, remember, set_slot, to_json
 from argosy.objects.types import JsonObject
 
 
@@ -29,7 +31,8 @@ class ModelMeta(msgspec.StructMeta):
         mutable = {
             key: value
             for key, value in namespace.items()
-            if not key.startswith("__") and isinstance(value, list | dict | set | msgspec.Struct)
+            if not key.startswith("__")
+            and (isinstance(value, list | dict | set | msgspec.Struct) or pydantic_models.is_model(type(value)))
         }
         copied = {key: msgspec.field(default_factory=partial(copy.deepcopy, value)) for key, value in mutable.items()}
         created: Any = super().__new__(cls, name, bases, namespace | copied, **{"kw_only": True, **options})
@@ -40,7 +43,7 @@ class ModelMeta(msgspec.StructMeta):
 
 
 @dataclass_transform(kw_only_default=True, field_specifiers=(msgspec.field,))
-class Model(msgspec.Struct, metaclass=ModelMeta, rename="camel"):
+class Model(msgspec.Struct, Tracked, metaclass=ModelMeta, rename="camel"):
     """The base class for a custom resource's spec, its status and the objects within them.
 
     Declare fields as in a dataclass. `ready_replicas` is `readyReplicas` in JSON, and a field without a default is
@@ -51,49 +54,61 @@ class Model(msgspec.Struct, metaclass=ModelMeta, rename="camel"):
 
     @classmethod
     def from_dict(cls, obj: Mapping[str, Any]) -> Self:
-        """Convert a JSON object to this class, filling in defaults and ignoring unknown fields.
+        """Convert a JSON object to this class, filling in defaults and keeping unknown fields for `to_dict`.
 
         Raises ValueError, naming the field, if a required one is missing or a value has the wrong type.
         """
         try:
             # The copy keeps untyped parts, such as metadata, from sharing memory with an informer's cache.
-            return msgspec.convert(msgspec.to_builtins(obj), cls)
+            model = msgspec.convert(msgspec.to_builtins(obj), cls, dec_hook=pydantic_models.decode)
         except msgspec.ValidationError as error:
             raise ValueError(f"invalid {cls.__name__}: {error}") from None
+        remember(model, msgspec.to_builtins(obj))
+        return model
 
-    def to_dict(self) -> JsonObject:
-        """Return this object as JSON data, without the optional fields that are None."""
-        return _struct_to_json(self)
+    def to_dict(self, *, defaults: bool = True) -> JsonObject:
+        """Return this object as JSON data, with the unknown fields and explicit nulls that it was read with.
 
+        Other optional fields that are None are left out. With `defaults=False`, so are the defaults that `from_dict`
+        filled in, and the result differs from what was read only by your changes.
+        """
+        written: JsonObject = to_json(self, defaults=defaults)
+        return written
 
-def to_json(value: object) -> Any:
-    """Return a copy of a field's value as JSON data."""
-    if value is None or type(value) in (str, int, float, bool):
-        return value
-    if isinstance(value, msgspec.Struct):
-        return _struct_to_json(value)
-    if isinstance(value, Mapping):
-        return {to_json(key): to_json(item) for key, item in value.items()}
-    if isinstance(value, list | tuple):
-        return [to_json(item) for item in value]
-    if isinstance(value, set | frozenset):
-        # Sorted, so that equal sets never look like a change.
-        return sorted(map(to_json, value))
-    return msgspec.to_builtins(value)
+    if not TYPE_CHECKING:  # Type checkers would accept misspelled fields in a class with __setattr__.
 
+        def __setattr__(self, name, value):
+            if self.__struct_config__.frozen:
+                raise AttributeError(f"immutable type: {type(self).__name__!r}")
+            msgspec.structs.force_setattr(self, name, value)
+            set_slot(self, "_argosy_assigned", frozenset({name, *getattr(self, "_argosy_assigned", ())}))
 
-def _struct_to_json(struct: msgspec.Struct) -> JsonObject:
-    return {
-        json_name: to_json(value)
-        for name, json_name, is_optional in _field_names(type(struct))
-        if (value := getattr(struct, name)) is not None or not is_optional
-    }
+    def __getstate__(self) -> dict[str, Any]:
+        return {name: getattr(self, name) for name in Tracked.__slots__ if hasattr(self, name)}
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        for name, value in state.items():
+            set_slot(self, name, value)
 
-@cache
-def _field_names(cls: type[msgspec.Struct]) -> list[tuple[str, str, bool]]:
-    """Return (Python name, JSON name, whether it defaults to None) for each field of a model class.
+    def __reduce__(self) -> tuple[Any, ...]:
+        return (*super().__reduce__()[:2], self.__getstate__())
 
-    For a field that defaults to None, the value None means that the field is absent from the JSON object.
-    """
-    return [(field.name, field.encode_name, field.default is None) for field in msgspec.structs.fields(cls)]
+    def __copy__(self) -> Self:
+        return self.__replace__()
+
+    def __replace__(self, **changes: Any) -> Self:
+        new = msgspec.structs.replace(self, **changes)
+        new.__setstate__(self.__getstate__())
+        set_slot(new, "_argosy_assigned", frozenset({*changes, *getattr(self, "_argosy_assigned", ())}))
+        return new
+
+    @classmethod
+    def __get_pydantic_core_schema__(cls, _source: object, _handler: object) -> Any:
+        """Let a pydantic model have fields of this class, such as `conditions: list[Condition]`."""
+        from pydantic_core import core_schema
+
+        return core_schema.no_info_plain_validator_function(
+            lambda value: value if isinstance(value, cls) else cls.from_dict(value),
+            serialization=core_schema.plain_serializer_function_ser_schema(to_json),
+            metadata={"argosy_model": cls},
+        )

@@ -3,17 +3,28 @@
 from __future__ import annotations
 
 import contextlib
+import inspect
 from collections.abc import AsyncIterator, Callable, Generator
 from typing import TYPE_CHECKING, Generic, TypeVar
 
 from argosy.custom_resources.model import Model
 from argosy.objects import meta
+from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
     from argosy.sdk.resource import EventType, Resource
     from argosy.sdk.sync_handles import SyncResource
 
 T = TypeVar("T", bound=Model)
+
+
+def request_body(obj: Model) -> JsonObject:
+    """Return the JSON to write for an instance. The defaults of its class are added only if it is a new object."""
+    is_stored = "resourceVersion" in getattr(obj, "metadata", ())
+    # A subclass may override `to_dict` without the argument.
+    if is_stored and "defaults" in inspect.signature(obj.to_dict).parameters:
+        return obj.to_dict(defaults=False)
+    return obj.to_dict()
 
 
 class CustomObjects(Generic[T]):
@@ -53,19 +64,19 @@ class CustomObjects(Generic[T]):
 
     async def create(self, obj: T) -> T:
         """Create an object and return it as stored."""
-        return self._decode(await self.resource.create(obj.to_dict()))
+        return self._decode(await self.resource.create(request_body(obj)))
 
     async def update(self, obj: T) -> T:
-        """Replace an object, which drops any fields that the class lacks. Raises ApiError 409 if it is outdated."""
-        return self._decode(await self.resource.update(obj.to_dict()))
+        """Replace an object, keeping the fields that the class lacks. Raises ApiError 409 if it is outdated."""
+        return self._decode(await self.resource.update(request_body(obj)))
 
     async def update_status(self, obj: T) -> T:
         """Replace an object's status and return the result. Raises ApiError 409 if the object is outdated."""
-        return self._decode(await self.resource.update_status(obj.to_dict()))
+        return self._decode(await self.resource.update_status(request_body(obj)))
 
     async def apply(self, obj: T, *, field_manager: str = "", force: bool = False) -> T:
         """Create or update an object with server-side apply, and return the result."""
-        manifest = meta.without_managed_fields(obj.to_dict())
+        manifest = meta.without_managed_fields(request_body(obj))
         return self._decode(await self.resource.apply(manifest, field_manager=field_manager, force=force))
 
 
@@ -102,17 +113,17 @@ class SyncCustomObjects(Generic[T]):
 
     def create(self, obj: T) -> T:
         """Create an object and return it as stored."""
-        return self._decode(self.resource.create(obj.to_dict()))
+        return self._decode(self.resource.create(request_body(obj)))
 
     def update(self, obj: T) -> T:
-        """Replace an object, which drops any fields that the class lacks. Raises ApiError 409 if it is outdated."""
-        return self._decode(self.resource.update(obj.to_dict()))
+        """Replace an object, keeping the fields that the class lacks. Raises ApiError 409 if it is outdated."""
+        return self._decode(self.resource.update(request_body(obj)))
 
     def update_status(self, obj: T) -> T:
         """Replace an object's status and return the result. Raises ApiError 409 if the object is outdated."""
-        return self._decode(self.resource.update_status(obj.to_dict()))
+        return self._decode(self.resource.update_status(request_body(obj)))
 
     def apply(self, obj: T, *, field_manager: str = "", force: bool = False) -> T:
         """Create or update an object with server-side apply, and return the result."""
-        manifest = meta.without_managed_fields(obj.to_dict())
+        manifest = meta.without_managed_fields(request_body(obj))
         return self._decode(self.resource.apply(manifest, field_manager=field_manager, force=force))

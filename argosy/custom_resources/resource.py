@@ -47,7 +47,8 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
 
     Give the class a `spec` field and usually a `status` field, which enables the status subresource. Its optional
     arguments are `kind`, `plural`, `singular`, `scope` ("Namespaced" or "Cluster"), `short_names`, `categories`,
-    `columns`, `selectable_fields`, `scale`, `rules`, `served`, `storage` and `deprecated`.
+    `columns`, `selectable_fields`, `scale`, `rules`, `served`, `storage` and `deprecated`. `owns_crd` says whether
+    an operator installs the CRD from this class (True) or the CRD belongs to other software (False).
     """
 
     definition: ClassVar[Definition]
@@ -95,7 +96,7 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
 
     @classmethod
     def from_dict(cls, obj: Mapping[str, Any]) -> Self:
-        """Convert an object from the API to this class, filling in defaults and ignoring unknown fields.
+        """Convert an object from the API to this class, filling in defaults and keeping unknown fields for `to_dict`.
 
         Raises ValueError if it has another kind or version, a required field is missing or a type is wrong.
         """
@@ -105,10 +106,10 @@ class CustomResource(Model, metaclass=_CustomResourceMeta):
                 raise ValueError(f"invalid {cls.__name__}: {key} is {obj[key]!r}, but must be {expected!r}")
         return super().from_dict(obj)
 
-    def to_dict(self) -> JsonObject:
-        """Return this object as a manifest, with its apiVersion and kind."""
+    def to_dict(self, *, defaults: bool = True) -> JsonObject:
+        """Return this object as a manifest, with its apiVersion and kind. See `Model.to_dict`."""
         definition = _definition_of(type(self))
-        return {"apiVersion": definition.api_version, "kind": definition.kind, **super().to_dict()}
+        return {"apiVersion": definition.api_version, "kind": definition.kind, **super().to_dict(defaults=defaults)}
 
 
 def crds(classes: Iterable[type[CustomResource]]) -> list[JsonObject]:

@@ -16,14 +16,14 @@ from typing import Annotated, Any, Final, Literal, NotRequired, Required, get_ar
 
 import msgspec
 
+from argosy.custom_resources import pydantic_models
 from argosy.custom_resources.condition import Condition
 from argosy.custom_resources.docstrings import class_description, field_descriptions
-from argosy.custom_resources.markers import Field, Rule
-from argosy.custom_resources.model import to_json
+from argosy.custom_resources.markers import INT_OR_STRING, PRESERVE_UNKNOWN, Field, Rule
+from argosy.custom_resources.pydantic_schema import structural_schema
+from argosy.custom_resources.round_trip import to_json
 from argosy.objects.types import JsonObject
 
-PRESERVE_UNKNOWN: Final = "x-kubernetes-preserve-unknown-fields"
-INT_OR_STRING: Final = "x-kubernetes-int-or-string"
 _LIST_TYPE: Final = "x-kubernetes-list-type"
 _LIST_MAP_KEYS: Final = "x-kubernetes-list-map-keys"
 _SCALARS: Final[dict[object, JsonObject]] = {
@@ -96,7 +96,7 @@ def _fields(cls: Any, hints: dict[str, Any]) -> list[tuple[str, str, bool, objec
 def _checked_default(default: object, hint: Any, where: str) -> Any:
     value = to_json(default)
     try:
-        msgspec.convert(value, hint)
+        msgspec.convert(value, hint, dec_hook=pydantic_models.decode)
     except msgspec.ValidationError as error:
         raise TypeError(f"{where}: the default {default!r} does not fit the annotation: {error}") from None
     return value
@@ -138,6 +138,8 @@ def _class_schema(hint: Any, where: str, parents: Sequence[type]) -> JsonObject:
         return dict(_SCALARS[hint])
     if issubclass(hint, enum.Enum):
         return _enum_schema([member.value for member in hint], hint, where)
+    if pydantic_models.is_model(hint):
+        return structural_schema(hint, lambda inner: _class_schema(inner, where, parents))
     if hint in parents:
         raise _unsupported(hint, where, "a CRD's schema cannot be recursive; use dict[str, Any] here")
     if issubclass(hint, msgspec.Struct) or typing.is_typeddict(hint):

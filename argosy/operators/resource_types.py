@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from typing import Any, Final, cast
 
 from argosy.controller import ResourceName
-from argosy.custom_resources import CustomResource
+from argosy.custom_resources import CustomResource, lenient
+from argosy.custom_resources.objects import request_body
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -54,6 +55,10 @@ class ResourceType:
         """Decode an API object as `decode` does, but into an independent copy that user code may modify."""
         return meta.copy_object(obj) if self.model is None else self.model.from_dict(obj)
 
+    def copy_leniently(self, obj: JsonObject, substitute: object = None) -> Any:
+        """Copy a stored object even if it no longer fits its class. See `argosy.custom_resources.lenient.decode`."""
+        return meta.copy_object(obj) if self.model is None else lenient.decode(self.model, obj, substitute)
+
 
 def resolve(resource: ResourceLike) -> ResourceType:
     """Convert any way of naming a resource to a ResourceType, without asking a cluster.
@@ -88,7 +93,7 @@ def resolve(resource: ResourceLike) -> ResourceType:
 
 def as_dict(obj: AnyObject) -> JsonObject:
     """Return an object as a dictionary, converting it only if it is an instance of a class."""
-    return obj.to_dict() if isinstance(obj, CustomResource) else cast(JsonObject, obj)
+    return request_body(obj) if isinstance(obj, CustomResource) else cast(JsonObject, obj)
 
 
 def metadata_of(obj: AnyObject) -> JsonObject:

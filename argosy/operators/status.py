@@ -10,7 +10,8 @@ import functools
 import typing
 from typing import Any
 
-from argosy.custom_resources import Condition, CustomResource, Model
+from argosy.custom_resources import CustomResource, lenient
+from argosy.custom_resources.round_trip import field_to_json, to_json
 from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -22,7 +23,7 @@ def prepare(obj: Any) -> None:
     if not isinstance(obj, CustomResource):
         obj["status"] = meta.status(obj)
     elif getattr(obj, "status", True) is None:
-        with contextlib.suppress(TypeError):  # The status has required fields, so the reconciler must build it.
+        with contextlib.suppress(TypeError, ValueError):  # The reconciler must build a status with required fields.
             setattr(obj, "status", _status_class(type(obj))())  # noqa: B010  # the base class has no such field
 
 
@@ -36,10 +37,16 @@ def _status_class(model: type[CustomResource]) -> Any:
     return hint
 
 
+def _as_condition(status_class: type, condition: JsonObject) -> Any:
+    """Convert a condition to the class that a status declares for them, which need not be `Condition`."""
+    return lenient.decode_field(status_class, "conditions", [condition])[0]
+
+
 def of(obj: Any) -> JsonObject:
     """Return a copy of an object's `status` as a dictionary, which is empty if the object has no status."""
-    status = getattr(obj, "status", None) if isinstance(obj, CustomResource) else obj.get("status")
-    return status.to_dict() if isinstance(status, Model) else meta.copy_object(status or {})
+    if not isinstance(obj, CustomResource):
+        return meta.copy_object(obj.get("status") or {})
+    return field_to_json(obj, "status") or {}
 
 
 def mark_observed(obj: Any) -> None:
@@ -61,7 +68,11 @@ def set_condition(obj: Any, type_: str, value: bool | None, reason: str, message
     if isinstance(status, dict):
         status["conditions"] = conditions.with_condition(status.get("conditions") or (), new)
     elif status is not None and hasattr(status, "conditions"):
-        listed = conditions.with_condition([each.to_dict() for each in status.conditions or ()], new)
-        status.conditions = [Condition.from_dict(each) for each in listed]
+        listed = list(status.conditions or ())
+        at = next((index for index, each in enumerate(listed) if to_json(each).get("type") == type_), len(listed))
+        old = to_json(listed[at : at + 1])
+        (updated,) = conditions.with_condition(old, new)
+        listed[at : at + 1] = [_as_condition(type(status), (old[0] if old else {}) | updated)]
+        status.conditions = listed
     else:
         raise TypeError(f"the status of {type(obj).__name__} needs the field `conditions: list[Condition] = []`")

@@ -1,0 +1,70 @@
+"""Lists the fields of anything that is an object in JSON: a struct, a pydantic model, a dataclass or a dictionary."""
+
+from __future__ import annotations
+
+import dataclasses
+from collections.abc import Mapping, Sequence
+from functools import cache
+from typing import Any, NamedTuple, get_args
+
+import msgspec
+
+from argosy.custom_resources import pydantic_models
+from argosy.custom_resources.markers import Field
+
+
+class Member(NamedTuple):
+    """One field of an instance, under its name in JSON."""
+
+    key: str
+    value: Any
+    is_omitted: bool = False
+    """Whether the value stands for an absent field, as None does in a field that defaults to None."""
+    is_assigned: bool = False
+    """Whether user code set the field, possibly to its default."""
+    list_keys: Sequence[str] = ()
+
+
+def of(value: Any) -> list[Member] | None:
+    """Return the fields of a value, or None if it is not an object in JSON."""
+    if isinstance(value, msgspec.Struct):
+        return _of_struct(value)
+    if isinstance(value, Mapping):
+        return [Member(key if type(key) is str else str(msgspec.to_builtins(key)), value[key]) for key in value]
+    if pydantic_models.has_fields(value):
+        return _of_pydantic(value)
+    if dataclasses.is_dataclass(value):
+        return [Member(field.name, getattr(value, field.name)) for field in dataclasses.fields(value)]
+    return None
+
+
+def _of_struct(struct: msgspec.Struct) -> list[Member]:
+    assigned = getattr(struct, "_argosy_assigned", ())
+    found = []
+    for field, list_keys in _struct_fields(type(struct)):
+        value = getattr(struct, field.name)
+        is_assigned = field.name in assigned or bool(getattr(value, "_argosy_assigned", ()))
+        found.append(Member(field.encode_name, value, value is None is field.default, is_assigned, list_keys))
+    return found
+
+
+@cache
+def _struct_fields(cls: type[msgspec.Struct]) -> list[tuple[msgspec.structs.FieldInfo, Sequence[str]]]:
+    return [(field, _list_keys(field.type)) for field in msgspec.structs.fields(cls)]
+
+
+def _list_keys(hint: object) -> Sequence[str]:
+    if isinstance(hint, Field):
+        return hint.list_map_keys or ()
+    return next(filter(None, map(_list_keys, get_args(hint))), ())
+
+
+def _of_pydantic(model: Any) -> list[Member]:
+    dumped = pydantic_models.encode(model)
+    found = []
+    for name, field in type(model).model_fields.items():
+        key = field.serialization_alias or name
+        if key in dumped:
+            value = pydantic_models.field_value(getattr(model, name), dumped[key])
+            found.append(Member(key, value, value is None is field.default, name in model.model_fields_set))
+    return found + [Member(key, dumped[key]) for key in model.model_extra or ()]

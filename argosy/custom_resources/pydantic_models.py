@@ -1,0 +1,54 @@
+"""Lets pydantic 2 models be parts of a custom resource. pydantic is optional, so this never imports it."""
+
+from __future__ import annotations
+
+import sys
+from typing import Any
+
+import msgspec
+
+
+def is_model(cls: object) -> bool:
+    """Return whether this is a subclass of pydantic 2's BaseModel."""
+    return isinstance(cls, type) and hasattr(cls, "model_validate_json")
+
+
+def has_fields(value: object) -> bool:
+    """Return whether this is an instance of a pydantic model other than a RootModel."""
+    return is_model(type(value)) and not isinstance(value, sys.modules["pydantic"].RootModel)
+
+
+def decode(cls: Any, raw: object) -> Any:
+    """Convert JSON data to a pydantic model, as msgspec's `dec_hook`. Raises ValueError if it does not fit."""
+    if not is_model(cls):
+        return raw  # msgspec reports the mismatch.
+    try:
+        # Strict models accept timestamps and enums as strings only in JSON text.
+        return cls.model_validate_json(msgspec.json.encode(raw))
+    except sys.modules["pydantic"].ValidationError as error:
+        # pydantic's own text quotes the input, which does not belong in Events and logs.
+        problems = [f"{'.'.join(map(str, each['loc'])) or cls.__name__}: {each['msg']}" for each in error.errors()]
+        raise ValueError("; ".join(problems)) from None
+
+
+def encode(value: Any) -> Any:
+    """Convert a pydantic model to JSON data, as msgspec's `enc_hook`. Raises TypeError for anything else."""
+    if not is_model(type(value)):
+        raise TypeError(f"a value of type {type(value).__name__} cannot be converted to JSON")
+    return value.model_dump(mode="json", by_alias=True, warnings=False)
+
+
+def field_value(value: Any, dumped: Any) -> Any:
+    """Return a field as pydantic `dumped` it, but leave the models in it, which know their origin."""
+    if hasattr(value, "get_secret_value"):  # pydantic would store asterisks.
+        secret = value.get_secret_value()
+        return secret.decode() if isinstance(secret, bytes) else secret
+    if is_model(type(value)) and not has_fields(value):
+        return field_value(value.root, dumped)
+    if isinstance(dumped, dict) and (has_fields(value) or isinstance(value, msgspec.Struct)):
+        return value
+    if isinstance(value, list | tuple) and isinstance(dumped, list) and len(value) == len(dumped):
+        return list(map(field_value, value, dumped))
+    if isinstance(value, dict) and isinstance(dumped, dict):
+        return {key: field_value(value.get(key), item) for key, item in dumped.items()}
+    return set(dumped) if isinstance(value, set | frozenset) else dumped
