@@ -4,10 +4,21 @@ PYTHON ?= /usr/bin/python3
 VENV := .venv
 BIN := $(VENV)/bin
 
-.PHONY: help up down test test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike deps clean
+.PHONY: help up down test test-host test-versions check lint types imports unit soak soak-shards proto docs site page picture bench spike clean
+.PHONY: deps deps-check deps-unit lock
 
 deps: ## Install everything that the tests need (the default target).
 	@PYTHON=$(PYTHON) deploy/install.sh test
+
+deps-check deps-unit:
+	@PYTHON=$(PYTHON) deploy/install.sh $(@:deps-%=%)
+
+# Pinned versions stay if pyproject.toml allows them. For newer ones: make lock UPGRADE="ruff mypy", or UPGRADE=all.
+lock: ## Update requirements.lock. UPGRADE= names packages to upgrade.
+	@PYTHON=$(PYTHON) deploy/install.sh uv
+	$(BIN)/uv pip compile --quiet pyproject.toml --all-extras --universal --python-version 3.11 \
+		--annotation-style line --custom-compile-command "make lock" --output-file requirements.lock \
+		$(if $(filter all,$(UPGRADE)),--upgrade,$(addprefix --upgrade-package=,$(UPGRADE)))
 
 help: ## List the targets.
 	@awk -F ':.*## ' '/^[a-z-]+:.*## / { printf "  %-14s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -39,7 +50,7 @@ test-host: deps ## Test in a VM with systemd, AppArmor, Docker and ufw.
 test-versions: deps ## Test with the oldest and newest allowed dependencies.
 	$(BIN)/python -m tests.versions $(if $(NEWEST_PYTHON),--newest-python $(NEWEST_PYTHON))
 
-check: deps lint types imports ## Run the lint, types and imports targets.
+check: deps-check lint types imports ## Run the lint, types and imports targets.
 
 lint: ## Check style and formatting with ruff.
 	$(BIN)/ruff check .
@@ -52,7 +63,7 @@ imports: ## Check the import rules between packages.
 	$(BIN)/lint-imports
 
 # Examples: make unit FILE=tests/unit/etcd, make unit FILE="tests/unit/control_plane/dns -k zone"
-unit: deps ## Run the unit tests. FILE= selects some of them.
+unit: deps-unit ## Run the unit tests. FILE= selects some of them.
 	$(BIN)/pytest $(or $(FILE),tests/unit)
 
 # Runs what `make test` has no time for: many more simulation seeds and property-test cases, every installed kubectl
@@ -72,13 +83,13 @@ bench: deps ## Run the benchmarks and compare with similar tools.
 spike: deps ## Measure how fast autoscaling follows a load spike.
 	$(BIN)/python -m tests.spike
 
-docs: deps ## Regenerate the reference pages and argosy/typed/.
+docs: deps-check ## Regenerate the reference pages and argosy/typed/.
 	$(BIN)/python deploy/tools/commands.py
 	$(BIN)/python deploy/tools/python_api.py
 	$(BIN)/python deploy/tools/typed_kinds.py
 	$(BIN)/python -m argosy.deploy.config.reference docs/reference/configuration.md
 
-site: deps ## Build the manual into site/. Broken links are errors.
+site: deps-unit ## Build the manual into site/. Broken links are errors.
 	$(BIN)/zensical build --clean --strict
 	@echo "To read it at http://127.0.0.1:8000, run: $(BIN)/python -m http.server --bind 127.0.0.1 --directory site"
 

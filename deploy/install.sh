@@ -1,33 +1,26 @@
 #!/usr/bin/env bash
-# Creates the project's virtual environment and runs `argosy setup`. This is quick if nothing is missing.
-# `deploy/install.sh run` installs what clusters need; `deploy/install.sh test` adds what the checks and tests need.
+# Installs what a make target needs, with the versions in requirements.lock. This is quick if nothing is missing.
+# The argument is one of these purposes, and each includes the Python packages of those before it:
+#
+#   uv      only the virtual environment and its installer
+#   run     the Python and system packages for clusters
+#   check   the Python packages for the static checks
+#   unit    the Python packages for the unit tests
+#   test    all Python packages, and as root the system packages for the tests
 set -euo pipefail
 cd "$(dirname "$0")/.."
 purpose=${1:-test}
 python=${PYTHON:-/usr/bin/python3}
-extras=cluster
-packages=()
-if [ "$purpose" = test ]; then
-  extras=cluster,keda,dev,site
-  packages=(--tests)
-fi
+lock=requirements.lock
 
-# A `test` installation includes everything that a `run` installation has.
-is_installed() {
-  for stamp in .venv/.installed-test ".venv/.installed-$purpose"; do
-    [ -e "$stamp" ] && [ "$stamp" -nt pyproject.toml ] && return
-  done
-  return 1
-}
-
-if ! is_installed; then
+create_environment() {
   if [ ! -x .venv/bin/pip ]; then
     if ! "$python" -c 'import ensurepip' 2>/dev/null; then
-      echo "== Installing Python's venv module: apt-get install python3-venv"
       if [ "$(id -u)" -ne 0 ]; then
-        echo "Installing it needs root: run this with sudo." >&2
+        echo "$python cannot create virtual environments. Install python3-venv as root, or set PYTHON." >&2
         exit 1
       fi
+      echo "== Installing Python's venv module: apt-get install python3-venv"
       # Another package manager may hold the lock on the package lists; the install below waits for it.
       apt-get update -q || true
       DEBIAN_FRONTEND=noninteractive apt-get -o DPkg::Lock::Timeout=600 install -q -y --no-install-recommends python3-venv
@@ -35,13 +28,50 @@ if ! is_installed; then
     echo "== Creating a virtual environment in .venv"
     "$python" -m venv .venv
   fi
+  # uv needs about 30 s of CPU time for all packages, and pip two minutes.
+  [ -x .venv/bin/uv ] || .venv/bin/pip install --quiet --disable-pip-version-check --constraint $lock uv
+}
+
+# Installs one of the extras in pyproject.toml. Further arguments are the extras that include it.
+install_extra() {
+  local inputs extra
+  inputs=$(cat pyproject.toml $lock argosy/argosy.pth | cksum)
+  for extra in "$@"; do
+    [ "$(cat ".venv/.installed-$extra" 2>/dev/null)" = "$inputs" ] && return
+  done
+  create_environment
   echo "== Installing Python packages into .venv (30 s to 2 min)"
-  # uv needs about 30 s of CPU time for this, and pip two minutes.
-  [ -x .venv/bin/uv ] || .venv/bin/pip install --quiet --disable-pip-version-check uv
-  .venv/bin/uv pip install --python .venv/bin/python --compile-bytecode -e ".[$extras]"
+  # This may change the versions that another extra was installed with.
+  rm -f .venv/.installed-*
+  .venv/bin/uv pip install --python .venv/bin/python --compile-bytecode \
+    --constraints $lock --build-constraints $lock -e ".[$1]" || {
+    echo "The installation failed. If you changed a requirement in pyproject.toml, run 'make lock'." >&2
+    exit 1
+  }
   # An editable installation neither copies the .pth file nor compiles the sources.
-  cp argosy/argosy.pth .venv/lib/python3*/site-packages/
+  install -m 644 argosy/argosy.pth .venv/lib/python3*/site-packages/
   .venv/bin/python -m compileall -q argosy control_plane deploy etcd node_agent
-  touch ".venv/.installed-$purpose"
-fi
-.venv/bin/argosy setup --yes "${packages[@]}"
+  echo "$inputs" >".venv/.installed-$1"
+}
+
+case $purpose in
+  uv) create_environment ;;
+  run)
+    install_extra cluster check unit dev
+    .venv/bin/argosy setup --yes
+    ;;
+  check) install_extra check unit dev ;;
+  unit) install_extra unit dev ;;
+  test)
+    install_extra dev
+    if [ "$(id -u)" -eq 0 ]; then
+      .venv/bin/argosy setup --yes --tests
+    else
+      echo "== System packages are not installed without root. To list them: .venv/bin/argosy setup --tests --dry-run"
+    fi
+    ;;
+  *)
+    echo "Unknown purpose '$purpose': use uv, run, check, unit or test." >&2
+    exit 2
+    ;;
+esac

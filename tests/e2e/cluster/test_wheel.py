@@ -192,7 +192,7 @@ def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk:
     assert {"argosy/ui/built/page.js", "argosy/ui/built/page.css"} <= set(contents(wheel))
     (packages,) = sdk.parent.glob("lib/python*/site-packages")
     own = {path.name for path in packages.iterdir() if not path.is_symlink() and path.name != "__pycache__"}
-    version = importlib.metadata.version("argosy")
+    version = wheel.name.split("-")[1]
     assert own == {"argosy", "argosy.pth", f"argosy-{version}.dist-info"}
 
 

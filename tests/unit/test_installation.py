@@ -1,0 +1,109 @@
+"""The lock file agrees with pyproject.toml, and each make target installs only what it needs."""
+
+import importlib.metadata
+import os
+import shutil
+import subprocess
+import tomllib
+from pathlib import Path
+
+import pytest
+from packaging.requirements import Requirement
+from packaging.utils import canonicalize_name
+
+from tests.root import ROOT
+
+LOCK = (ROOT / "requirements.lock").read_text()
+
+
+def read_pins(required_by: str = "") -> list[tuple[str, str]]:
+    """Return the locked names and versions. A name can have several versions, for different Pythons."""
+    lines = (line for line in LOCK.splitlines() if not line.startswith("#") and required_by in line)
+    return [(name, version) for name, version in (line.split()[0].split("==") for line in lines)]
+
+
+def test_lock_file_pins_what_pyproject_requires() -> None:
+    project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
+    groups = [project["dependencies"], *project["optional-dependencies"].values()]
+    required = [Requirement(text) for group in groups for text in group if not text.startswith("argosy[")]
+    pins = read_pins(required_by="argosy (pyproject.toml)")
+    assert {name for name, _ in pins} == {canonicalize_name(each.name) for each in required}, "run `make lock`"
+    for each in required:
+        versions = [version for name, version in pins if name == canonicalize_name(each.name)]
+        assert any(version in each.specifier for version in versions), f"{each}: run `make lock`"
+
+
+def test_lock_file_pins_indirect_requirements() -> None:
+    pins = set(read_pins())
+    required = {
+        canonicalize_name(each.name)
+        for metadata in (distribution.metadata for distribution in importlib.metadata.distributions())
+        if (canonicalize_name(metadata["Name"]), metadata["Version"]) in pins
+        for each in map(Requirement, metadata.get_all("Requires-Dist", []))
+        if each.marker is None
+    }
+    assert required
+    assert required <= {name for name, _ in pins}, "run `make lock`"
+
+
+def test_lock_file_names_no_registry() -> None:
+    assert "/" not in LOCK
+
+
+@pytest.fixture
+def checkout(tmp_path: Path) -> Path:
+    """Return a copy of the installation's files, with a virtual environment whose programs only print their calls."""
+    for directory in ("deploy", "argosy", ".venv/bin", ".venv/lib/python3/site-packages"):
+        (tmp_path / directory).mkdir(parents=True)
+    for name in ("Makefile", "deploy/install.sh", "pyproject.toml", "requirements.lock", "argosy/argosy.pth"):
+        shutil.copy(ROOT / name, tmp_path / name)
+    for name in ("pip", "uv", "python", "argosy", "apt-get", "pytest", "ruff", "mypy", "lint-imports"):
+        write_program(tmp_path, name, f'echo "ran {name} $*"')
+    return tmp_path
+
+
+def write_program(checkout: Path, name: str, script: str) -> None:
+    path = checkout / ".venv/bin" / name
+    path.write_text(f"#!/bin/sh\n{script}\n")
+    path.chmod(0o755)
+
+
+def make(checkout: Path, target: str, uid: int = 0) -> str:
+    write_program(checkout, "id", f"echo {uid}")
+    environment = {"PATH": f"{checkout}/.venv/bin:{os.environ['PATH']}"}
+    return subprocess.check_output(["make", target], cwd=checkout, env=environment, text=True)
+
+
+@pytest.mark.parametrize(
+    ("target", "uid", "extra", "installs_system_packages"),
+    [
+        ("test", 0, "dev", True),
+        ("test", 1000, "dev", False),
+        ("unit", 0, "unit", False),
+        ("check", 0, "check", False),
+    ],
+)
+def test_only_the_full_suite_installs_system_packages_and_only_as_root(
+    checkout: Path, target: str, uid: int, extra: str, installs_system_packages: bool
+) -> None:
+    output = make(checkout, target, uid)
+    assert "--constraints requirements.lock" in output
+    assert f"-e .[{extra}]" in output
+    assert ("ran argosy setup" in output) == installs_system_packages
+    assert "ran apt-get" not in output
+
+
+def test_packages_are_installed_again_only_for_a_larger_extra_or_other_versions(checkout: Path) -> None:
+    targets = ("check", "check", "unit", "check", "test", "unit")
+    assert ["ran uv" in make(checkout, target) for target in targets] == [True, False, True, False, True, False]
+    (checkout / "requirements.lock").write_text("uv==1\n")
+    assert "ran uv" in make(checkout, "check")
+    (checkout / "requirements.lock").write_text(LOCK)
+    assert "ran uv" in make(checkout, "check")
+
+
+def test_a_failed_installation_is_not_remembered_as_done(checkout: Path) -> None:
+    write_program(checkout, "uv", "exit 1")
+    for _ in range(2):
+        with pytest.raises(subprocess.CalledProcessError):
+            make(checkout, "check")
