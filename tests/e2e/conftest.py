@@ -84,6 +84,8 @@ def is_in_second_session(item: pytest.Item) -> bool:
 
 def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
     # Run shared-cluster tests last, and crash tests last of all, so that their leftovers affect no other test.
+    # The tests of one other cluster run together, so that it does not idle in between.
+    items.sort(key=lambda item: "pair" in getattr(item, "fixturenames", ()))
     items.sort(key=lambda item: (uses_shared_cluster(item), item.path.name in ("test_crashes.py", "test_page.py")))
     for item in items:
         if "/e2e/" in str(item.path):

@@ -71,7 +71,7 @@ OBJECT = {
 def defined(cluster: Cluster) -> Iterator[Cluster]:
     namespaces.create(cluster, NAMESPACE)
     cluster.kubectl("apply", "-f", "-", stdin=DEFINITION)
-    cluster.wait("crd/crontabs.e2e.example.com", "condition=established", timeout_s=20)
+    cluster.wait("crd/crontabs.e2e.example.com", "condition=established")
     cluster.eventually(
         lambda: cluster.kubectl_result("get", "crontabs.e2e.example.com", "-A").returncode,
         equals=0,
@@ -117,7 +117,7 @@ def test_kubectl_explains_describes_and_waits(defined: Cluster) -> None:
     found = defined.get("e2ect", "tab", "-n", NAMESPACE)
     found["status"] = {"conditions": [{"type": "Ready", "status": "True"}]}
     defined.kubectl("replace", "--raw", f"{CRONTAB_PATH}/status", "-f", "-", stdin=json.dumps(found))
-    defined.wait("crontab/tab", "condition=Ready", "-n", NAMESPACE, timeout_s=10)
+    defined.wait("crontab/tab", "condition=Ready", "-n", NAMESPACE)
     defined.kubectl("scale", "crontab/tab", "-n", NAMESPACE, "--replicas=4")
     found = defined.get("e2ect", "tab", "-n", NAMESPACE)
     assert found["spec"]["replicas"] == 4 and found["status"]["conditions"][0]["type"] == "Ready"

@@ -51,7 +51,7 @@ def test_validating_admission_policy_is_enforced(in_force: Cluster) -> None:
     names = cluster.get("deployments", "-n", NAMESPACE)["items"]
     assert [each["metadata"]["name"] for each in names] == ["none"]
 
-    cluster.wait(f"validatingadmissionpolicy/{NAME}", "jsonpath={.status.observedGeneration}=1", timeout_s=10)
+    cluster.wait(f"validatingadmissionpolicy/{NAME}", "jsonpath={.status.observedGeneration}=1")
     assert "expressionWarnings" not in cluster.get("validatingadmissionpolicy", NAME)["status"]["typeChecking"]
 
     warns = '{"spec": {"validationActions": ["Warn"]}}'

@@ -230,7 +230,7 @@ def test_cluster_get_returns_the_same_as_kubectl_get(cluster: Cluster) -> None:
         assert {key: read[key] for key in same} == {key: shown[key] for key in same}
         return True
 
-    cluster.eventually(alike, timeout_s=20)
+    cluster.eventually(alike)
     one = ("namespace", NAMESPACE)
     assert cluster.get(*one) == json.loads(cluster.kubectl("get", *one, "-o", "json"))
 

@@ -294,11 +294,11 @@ def test_garbage_collection_covers_aggregated_objects(
 
 def test_resource_quota_is_enforced_and_released(cluster: Cluster, reference: ReferenceServer) -> None:
     cluster.kubectl("create", "quota", "few", "--hard=secrets=1,count/configmaps=50", "-n", NAMESPACE)
-    cluster.wait("resourcequota/few", "jsonpath={.status.used.secrets}=0", "-n", NAMESPACE, timeout_s=20)
+    cluster.wait("resourcequota/few", "jsonpath={.status.used.secrets}=0", "-n", NAMESPACE)
     cluster.kubectl("create", "secret", "generic", "one", "-n", NAMESPACE)
     over = cluster.kubectl_result("create", "secret", "generic", "two", "-n", NAMESPACE)
     assert "exceeded quota: few, requested: secrets=1, used: secrets=1, limited: secrets=1" in over.stderr
     cluster.delete("secret", "one", "-n", NAMESPACE)
-    cluster.wait("resourcequota/few", "jsonpath={.status.used.secrets}=0", "-n", NAMESPACE, timeout_s=20)
+    cluster.wait("resourcequota/few", "jsonpath={.status.used.secrets}=0", "-n", NAMESPACE)
     cluster.kubectl("create", "secret", "generic", "two", "-n", NAMESPACE)
     assert "secrets: 1/1" in cluster.kubectl("get", "quota", "few", "-n", NAMESPACE)

@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 from argosy.testing import Cluster
+from tests.e2e.sharing import share_cluster
 
 FLAGS = [
     *("--apiservers", "2", "--node-disk", "768Mi", "--store-disk", "128Mi"),
@@ -25,17 +26,10 @@ FLAGS = [
 ]
 
 
-@pytest.fixture(scope="session")
-def pair(cluster_kubectl: str) -> Iterator[Cluster]:
-    """Yield a cluster with two control planes, and with one etcd member and one node that each have their own disk.
-
-    test_control_planes.py and then test_processes.py share it. The last of their tests removes it.
-    """
-    running = Cluster.start(nodes=1, stores=1, flags=FLAGS, kubectl=cluster_kubectl)
-    try:
-        yield running
-    finally:
-        running.stop()
+@pytest.fixture
+def pair(request: pytest.FixtureRequest, cluster_kubectl: str) -> Iterator[Cluster]:
+    """Yield a cluster with two control planes, and one etcd member and one node that each have their own disk."""
+    yield from share_cluster(request, lambda: Cluster.start(nodes=1, stores=1, flags=FLAGS, kubectl=cluster_kubectl))
 
 
 MEMBERS = ("etcd-1", "etcd-2", "etcd-3")
@@ -78,16 +72,14 @@ def encryption_file(tmp_path_factory: pytest.TempPathFactory) -> Path:
     return path
 
 
-@pytest.fixture(scope="session")
-def three(shadows: Path, encryption_file: Path, cluster_kubectl: str) -> Iterator[Cluster]:
+@pytest.fixture
+def three(
+    request: pytest.FixtureRequest, shadows: Path, encryption_file: Path, cluster_kubectl: str
+) -> Iterator[Cluster]:
     """Yield a cluster with no nodes, encrypted Secrets, and three etcd members that record their fsynced data."""
     flags = [
         *disk_recording_flags(shadows, MEMBERS),
         *("--flag", f"apiserver:--encryption-provider-config={encryption_file}"),
         *("--flag", "apiserver:--encryption-provider-config-automatic-reload"),
     ]
-    running = Cluster.start(nodes=0, stores=3, flags=flags, kubectl=cluster_kubectl)
-    try:
-        yield running
-    finally:
-        running.stop()
+    yield from share_cluster(request, lambda: Cluster.start(nodes=0, stores=3, flags=flags, kubectl=cluster_kubectl))

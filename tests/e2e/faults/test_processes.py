@@ -70,7 +70,7 @@ def test_leaders_paused_past_their_lease_do_not_duplicate_work(pair: Cluster) ->
     pair.eventually(lambda: len(running_pod_names(pair)), equals=3)
     assert len(pod_creation_messages(pair) - earlier) == 3, pod_creation_messages(pair)
     assert all(lease(pair, name)["holderIdentity"] != holder for name, holder in zip(leases, old, strict=True))
-    pair.delete("deployment", "web")
+    pair.delete("deployment", "web", "--cascade=foreground")
 
 
 def test_clock_skew_affects_timestamps_and_tokens(pair: Cluster) -> None:
@@ -230,7 +230,6 @@ def test_faults_outlive_the_supervisor_and_heal_without_it(pair: Cluster) -> Non
 
 
 def test_cluster_with_active_faults_is_removed_completely(pair: Cluster) -> None:
-    """Active faults must not block removal. This test must run last, because it removes the shared cluster."""
     pair.eventually(lambda: all(item.healthy for item in pair.processes().values()))
     there, layout = pids(pair), Layout(pair.name)
     *made, status = run_in_sequence(
