@@ -33,7 +33,7 @@ from argosy.deploy.spec.layout import DNS_METRICS_PORT, DNS_PORT, HOLLOW_LABEL, 
 from argosy.deploy.spec.topology import DnsLocation
 from argosy.objects import meta, snapshots
 from argosy.objects.endpoint_slice import BUILT_IN_MANAGER, DNS_SLICE_NAME, MANAGED_BY_LABEL, SERVICE_NAME_LABEL
-from argosy.objects.errors import ApiError
+from argosy.objects.errors import ApiError, unavailable
 from argosy.objects.types import JsonObject
 from argosy.pod_network import third_party_cni
 from argosy.scheduling import taints
@@ -98,6 +98,25 @@ async def wait_for_api_server(api: Client, sockets: Sequence[str], timeout_s: fl
         return True if {"default", "kube-system"} <= found else None
 
     await retry_until_done(attempt, "the API server does not respond", timeout_s)
+
+
+async def wait_for_readyz(api: Client, timeout_s: float) -> None:
+    """Wait until the API server has finished the startup steps that it takes while it already serves."""
+
+    async def attempt() -> bool:
+        try:
+            # A missing encryption key is not part of startup, and the cluster must come up so that it can be fixed.
+            response = await api.request("GET", "/readyz?exclude=kms-providers")
+        except ApiError as error:
+            if error.code == 501:
+                return True  # The running server is of a release that has no raw requests.
+            raise
+        if response.status != 200:
+            failed = [line for line in response.text.splitlines() if not line.startswith("[+]")]
+            raise unavailable("; ".join(failed))
+        return True
+
+    await retry_until_done(attempt, "the API server is not ready", timeout_s)
 
 
 async def wait_for_nodes(

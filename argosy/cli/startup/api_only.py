@@ -131,6 +131,7 @@ def _await_ready(layout: Layout, config: ClusterConfig) -> None:
             await bring_up.wait_for_api_server(api, layout.api_sockets(1), processes.READY_TIMEOUT_S)
             if config.hollow_nodes:
                 await bring_up.wait_hollow_nodes(api, config.hollow_nodes, processes.HOLLOW_NODES_TIMEOUT_S)
+            await bring_up.wait_for_readyz(api, processes.READY_TIMEOUT_S)
 
     asyncio.run(processes.wait_while_checking(wait(), lambda: check_components(layout)))
 

@@ -217,6 +217,8 @@ async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress,
         if config.has_gateway_api:
             with progress.step("Gateways are served", to="start the Gateway controller"):
                 await addons.await_gateway_class(api, layout)
+        if config.has_control_plane:
+            await bring_up.wait_for_readyz(api, ready_s)
     finally:
         await api.close()
 

@@ -159,12 +159,10 @@ class AggregationManager:
                     if seen is None:
                         await registration.publish_authentication_config(self._pipeline, self._config)
                         self._parts.progress.complete(progress.AUTHENTICATION_INFO_STEP)
-                    await registration.sync_local_api_services(self._pipeline, starting=seen is None)
+                    names = await registration.sync_local_api_services(self._pipeline, starting=seen is None)
                     if seen is None:
                         self._parts.progress.complete(progress.REGISTRATION_STEP)
-                        self._parts.progress.complete_when_checked(
-                            progress.AVAILABILITY_STEP, registration.local_api_service_names(self._resources)
-                        )
+                        self._parts.progress.complete_when_checked(progress.AVAILABILITY_STEP, names)
                         self._parts.progress.complete_when_checked(progress.DISCOVERY_STEP, self._remote_names())
                     seen, done_at = groups, now
                 except (ApiError, OSError, ValueError) as error:

@@ -29,22 +29,27 @@ FRONT_PROXY_COMMON_NAME: Final = "front-proxy-client"
 """The common name of the client certificate that is presented to aggregated servers."""
 
 
-async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) -> None:
+async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) -> list[str]:
     """Create an APIService for each API group version that this API server serves itself, if it has none yet.
 
     Built-in versions are registered only if `starting` is true. The automatically created APIServices of CRD versions
-    that are no longer served are deleted. Raises ApiError if a write fails.
+    that are no longer served are deleted. Return the names of the APIServices that it registered or found. Raises
+    ApiError if a write fails.
     """
     resources = pipeline.context.resources
     served = resources.storage_resource(APISERVICE_GROUP, APISERVICE_RESOURCE)
     if served is None:
-        return
+        return []
     here = _served_here(resources)
+    names = []
+    missing = []
     for group, version in sorted(here):
         custom = group not in priorities.GROUP_PRIORITIES
-        if served.cache.get(f"{version}.{group}") is not None or not (custom or starting):
-            continue
-        await loopback.create_missing(pipeline, [build_local_api_service(group, version, custom=custom)])
+        if custom or starting:
+            names.append(f"{version}.{group}")
+            if served.cache.get(names[-1]) is None:
+                missing.append(build_local_api_service(group, version, custom=custom))
+    await loopback.create_missing(pipeline, missing)
     # CRDs are loaded one at a time, so at startup some of their versions are not served yet. Keep those too.
     here |= {
         (meta.spec(entry.obj)["group"], version["name"])
@@ -58,11 +63,7 @@ async def sync_local_api_services(pipeline: RequestPipeline, *, starting: bool) 
             continue
         if (spec.get("group") or "", spec.get("version")) not in here:
             await delete_api_service(pipeline, entry.obj)
-
-
-def local_api_service_names(resources: ResourceRegistry) -> list[str]:
-    """Return the names of the APIServices for locally served group versions."""
-    return [f"{version}.{group}" for group, version in _served_here(resources)]
+    return names
 
 
 def _served_here(resources: ResourceRegistry) -> set[tuple[str, str]]:

@@ -4,8 +4,11 @@ from __future__ import annotations
 
 import asyncio
 
+import pytest
+
 from argosy.control_plane.apiserver.background.aggregation import registration
 from argosy.control_plane.apiserver.edges.rest import health
+from argosy.deploy.lifecycle import bring_up
 from tests.scene import scene
 
 REQUIRED_CHECKS = (
@@ -67,9 +70,11 @@ def test_unfinished_startup_checks_are_reported_as_failed(with_rest, monkeypatch
                     "autoregister-completion",
                 )
             }
+        with pytest.raises(bring_up.StartupTimeoutError, match="autoregister-completion failed"):
+            await bring_up.wait_for_readyz(api.client(), 0)
         may_go_on.set()
-        while (await http.call("GET", "/readyz"))[0].status != 200:
-            await asyncio.sleep(0.01)
+        await bring_up.wait_for_readyz(api.client(), 60)
+        assert (await http.call("GET", "/readyz"))[0].status == 200
         services = (await api.client().apiservices.list()).items
         assert all(service["status"]["conditions"][0]["status"] == "True" for service in services)
 
