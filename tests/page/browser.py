@@ -5,12 +5,13 @@ from __future__ import annotations
 import contextlib
 import os
 import re
-import shutil
 import subprocess
 import sys
 from collections.abc import Iterator
 
 from playwright.sync_api import Browser, Locator, Page, expect, sync_playwright
+
+from tests.programs import require_program
 
 WIDTHS = (400, 2000)
 TIMEOUT_MS = 30_000
@@ -25,8 +26,7 @@ def launch_chromium() -> Iterator[Browser]:
     """Launch Chromium for the block. `asyncio.run` fails inside it, because Playwright's event loop counts as
     running.
     """
-    program = shutil.which("chromium") or shutil.which("chromium-browser")
-    assert program, "no chromium on this machine: `argosy setup --tests` installs it"
+    program = require_program("chromium", "chromium-browser")
     expect.set_options(timeout=TIMEOUT_MS)
     with sync_playwright() as playwright:
         # Chromium refuses to start its sandbox as root.

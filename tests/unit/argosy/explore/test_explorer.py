@@ -3,38 +3,42 @@
 import asyncio
 from collections.abc import Callable
 
+import pytest
+
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, format_report
-from argosy.explore.explorer import Listener, _Exploration
+from argosy.explore.explorer import MAX_REPLAYS, Listener, _Exploration
 from argosy.explore.run.job import Job, Outcome
-from argosy.explore.settings import Settings
+from argosy.explore.settings import Settings, SetupError
 from tests.unit.argosy.explore.core.traces import ref
 
 RACE = Failure("differs", 1, [Difference("field", ref("App", "web"), "status.phase", '"Running"', '"Pending"')])
 EXIT = Failure("exit", 1, detail="the operator exits with code 1")
 EARLY, LATE = Point("lag", 1), Point("crash", 2)
+Script = dict[Point | None, Outcome | list[Outcome]]
 
 
 class ScriptedPool:
-    """Gives each point a fixed outcome. Runs without a fault pass."""
+    """Gives each point a fixed outcome, or one for each of its runs. The point None is the run without a fault."""
 
     max_runs = 1
 
-    def __init__(self, outcomes: dict[Point, Outcome]) -> None:
+    def __init__(self, outcomes: Script) -> None:
         self._outcomes = outcomes
 
     async def run(self, build_job: Callable[[], Job], *_: object, **__: object) -> Outcome:
-        return self._outcomes.get(build_job().point, Outcome())
+        outcome = self._outcomes.get(build_job().point, Outcome())
+        return outcome.pop(0) if isinstance(outcome, list) else outcome
 
 
-def judge(outcomes: dict[Point, Outcome]) -> Report:
-    report = Report(["start", "apply a.yaml", "delete a.yaml"], list(outcomes))
+def judge(outcomes: Script) -> Report:
+    report = Report(["start", "apply a.yaml", "delete a.yaml"], [point for point in outcomes if point])
 
     async def test_each_point() -> None:
         exploration = _Exploration(ScriptedPool(outcomes), Settings(actions=[]), Listener(), report)
         async with exploration.tasks:
-            for point in outcomes:
+            for point in report.points:
                 await exploration._test(point)
 
     asyncio.run(test_each_point())
@@ -61,3 +65,41 @@ def test_another_failure_without_a_fault_gets_a_note_of_its_own() -> None:
     assert build_json(report, str)["findings"][0]["runs_without_fault"] == 0
     (note,) = report.notes
     assert note.startswith("A run failed in step 1 although no fault had fired: the operator exits with code 1.")
+
+
+@pytest.mark.parametrize("failure", [RACE, EXIT])
+def test_a_failure_that_the_control_run_shares_is_not_a_finding(failure: Failure) -> None:
+    report = judge({EARLY: Outcome(failure), None: Outcome(failure)})
+    assert (report.results, report.findings) == ({EARLY: "not confirmed"}, [])
+
+
+def test_a_finding_has_only_the_differences_that_the_control_run_lacks() -> None:
+    missing = Difference("count", ref("Pod", "web"), "", "1", "0")
+    report = judge({EARLY: Outcome(Failure("differs", 1, [*RACE.differences, missing])), None: Outcome(RACE)})
+    assert report.results == {EARLY: "failed"}
+    assert [finding.failure.differences for finding in report.findings] == [[missing]]
+
+
+def test_another_failure_of_the_control_run_excuses_nothing() -> None:
+    report = judge({EARLY: Outcome(EXIT), None: Outcome(RACE)})
+    assert [finding.failure for finding in report.findings] == [EXIT]
+
+
+@pytest.mark.parametrize("replay", [Outcome(), Outcome(EXIT), Outcome(RACE, is_tested=False)])
+@pytest.mark.parametrize(("misses", "result"), [(MAX_REPLAYS - 1, "failed"), (MAX_REPLAYS, "not confirmed")])
+def test_one_of_the_replays_must_fail_in_the_same_way(replay: Outcome, misses: int, result: str) -> None:
+    report = judge({EARLY: [Outcome(RACE), *[replay] * misses, Outcome(RACE)]})
+    assert report.results == {EARLY: result}
+    assert len(report.findings) == (result == "failed")
+
+
+def test_a_point_passes_only_if_its_fault_was_tested() -> None:
+    report = judge({EARLY: Outcome(), LATE: Outcome(is_tested=False)})
+    assert report.results == {EARLY: "passed", LATE: "not reached"}
+
+
+def test_a_run_that_could_not_be_carried_out_is_repeated_once() -> None:
+    broken = Outcome(error="no memory")
+    assert judge({EARLY: [broken, Outcome()]}).results == {EARLY: "passed"}
+    with pytest.RaisesGroup(pytest.RaisesExc(SetupError, match="failed twice: no memory")):
+        judge({EARLY: [broken, broken, Outcome()]})

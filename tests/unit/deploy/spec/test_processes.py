@@ -217,8 +217,9 @@ def test_cli_dials_every_api_server_socket(monkeypatch: pytest.MonkeyPatch) -> N
 
     monkeypatch.setattr(bring_up, "Http2Network", Network)
     monkeypatch.setattr(bring_up.Tls, "load", lambda *unused: None)
-    bring_up.create_client(Layout("demo"), CLUSTER)
-    assert dialled == ["unix:/run/argosy/demo/api.sock", "unix:/run/argosy/demo/api-2.sock"]
+    layout = Layout("demo")
+    bring_up.create_client(layout, CLUSTER)
+    assert dialled == [f"unix:{layout.run_dir}/api.sock", f"unix:{layout.run_dir}/api-2.sock"]
 
 
 def test_nodes_sharing_the_host_disk_have_no_disk_eviction_thresholds() -> None:

@@ -2,7 +2,6 @@
 
 import asyncio
 import functools
-import socket
 import ssl
 from collections.abc import Awaitable, Callable
 from pathlib import Path
@@ -14,22 +13,24 @@ from argosy.etcd.consensus.peers import PeerTlsContexts, TcpPeerTransport
 from argosy.etcd.state.members import PeerContact
 from argosy.host import real_host
 from argosy.wire.pki import CertificateAuthority
+from tests.ports import free_ports
 from tests.scene import scene
 
 CLUSTER = 4711
 
 
-def free_port() -> int:
-    with socket.socket() as one:
-        one.bind(("127.0.0.1", 0))
-        return int(one.getsockname()[1])
+@pytest.fixture(autouse=True)
+def no_keep_alives(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Keep KeepAlives out of the messages and byte counts, and links open, however slowly a test runs."""
+    monkeypatch.setattr(peers, "KEEP_ALIVE_PERIOD_S", 3600.0)
 
 
 class PeerPair:
     """Two peers and the messages each has received."""
 
     def __init__(self, folder: Path) -> None:
-        self.addresses = {"m1": f"127.0.0.1:{free_port()}", "m2": f"127.0.0.1:{free_port()}"}
+        first, second, self.spare_address = (f"127.0.0.1:{port}" for port in free_ports(3))
+        self.addresses = {"m1": first, "m2": second}
         self.folder = folder
         self.authority = CertificateAuthority.create("test", real_host())
         self.received: dict[str, list[tuple[str, messages.PeerMessage]]] = {"m1": [], "m2": []}
@@ -113,6 +114,15 @@ async def test_messages_go_both_ways_in_order(ends: PeerPair, *, secure: bool) -
     await ends.up["m1"].wait()
 
 
+@scene("on_two_ends")
+async def test_idle_links_carry_keep_alives(ends: PeerPair, *, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(peers, "KEEP_ALIVE_PERIOD_S", 0.01)
+    await ends.member("m1", None)
+    await ends.member("m2", None)
+    assert (await ends.wait_for_messages("m1", 1))[0] == ("m2", messages.KeepAlive())
+    assert (await ends.wait_for_messages("m2", 1))[0] == ("m1", messages.KeepAlive())
+
+
 async def _refused(ends: PeerPair, log: pytest.LogCaptureFixture, words: str) -> None:
     while words not in log.text:
         await asyncio.sleep(0.02)
@@ -143,7 +153,7 @@ async def test_repeated_dials_from_an_unknown_member_are_logged_once(
 
     old._accept = count  # type: ignore[method-assign]
     await old.start(lambda peer, message: None, lambda peer: None, lambda peer: None)
-    address = f"127.0.0.1:{free_port()}"
+    address = ends.spare_address
     new = TcpPeerTransport("m9", CLUSTER, address, {"m9": address, "m1": ends.addresses["m1"]}, None)
     ends.peers.append(new)
     await new.start(lambda peer, message: None, lambda peer: None, lambda peer: None)
@@ -272,7 +282,7 @@ async def test_removed_member_is_notified_when_it_connects(
 @pytest.mark.parametrize("named", ["m3", ""])
 @scene("on_two_ends")
 async def test_joining_member_authenticates_with_its_own_certificate(ends: PeerPair, *, named: str) -> None:
-    ends.addresses["m3"] = f"127.0.0.1:{free_port()}"
+    ends.addresses["m3"] = ends.spare_address
     first = await ends.member("m1", ends.tls("m1"))
     first.on_identity_request = lambda question: messages.IdentityResponse("", 1, 2, question.name)
     first.set_members(

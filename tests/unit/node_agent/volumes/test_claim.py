@@ -78,6 +78,7 @@ def test_mount_options_hold_for_the_pod_alone_and_the_data_outlive_it(tmp_path: 
     assert (data / "file").read_text() == "kept"
 
 
+@pytest.mark.root
 def test_a_claims_volume_is_mounted_where_it_is(tmp_path: Path) -> None:
     node = Node(tmp_path / "node")
     (tmp_path / "data").mkdir()

@@ -6,6 +6,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from tests.ports import free_ports
+from tests.programs import require_program
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
@@ -28,6 +29,7 @@ USERS = "CREATE USER app IDENTIFIED BY 'p@ss:/ü';\nCREATE USER keda REQUIRE X50
 
 @pytest.fixture(scope="module")
 def port() -> Iterator[int]:
+    server = require_program("mariadbd")
     (port,) = free_ports(1)
     with server_directory() as folder:
         (folder / "users.sql").write_text(f"SET NAMES utf8mb4;\n{USERS}")
@@ -35,7 +37,7 @@ def port() -> Iterator[int]:
         run_setup_command(folder, "mariadb-install-db", *shared, "--skip-test-db")
         files = {"socket": "socket", "init-file": "users.sql", "ssl-ca": "ca.crt"}
         files |= {"ssl-cert": "server.crt", "ssl-key": "server.key"}
-        line = ["/usr/sbin/mariadbd", *shared, "--bind-address=127.0.0.1", f"--port={port}", "--skip-name-resolve"]
+        line = [server, *shared, "--bind-address=127.0.0.1", f"--port={port}", "--skip-name-resolve"]
         with run_server(
             folder, [*line, *(f"--{key}={folder}/{name}" for key, name in files.items())], "ready for conn"
         ):

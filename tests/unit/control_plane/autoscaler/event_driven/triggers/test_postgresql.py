@@ -8,6 +8,7 @@ import pytest
 
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError, TriggerReadError
 from tests.ports import free_ports
+from tests.programs import require_program
 from tests.scene import real_time, scene
 from tests.unit.control_plane.autoscaler.event_driven.triggers.asking import (
     CA,
@@ -31,6 +32,7 @@ host all app 127.0.0.1/32 scram-sha-256
 
 @pytest.fixture(scope="module")
 def port() -> Iterator[int]:
+    require_program("pg_lsclusters")
     programs, (port,) = max(glob.glob("/usr/lib/postgresql/*/bin")), free_ports(1)
     with server_directory() as folder:
         run_setup_command(folder, f"{programs}/initdb", "--no-sync", "--no-locale", "data")
