@@ -30,15 +30,22 @@ def pytest_configure(config: pytest.Config) -> None:
 
 GC_THRESHOLD = 50_000
 """The number of allocations that triggers a garbage collection. Most tests finish before reaching it."""
+gc.set_threshold(GC_THRESHOLD)
 
 
-def pytest_collection_finish() -> None:
-    """Freeze everything imported and collected so far, so that the garbage collector does not scan it in every
-    test.
-    """
-    gc.collect()
+def pytest_collectreport() -> None:
+    """Freeze what was imported and collected, which lives until the end, so that it is never scanned for garbage."""
     gc.freeze()
-    gc.set_threshold(GC_THRESHOLD)
+
+
+@pytest.hookimpl(wrapper=True)
+def pytest_runtest_protocol(item: pytest.Item, nextitem: pytest.Item | None) -> Generator[None, object, object]:
+    """Free a file's garbage after its last test, and freeze what is left, such as caches and reports."""
+    result = yield
+    if nextitem is None or nextitem.path != item.path:
+        gc.collect()
+        gc.freeze()
+    return result
 
 
 @pytest.hookimpl(wrapper=True)
@@ -48,7 +55,7 @@ def pytest_runtest_makereport(call: pytest.CallInfo[None]) -> Generator[None, py
     A collected object may log a traceback, which also parses source. Before Python 3.11.8 the outer parse then raises
     SystemError (github.com/python/cpython/issues/106905), which ends the whole session instead of one test.
     """
-    if call.excinfo is None:
+    if call.excinfo is None or call.excinfo.errisinstance(pytest.skip.Exception):
         return (yield)
     gc.collect()
     gc.disable()

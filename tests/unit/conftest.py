@@ -1,5 +1,6 @@
 """Shared setup for all unit tests.
 Hypothesis deadlines are disabled because the machine may be busy, and no test may mutate a cached object.
+Only `make soak` tries new random examples, so that `make test` gives the same result for the same commit.
 """
 
 from __future__ import annotations
@@ -8,15 +9,20 @@ from collections.abc import Iterator
 
 import pytest
 from hypothesis import HealthCheck, settings
+from hypothesis.internal.conjecture import providers
 
 from argosy.informer import Cache
 from argosy.objects.types import JsonObject
 from tests.mutation_detector import MutationDetector
 from tests.soak import SOAKING
 
-settings.register_profile("few", deadline=None, suppress_health_check=[HealthCheck.too_slow], max_examples=25)
-settings.register_profile("soak", settings.get_profile("few"), max_examples=3000)
+settings.register_profile("soak", deadline=None, suppress_health_check=[HealthCheck.too_slow], max_examples=3000)
+settings.register_profile("few", settings.get_profile("soak"), max_examples=25, derandomize=True, database=None)
 settings.load_profile("soak" if SOAKING else "few")
+if not SOAKING:
+    # Hypothesis parses every imported module for literals to try, and has no setting against it. That takes longer
+    # than the examples do, and makes them depend on which other tests were collected.
+    providers.is_local_module_file = lambda path: False
 
 
 @pytest.fixture(autouse=True)

@@ -12,6 +12,7 @@ from tests.root import ROOT
 PACKAGES = ("argosy", "etcd", "control_plane", "node_agent", "deploy")
 TASKS = {"create_task", "ensure_future", "Task", "run_in_executor", "run_coroutine_threadsafe"}
 THREADS = {"Thread", "Timer"}
+STARTS = re.compile(rf"({'|'.join(TASKS | THREADS)})\(")
 REVIEWED = {
     "argosy/tasks/background.py:spawn": "the mechanism itself",
     "argosy/api_only/control_plane.py:_start_task": "the caller waits for the task and raises its failure",
@@ -82,7 +83,10 @@ def find_unsupervised(source: str) -> Iterator[str]:
     """Yield the functions that start a thread, or a task that they do not await and that no TaskGroup holds."""
     tree = ast.parse(source)
     members = [member for node in tree.body for member in (node.body if isinstance(node, ast.ClassDef) else [node])]
+    lines = source.split("\n")
     for function in members:
+        if not STARTS.search("\n".join(lines[function.lineno - 1 : function.end_lineno])):
+            continue
         parents = {child: node for node in ast.walk(function) for child in ast.iter_child_nodes(node)}
         for call in parents:
             if not isinstance(call, ast.Call) or name_of(call.func) not in TASKS | THREADS:
@@ -121,11 +125,10 @@ def possibly_empty_messages(source: str) -> Iterator[int]:
 
 
 def test_every_task_and_thread_is_supervised() -> None:
-    starts = re.compile(rf"\b({'|'.join(TASKS | THREADS)})\(")
     found = {
         f"{path}:{name}"
         for path, text in sources().items()
-        if starts.search(text)
+        if STARTS.search(text)
         for name in find_unsupervised(text)
     }
     assert sorted(found - REVIEWED.keys()) == [], "await these, or use argosy.tasks.background or a TaskGroup"

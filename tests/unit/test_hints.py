@@ -15,6 +15,8 @@ ADVICE = re.compile(
     r"(?:argosy|\{program_name\(\)\}) (?:up|down|stop|start|status|logs|backup|why"
     r"|(?:node|addons|store|image|export|chaos|token|service) [a-z]+)(?P<rest>[^`\n]*)"
 )
+MAY_HAVE_ADVICE = re.compile(r"""(?<!from )argosy[ "'\\]|program_name""")
+"""Saves parsing most files. A string may be continued on the next line after the program's name."""
 NAMED = re.compile(r"--name|\{(\w+\.)?(which|cluster_name_flag|_name_flag|its_flag)\b")
 EXEMPT_FILES = {
     "argosy/cli/clusters/clusters.py": "there is none",
@@ -55,6 +57,8 @@ def iter_strings(node: ast.AST) -> Iterator[str]:
 
 
 def hints_without_cluster(source: str) -> list[str]:
+    if not MAY_HAVE_ADVICE.search(source):
+        return []
     found = (advice for text in iter_strings(ast.parse(source)) for advice in ADVICE.finditer(text))
     return [advice[0] for advice in found if not NAMED.search(advice["rest"])]
 

@@ -2,6 +2,7 @@
 
 import ast
 from collections import Counter
+from collections.abc import Iterator
 from pathlib import Path
 
 import pytest
@@ -26,18 +27,33 @@ def _is_table(path: Path) -> bool:
     return not any(isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef | ast.ClassDef) for node in tree.body)
 
 
-@pytest.mark.parametrize("path", SOURCES, ids=lambda path: str(path.relative_to(ROOT)))
-def test_module_has_a_docstring_and_respects_length_limits(path: Path) -> None:
+def _statements(node: ast.AST) -> Iterator[ast.AST]:
+    """Yield all nested statements. Unlike `ast.walk`, skip the expressions, which are most of a tree."""
+    for block in ("body", "orelse", "finalbody", "handlers", "cases"):
+        for child in getattr(node, block, ()):
+            yield child
+            yield from _statements(child)
+
+
+def _find_violations(path: Path) -> Iterator[str]:
     text = path.read_text(encoding="utf-8")
-    if not text.strip():
-        return
     tree = ast.parse(text)
-    assert ast.get_docstring(tree), "a module says what it does and why"
-    assert text.count("\n") <= MAX_FILE_LINES or _is_table(path), "one concept per file"
-    for node in ast.walk(tree):
+    if text.strip() and not ast.get_docstring(tree):
+        yield "it needs a docstring that says what it does and why"
+    if text.count("\n") > MAX_FILE_LINES and not _is_table(path):
+        yield f"it has more than {MAX_FILE_LINES} lines; keep one concept per file"
+    for node in _statements(tree):
         if isinstance(node, ast.FunctionDef | ast.AsyncFunctionDef):
             length = (node.end_lineno or node.lineno) - node.lineno + 1
-            assert length <= MAX_FUNCTION_LINES, f"{node.name} has {length} lines"
+            if length > MAX_FUNCTION_LINES:
+                yield f"{node.name} has {length} lines"
+
+
+@pytest.mark.parametrize("package", PACKAGES)
+def test_modules_have_a_docstring_and_respect_length_limits(package: str) -> None:
+    paths = [path for path in SOURCES if path.is_relative_to(ROOT / package)]
+    found = [f"{path.relative_to(ROOT)}: {violation}" for path in paths for violation in _find_violations(path)]
+    assert not found, "\n".join(found)
 
 
 def test_no_directory_has_too_many_modules() -> None:

@@ -8,8 +8,10 @@ import subprocess
 import sys
 from importlib.metadata import version
 from pathlib import Path
+from typing import Any
 
 import pytest
+import typer
 from typer.testing import CliRunner
 
 from argosy.base.well_known import SAFE_PATH_ENV
@@ -33,11 +35,18 @@ def test_only_the_requested_command_is_loaded(arguments: list[str], commands: li
     assert commands_to_load(arguments) == commands
 
 
+@pytest.fixture(scope="module")
+def all_commands() -> Any:
+    return typer.main.get_command(build_app())
+
+
 @pytest.mark.parametrize("name", COMMANDS)
-def test_lazily_loaded_command_has_the_same_help(name: str) -> None:
+def test_lazily_loaded_command_has_the_same_help(name: str, all_commands: Any) -> None:
     alone = CliRunner().invoke(build_app([name]), [name, "--help"])
     assert alone.exit_code == 0
-    assert alone.output == CliRunner().invoke(build_app(), [name, "--help"]).output
+    with CliRunner().isolation() as (output, *_):
+        all_commands.main([name, "--help"], "argosy", standalone_mode=False)
+        assert alone.output == output.getvalue().decode()
     assert f" {name} [OPTIONS]" in alone.output
 
 

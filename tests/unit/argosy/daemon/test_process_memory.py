@@ -55,5 +55,5 @@ async def test_startup_objects_are_frozen_out_of_gc() -> None:
         assert gc.get_freeze_count() - frozen > 3 * len(cached)
         assert gc.get_threshold() == usual
     finally:
-        gc.unfreeze()
+        # Nothing is unfrozen, because that would also thaw what tests/conftest.py froze.
         gc.set_threshold(*usual)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import functools
 from collections.abc import Awaitable, Callable
 from pathlib import Path
 from typing import Any
@@ -30,6 +31,7 @@ ADMIN_API, MANAGER_API = "api:6444", "api:6445"
 """Two API servers on one etcd. The second treats callers as the controller manager, so its RBAC is tested too."""
 
 _STORES = PreparedStores()
+_signing_keys = functools.cache(pki.generate_signing_keys)
 
 
 class Cluster:
@@ -174,7 +176,7 @@ def run(
         store = await _STORES.new(host)
         await network.host("store").serve("store:2379", store.methods())
         if directory is not None:
-            key, _ = pki.generate_signing_keys()
+            key, _ = _signing_keys()
             path = directory / "sa.key"
             path.write_bytes(key)
             options["service_account_key"] = str(path)

@@ -165,7 +165,7 @@ class IngressHarness:
         return socket.create_connection(("127.0.0.1", self.https_port), timeout=READY_TIMEOUT_S)
 
     def server_certificate(self, host: str) -> x509.Certificate:
-        context = ssl.create_default_context()
+        context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
         context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
         with context.wrap_socket(self.connect_tls(), server_hostname=host) as sock:
             return x509.load_der_x509_certificate(sock.getpeercert(binary_form=True) or b"")

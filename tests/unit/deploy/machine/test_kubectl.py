@@ -70,7 +70,7 @@ def test_commands_refuse_an_altered_kubectl(
 ) -> None:
     alter(packaged)
     monkeypatch.setenv("PATH", str(packaged.parent))
-    done = CliRunner().invoke(build_app(), command.format(tmp_path / "assets").split())
+    done = CliRunner().invoke(build_app(command.split()[:1]), command.format(tmp_path / "assets").split())
     assert done.exit_code != 0 and "is not upstream's kubectl" in f"{done.output}{done.exception}"
     assert not Path(f"{packaged}.ran").exists() and not (tmp_path / "assets" / "kubectl").exists()
 

@@ -20,7 +20,8 @@ ALL = "argosy clusters -o name | xargs -r -n1 argosy"
 
 def parse(line: str) -> None:
     """Parse an `argosy` command line, raising the CLI's error if it is invalid."""
-    words, command = shlex.split(line)[1:], typer.main.get_command(build_app())
+    words = shlex.split(line)[1:]
+    command = typer.main.get_command(build_app(words[:1]))
     while hasattr(command, "commands"):
         command = command.commands[words.pop(0)]
     command.make_context("argosy", words)

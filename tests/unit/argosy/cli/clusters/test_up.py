@@ -64,7 +64,7 @@ def up(monkeypatch: pytest.MonkeyPatch, existing: Callable[[ClusterConfig], None
         monkeypatch.setattr(module, name, value)
 
     def run(flags: str = "") -> ClusterConfig:
-        result = CliRunner().invoke(build_app(), ["up", "--name", "unit", *flags.split()])
+        result = CliRunner().invoke(build_app(["up"]), ["up", "--name", "unit", *flags.split()])
         if result.exception is not None:
             raise result.exception
         return started[-1]

@@ -44,7 +44,7 @@ def test_node_config_combines_flags_and_cluster_info(monkeypatch: pytest.MonkeyP
         f"join 192.0.2.10:6443 --token {TOKEN} --name unit --node-name here --node-ip 192.0.2.20 --node-cpus 2 "
         "--node-memory 1Gi --proxy-mode nftables --registry a=http://192.0.2.30 --flag agent:--log-level=debug"
     )
-    result = CliRunner().invoke(build_app(), flags.split())
+    result = CliRunner().invoke(build_app(flags.split()[:1]), flags.split())
     assert result.exception is None, result.output
     assert started == [
         ClusterConfig(

@@ -25,7 +25,7 @@ def test_start_script_token_never_expires(made: list[dict[str, Any]]) -> None:
     flags = (
         "--start-script gce --node-label pool=burst --node-taint spot:NoSchedule --metadata-url http://127.0.0.1:1"
     )
-    printed = CliRunner().invoke(build_app(), ["token", "create", *flags.split()]).stdout
+    printed = CliRunner().invoke(build_app(["token"]), ["token", "create", *flags.split()]).stdout
     assert printed.startswith("#!/bin/sh\n") and made == [{"ttl_s": 0.0, "description": "start script for gce"}]
     assert (
         "argosy join 192.0.2.10:6443 --token id.secret.pin --cloud gce --metadata-url http://127.0.0.1:1 "
@@ -45,5 +45,5 @@ def test_start_script_token_never_expires(made: list[dict[str, Any]]) -> None:
     ],
 )
 def test_invalid_start_script_flags_create_no_token(made: list[dict[str, Any]], flags: str, told: str) -> None:
-    result = CliRunner().invoke(build_app(), ["token", "create", *flags.split()])
+    result = CliRunner().invoke(build_app(["token"]), ["token", "create", *flags.split()])
     assert told in f"{result.exception} {result.output}" and not made

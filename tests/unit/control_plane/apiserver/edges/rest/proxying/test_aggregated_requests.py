@@ -167,7 +167,7 @@ async def test_upgraded_connection_is_proxied_both_ways(api, http, shelf) -> Non
     other = await asyncio.start_server(echo, "127.0.0.1", 0, ssl=context)
     slices = api.client().resource("discovery.k8s.io", "v1", "endpointslices")
     await slices.patch("reference", {"ports": [{"port": other.sockets[0].getsockname()[1]}]}, namespace="default")
-    client = ssl.create_default_context()
+    client = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     client.check_hostname, client.verify_mode = False, ssl.CERT_NONE
     identity = api.rest_authority.issue("kubernetes-admin", organizations=["system:masters"])
     identity.write(str(shelf.folder / "upgrade"))
