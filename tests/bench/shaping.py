@@ -11,9 +11,9 @@ from collections.abc import Iterator
 from argosy.node_agent.faults.network import netem_links
 from tests.bench.bench import Bench, CannotMeasure, median
 from tests.bench.table import Table
-from tests.pod_lab import SERVICES, measure_bits_per_s, on_pod, open_lab
+from tests.pod_lab import SERVICES, Lab, measure_bits_per_s, on_pod, open_lab
 
-ROUNDS = 5
+ROUNDS = 9
 ROUND_S = 2.0
 TARGET_PERCENT = 80
 FAULTS = {
@@ -21,6 +21,20 @@ FAULTS = {
     "delay 1ms": {"delay": {"latency": "1ms"}},
     "duplicate 0.01%": {"duplicate": {"percent": 0.01}},
 }
+CONTROL = "a plain netem qdisc of 1ms, without Argosy"
+
+
+def measure_stream(lab: Lab) -> float:
+    return measure_bits_per_s(*lab.connect("far", SERVICES["far"], socket.SOCK_STREAM), ROUND_S)
+
+
+def measure_control(lab: Lab) -> float:
+    """Return the throughput that the kernel itself keeps under the delay."""
+    lab.apply()
+    lab.on_node("tc qdisc add dev to-far root netem delay 1ms")
+    rate = measure_stream(lab)
+    lab.on_node("tc qdisc del dev to-far root")
+    return rate
 
 
 def measure(bench: Bench) -> Iterator[Table]:
@@ -33,12 +47,12 @@ def measure(bench: Bench) -> Iterator[Table]:
                 faults = [on_pod(name, effects)] if effects else []
                 if outcomes := lab.apply(*faults):
                     raise CannotMeasure(str(outcomes))
-                rates[name].append(
-                    measure_bits_per_s(*lab.connect("far", SERVICES["far"], socket.SOCK_STREAM), ROUND_S)
-                )
+                rates[name].append(measure_stream(lab))
                 warnings |= {
                     key: f"{key}: {' '.join(filter(None, each))}" for key, each in lab.apply(*faults).items()
                 }
+            if netem_links.is_supported():
+                rates.setdefault(CONTROL, []).append(measure_control(lab))
     kernel = "with" if netem_links.is_supported() else "without"
     table = Table(f"TCP through a Service, {kernel} netem", ("fault", "Mbit/s", "% of undisturbed"))
     for name, measured in rates.items():
