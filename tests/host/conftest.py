@@ -39,4 +39,7 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, pytest.TestR
     report = yield
     if report.failed and Vm().pid:
         report.sections.append(("logs of the VM", str(Vm().save_logs(item.name))))
+        if Vm().has_panicked:
+            # "Oops: int3" points to the emulator, which ran code that the kernel was patching on another CPU.
+            item.session.shouldfail = "the VM's kernel panicked; see its console log, and boot a new VM"
     return report

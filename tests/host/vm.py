@@ -127,6 +127,11 @@ class Vm:
             (root / name).write_text(text)
         image.chroot(root, "systemctl", "enable", "allow-ssh")
 
+    @property
+    def has_panicked(self) -> bool:
+        """Whether the guest's kernel has crashed."""
+        return b"Kernel panic" in self._console.read_bytes()
+
     def refresh(self) -> None:
         """Replace Argosy's code in the running VM with the working tree's."""
         root = image.install_argosy()
