@@ -78,9 +78,7 @@ def published(data: Mapping[str, str]) -> Published:
 
 
 class Trust:
-    """Authenticates requests to an aggregated API server. Call `load` first; `authenticate` reloads stale
-    settings.
-    """
+    """Authenticates requests to an aggregated API server. Call `load` first; `user` reloads stale settings."""
 
     def __init__(self, client: Client, clock: Clock) -> None:
         self._maps = client.configmaps
