@@ -33,8 +33,9 @@ if TYPE_CHECKING:
     from argosy.objects.types import JsonObject
     from argosy.operators.operator import Operator
     from argosy.operators.options import OperatorOptions
-    from argosy.operators.reconciler import PermanentError, Permission, Reconciler, Watch
+    from argosy.operators.reconciler import PermanentError, Permission, Reconciler, SyncReconciler
     from argosy.operators.runtime import LeadershipLost
+    from argosy.operators.watches import Watch, generation_changed
     from argosy.operators.webhooks.handlers import AdmissionRequest, Denied
     from argosy.sdk.conflicts import retry_conflicts
     from argosy.sdk.loop_thread import SyncStream
@@ -96,12 +97,14 @@ __all__ = [
     "SyncCustomObjects",
     "SyncPods",
     "SyncProcess",
+    "SyncReconciler",
     "SyncResource",
     "SyncStream",
     "Watch",
     "WorkQueue",
     "crds",
     "discover",
+    "generation_changed",
     "meta",
     "real_host",
     "retry_conflicts",
@@ -149,7 +152,9 @@ _lazy_names.install_lazy_attributes(
         "PermanentError": "argosy.operators.reconciler",
         "Permission": "argosy.operators.reconciler",
         "Reconciler": "argosy.operators.reconciler",
-        "Watch": "argosy.operators.reconciler",
+        "SyncReconciler": "argosy.operators.reconciler",
+        "Watch": "argosy.operators.watches",
+        "generation_changed": "argosy.operators.watches",
         "retry_conflicts": "argosy.sdk.conflicts",
         "ExecResult": "argosy.sdk.pods",
         "Pods": "argosy.sdk.pods",

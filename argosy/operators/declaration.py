@@ -2,14 +2,14 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
 from argosy.controller import Controller
 from argosy.custom_resources import CustomResource
-from argosy.operators.reconcile_loop import all_watches, controller_for
-from argosy.operators.reconciler import Permission, Reconciler, Watch
+from argosy.operators.reconcile_loop import controller_for
+from argosy.operators.reconciler import Permission, Reconciler, Watch, all_watches
 from argosy.operators.resource_types import resolve
 from argosy.operators.webhooks.handlers import Webhooks
 
@@ -25,6 +25,8 @@ class Declaration:
     crds: Sequence[type[CustomResource]] | None
     config: Any
     webhooks: Webhooks = field(default_factory=Webhooks)
+    startup_hooks: list[Callable[..., Any]] = field(default_factory=list)
+    shutdown_hooks: list[Callable[..., Any]] = field(default_factory=list)
 
     def controller_classes(self) -> list[type[Controller[Any]]]:
         """Return the operator's controllers as `Controller` subclasses, ready to be passed to `run_controllers`."""

@@ -21,10 +21,15 @@ from argosy.wire.http import describe_connection_error
 log = logs.get("argosy.operator")
 
 
-def server(address: str, unready_reason: Callable[[], str], metrics: Callable[[], list[MetricLines]]) -> StatusServer:
+def server(
+    address: str,
+    unhealthy_reason: Callable[[], str],
+    unready_reason: Callable[[], str],
+    metrics: Callable[[], list[MetricLines]],
+) -> StatusServer:
     """Bind `address` and return the server for an operator's /healthz, /readyz and /metrics.
 
-    `unready_reason` returns an empty string once the operator is ready. An empty `address` means a loopback port.
+    Each reason is an empty string if its probe succeeds. An empty `address` means a loopback port.
     Raises UserError if an explicit address cannot be bound.
     """
 
@@ -34,6 +39,8 @@ def server(address: str, unready_reason: Callable[[], str], metrics: Callable[[]
 
             body = exposition.render_body(metrics()) + prometheus_client.generate_latest()
             return StatusResponse(200, body, exposition.CONTENT_TYPE)
+        if request.path == "/healthz" and (why := unhealthy_reason()):
+            return StatusResponse(500, f"{why}\n".encode())
         if request.path == "/readyz" and (why := unready_reason()):
             return StatusResponse(503, f"{why}\n".encode())
         return StatusResponse(200, b"ok") if request.path in ("/healthz", "/readyz") else NOT_FOUND

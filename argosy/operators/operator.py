@@ -8,9 +8,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import inspect
 import logging
+import os
 import signal
 import sys
+import threading
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, NoReturn, TypeVar
 
@@ -22,7 +25,7 @@ from argosy.custom_resources import CustomResource
 from argosy.host import Host, real_host
 from argosy.objects import names
 from argosy.objects.types import JsonObject
-from argosy.operators import manifests, reconcile_loop
+from argosy.operators import manifests, validation
 from argosy.operators.declaration import Declaration
 from argosy.operators.options import OperatorOptions, check_namespaces, parse
 from argosy.operators.reconciler import Permission, Reconciler
@@ -64,8 +67,10 @@ class Operator:
             if not isinstance(each, type) or not issubclass(each, Reconciler | Controller):
                 raise ValueError(f"{each!r} is not a subclass of Reconciler or Controller; pass the class itself")
             if issubclass(each, Reconciler):
-                reconcile_loop.check(each)
+                validation.check(each)
         self.name = name
+        self._runtime: Runtime | None = None
+        self._abort: Callable[[], None] = lambda: None
         self._declared = Declaration(name, tuple(controllers), tuple(namespaces), tuple(permissions), crds, config)
 
     def validate(
@@ -106,6 +111,22 @@ class Operator:
         """
         return self._declared.webhooks.conversion(source, target)
 
+    def on_startup(self, hook: F) -> F:
+        """Register a function that every replica calls before it serves webhooks or joins the election.
+
+        Use this as a decorator. The function may be async, and may take the client. If it raises, the operator fails.
+        """
+        self._declared.startup_hooks.append(_checked_hook(hook))
+        return hook
+
+    def on_shutdown(self, hook: F) -> F:
+        """Register a function like those of `on_startup`, to call after the controllers and webhooks have stopped.
+
+        The last one registered is called first. An exception is logged.
+        """
+        self._declared.shutdown_hooks.append(_checked_hook(hook))
+        return hook
+
     def manifests(
         self, *, image: str = "", namespace: str = "", replicas: int = 1, watch_namespaces: Sequence[str] = ()
     ) -> list[JsonObject]:
@@ -118,9 +139,10 @@ class Operator:
     async def run(
         self, options: OperatorOptions | None = None, *, client: Client | None = None, host: Host | None = None
     ) -> None:
-        """Run until cancelled, and then release the Lease. This leaves signals and logging to the caller.
+        """Run until cancelled, then let running reconciles finish and release the Lease.
 
-        Raises `LeadershipLost` if another replica takes over the Lease.
+        This leaves signals and logging to the caller, and never ends the process, so it waits for a thread that
+        outlasts the Lease. Raises `LeadershipLost` if another replica takes over the Lease.
         """
         options = options or OperatorOptions()
         async with contextlib.AsyncExitStack() as stack:
@@ -129,12 +151,14 @@ class Operator:
                     options.kubeconfig, context=options.context, field_manager=self.name, patience_s=PATIENCE_S
                 )
                 client = await stack.enter_async_context(connected)
-            await Runtime(self._declared, options, client, host or real_host()).run()
+            self._runtime = Runtime(self._declared, options, client, host or real_host(), self._abort)
+            await self._runtime.run()
 
     def main(self, arguments: Sequence[str] | None = None) -> NoReturn:
         """Run the operator as a program with the given flags, by default those of the command line.
 
-        The exit code is 0 after SIGTERM or Ctrl-C, and 1 after an error or the loss of the Lease.
+        The exit code is 0 after SIGTERM or Ctrl-C, and 1 after an error or the loss of the Lease. It is also 1
+        if a handler that cannot be cancelled outlasts the Lease or the shutdown timeout.
         """
         options, level = parse(self.name, arguments)
         if not logging.getLogger().handlers:
@@ -149,15 +173,32 @@ class Operator:
         sys.exit(0)
 
     async def _run_until_signalled(self, options: OperatorOptions) -> None:
+        self._abort = _exit_at_once
         running = asyncio.ensure_future(self.run(options))
 
-        def stop() -> None:
-            # A second signal cancels the cleanup too.
+        def cancel() -> None:
+            # A second signal cancels the running reconciles.
             log.info("stopping")
             running.cancel()
 
+        def stop() -> None:
+            if self._runtime is not None:
+                self._runtime.begin_stopping()
+            running.get_loop().call_soon_threadsafe(cancel)
+
         with _on_stop_signal(stop), contextlib.suppress(asyncio.CancelledError):
             await running
+
+
+def _exit_at_once() -> NoReturn:
+    """End the process without waiting for its threads, which `sys.exit` would do."""
+    os._exit(1)
+
+
+def _checked_hook(hook: F) -> F:
+    if sum(each.default is each.empty for each in inspect.signature(hook).parameters.values()) > 1:
+        raise ValueError("a start-up or shutdown hook takes the client or no argument")
+    return hook
 
 
 def declaration_of(operator: Operator) -> Declaration:
@@ -185,18 +226,14 @@ def _loop_factory() -> Callable[[], asyncio.AbstractEventLoop] | None:
 
 @contextlib.contextmanager
 def _on_stop_signal(stop: Callable[[], None]) -> Iterator[None]:
-    """Call `stop` in the event loop for each signal that asks the process to end."""
+    """Call `stop` for each signal that asks the process to end, even while user code blocks the event loop."""
     loop = asyncio.get_running_loop()
     numbers = [getattr(signal, name) for name in ("SIGTERM", "SIGINT", "SIGBREAK") if hasattr(signal, name)]
     with contextlib.ExitStack() as restoring:
-        for number in numbers:
-            try:
-                loop.add_signal_handler(number, stop)
+        for number in numbers if threading.current_thread() is threading.main_thread() else ():
+            # This wakes the loop if another thread receives the signal. Windows' event loops do not have it.
+            with contextlib.suppress(NotImplementedError):
+                loop.add_signal_handler(number, lambda: None)
                 restoring.callback(loop.remove_signal_handler, number)
-            except NotImplementedError:  # Windows' event loops have no signal handlers.
-                with contextlib.suppress(ValueError):
-                    before = signal.signal(number, lambda *_: loop.call_soon_threadsafe(stop))
-                    restoring.callback(signal.signal, number, before)
-            except (RuntimeError, ValueError):  # Only the main thread gets signals.
-                break
+            restoring.callback(signal.signal, number, signal.signal(number, lambda *_: stop()))
         yield

@@ -35,12 +35,16 @@ class OperatorOptions:
     """`HOST:PORT` for webhooks. By default, any port on the local address that leads to the API server."""
     webhook_service: str = ""
     """The Service through which the API server calls the webhooks. Without one, it calls `webhook_address`."""
+    shutdown_timeout_s: float = 25.0
+    """How long running reconciles may take to finish at shutdown. Keep it below the pod's grace period."""
 
     def __post_init__(self) -> None:
         check_namespaces(self.watch_namespaces)
         check_namespaces([self.own_namespace] if self.own_namespace else [])
         if not 1 <= self.lease_s <= 3600:
             raise ValueError(f"the lease duration must be from 1 to 3600 seconds, not {self.lease_s:g}")
+        if not 0 <= self.shutdown_timeout_s <= 86400:
+            raise ValueError(f"the shutdown timeout must be from 0 to 86400 seconds, not {self.shutdown_timeout_s:g}")
         for address in (self.http_address, self.webhook_address):
             if address:
                 split_address(address)
@@ -103,6 +107,7 @@ def parse(name: str, arguments: Sequence[str] | None) -> tuple[OperatorOptions, 
     add("--own-namespace", default="", metavar="NAME", help="namespace of the Lease and of the webhooks' CA")
     add("--leader-elect", action=argparse.BooleanOptionalAction, default=True, help="reconcile only as the leader")
     add("--lease-duration", type=float, default=15.0, metavar="SECONDS", help="time until a dead leader is replaced")
+    add("--shutdown-timeout", type=float, default=25.0, metavar="SECONDS", help="time for reconciles to finish")
     add("--http-address", default="", metavar="HOST:PORT", help="address of /healthz, /readyz and /metrics")
     add("--webhook-address", default="", metavar="HOST:PORT", help="address of the webhooks")
     add("--webhook-service", default="", metavar="NAME", help="Service through which the webhooks are called")
@@ -119,6 +124,7 @@ def parse(name: str, arguments: Sequence[str] | None) -> tuple[OperatorOptions, 
             http_address=given.http_address,
             webhook_address=given.webhook_address,
             webhook_service=given.webhook_service,
+            shutdown_timeout_s=given.shutdown_timeout,
         )
     except ValueError as error:
         parser.error(str(error))

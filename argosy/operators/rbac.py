@@ -7,9 +7,9 @@ from typing import Any, Final
 
 from argosy.objects.types import JsonObject
 from argosy.operators.declaration import Declaration
-from argosy.operators.reconcile_loop import declared as as_watches
 from argosy.operators.reconciler import Permission, Reconciler
 from argosy.operators.resource_types import resolve
+from argosy.operators.watches import declared as as_watches
 from argosy.operators.webhooks.configurations import secret_name
 
 READ: Final = ("get", "list", "watch")
@@ -49,7 +49,7 @@ def _of_reconciler(reconciler: type[Reconciler[Any]]) -> Iterator[Permission]:
     yield from reconciler.permissions
     if not own.namespaced:  # Events about cluster-scoped objects are stored there.
         yield Permission("events", ("create", "patch"), namespace="default")
-    if reconciler.finalizer:
+    if reconciler.finalizer or reconciler.former_finalizers:
         yield Permission(reconciler.resource, ("patch",))
     # The status of a built-in resource has its own controller, so writing it needs an explicit Permission.
     if own.model.definition.has_status if own.model else not own.is_builtin:

@@ -1,104 +1,69 @@
-"""The controller that drives a `Reconciler`: it queues keys, manages the finalizer and saves the status.
+"""The controller that drives a `Reconciler`: for each key, it calls `reconcile` or `finalize` and acts on the result.
 
-Every write to the reconciled object carries its resourceVersion, so a decision made on a stale cache is rejected and
-made again. The one step that cannot be guarded that way, `finalize`, is preceded by a read from the API server.
+It corresponds to `reconcileHandler` in controller-runtime's `pkg/internal/controller/controller.go`. `finalize`
+cannot be undone, so it is preceded by a read from the API server.
 """
 
 from __future__ import annotations
 
+import asyncio
 import contextlib
-import inspect
-from collections.abc import Callable, Iterable
+import enum
+import math
+from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, ClassVar, Final
 
 from argosy import logs
 from argosy.base.errors import describe_error
-from argosy.client import Resource
 from argosy.controller import Context, Controller
-from argosy.informer import Informer
-from argosy.objects import meta, names, selectors
+from argosy.objects import meta, selectors
 from argosy.objects.errors import ApiError
-from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.operators import status
-from argosy.operators.caches import OperatorInformers
-from argosy.operators.merge_patch import changes
-from argosy.operators.reconciler import PermanentError, Reconciler, Watch
-from argosy.operators.resource_types import ResourceLike, ResourceType, resolve
+from argosy.operators import status, threads
+from argosy.operators.caches import OperatorInformers, ReconcilerCaches
+from argosy.operators.object_writer import ObjectWriter, UnsavedStatus, is_transient
+from argosy.operators.own_writes import FollowUps, OwnWrites, Progress, progress_between
+from argosy.operators.reconciler import PermanentError, Reconciler, Surroundings, all_watches
+from argosy.operators.triggers import Triggers, passes_filter
+from argosy.operators.unselected import Unselected
+from argosy.operators.user_code import UserCode
 from argosy.work_queue import WorkQueue
 
 log = logs.get("argosy.operator")
 
 MAX_BACKOFF_S: Final = 60.0
 PAUSE_S: Final = 0.25
-"""The interval that limits a reconciler whose every run changes the status, and so triggers the next run."""
+"""The interval that limits a reconciler whose every run triggers the next."""
+RESYNC_JITTER: Final = 0.1
 
 
-@dataclass
-class Cached:
-    """One resource that a Reconciler reconciles, owns or watches, with its informer and API handle."""
+class Step(enum.Enum):
+    """What an object needs. The value is the name of the Reconciler's method."""
 
-    watch: Watch
-    type: ResourceType
-    informer: Informer
-    handle: Resource
-    applied: dict[str, bytes] = field(default_factory=dict)
-    """For each owned object, a digest of what was last applied and of the object that resulted."""
-    blocking: dict[str, set[str]] = field(default_factory=dict)
-    """For each foreign object that `apply` refused to overwrite, the keys to reconcile when it is deleted."""
-
-    def key(self, namespace: str, name: str) -> str:
-        """Return an object's cache key: `namespace/name`, or only the name if the resource is cluster-scoped."""
-        return f"{namespace}/{name}" if self.type.namespaced else name
-
-    async def read(self, key: str) -> JsonObject | None:
-        """Read an object from the API server, or return None if it does not exist."""
-        namespace, name = meta.split_key(key)
-        try:
-            return await self.handle.get(name, namespace=namespace)
-        except ApiError as error:
-            if error.code != 404:
-                raise
-            return None
+    RECONCILE = "reconcile"
+    FINALIZE = "finalize"
 
 
-def declared(entries: Iterable[ResourceLike | Watch]) -> list[Watch]:
-    """Convert the entries of a Reconciler's `owns` or `watches` attribute to a list of Watch objects."""
-    return [each if isinstance(each, Watch) else Watch(each) for each in entries]
+@dataclass(frozen=True)
+class Attempt:
+    """One call of `reconcile` or `finalize`."""
 
+    step: Step
+    obj: JsonObject
+    copy: Any
+    """The object that user code gets and changes."""
+    initial_status: JsonObject
+    jobs: threads.Jobs = field(default_factory=threads.Jobs)
 
-def all_watches(reconciler: type[Reconciler[Any]]) -> list[Watch]:
-    """Return everything that a reconciler watches, starting with the resource that it reconciles."""
-    own = Watch(reconciler.resource, labels=reconciler.labels)
-    return [own, *declared(reconciler.owns), *declared(reconciler.watches)]
+    @property
+    def key(self) -> str:
+        """The object's `namespace/name`."""
+        return meta.key(self.obj)
 
-
-def check(reconciler: type[Reconciler[Any]]) -> None:
-    """Raise ValueError for a mistake in a reconciler's class, so that it is reported before anything runs."""
-    try:
-        if not hasattr(reconciler, "resource"):
-            raise ValueError("set `resource` to the resource that it reconciles")
-        for name in ("owns", "watches", "permissions"):
-            if type(getattr(reconciler, name)) not in (tuple, list):
-                raise ValueError(f"`{name}` must be a tuple; one with a single item needs a trailing comma")
-        for name in ("reconcile", *(("finalize",) if reconciler.finalizer else ())):
-            method = getattr(reconciler, name)
-            if method is getattr(Reconciler, name) or not inspect.iscoroutinefunction(method):
-                raise ValueError(f"define `async def {name}(self, obj)`")
-        if reconciler.finalize is not Reconciler.finalize and not reconciler.finalizer:
-            raise ValueError("`finalize` is only called if `finalizer` is set to a name such as example.com/cleanup")
-        if reconciler.finalizer and names.check_qualified_name(reconciler.finalizer):
-            raise ValueError(f"{reconciler.finalizer!r} is not a finalizer name such as example.com/cleanup")
-        if reconciler.workers < 1:
-            raise ValueError("`workers` must be at least 1")
-        for watch in all_watches(reconciler):
-            resolve(watch.resource)
-            selectors.parse(watch.labels)
-            if watch.keys is not None and len(inspect.signature(watch.keys).parameters) < 2:
-                raise ValueError("the `keys` function of a Watch takes the reconciler and the changed object")
-    except (ValueError, ApiError) as error:
-        raise ValueError(f"{reconciler.__name__}: {error}") from None
+    def has_new_status(self) -> bool:
+        """Return whether user code has changed the status so far."""
+        return status.of(self.copy) != self.initial_status
 
 
 class ReconcileLoop(Controller[Any]):
@@ -111,240 +76,252 @@ class ReconcileLoop(Controller[Any]):
     def __init__(self, context: Context[Any]) -> None:
         super().__init__(context)
         assert isinstance(context.informers, OperatorInformers)
+        declared = self.reconciler_class
         self.queue = WorkQueue(max_s=MAX_BACKOFF_S, pause_s=PAUSE_S, clock=context.host.clock)
-        self.client = context.client
-        self._all = [self._cache(context.informers, watch) for watch in all_watches(self.reconciler_class)]
-        self.primary, self._owned = self._all[0], self._all[1 : 1 + len(self.reconciler_class.owns)]
-        self.type_meta = {"apiVersion": self.primary.type.api_version, "kind": self.primary.type.kind}
-        self._resolved: dict[ResourceLike, tuple[str, ...]] = {}
-        self._ahead: dict[str, tuple[set[str], JsonObject]] = {}
-        """For each object whose cache lacks this loop's writes, the replaced resourceVersions and the last result."""
         self.terminal_errors = 0
-        self._reconciler = self.reconciler_class._create(self)
-        self.enqueue_changes(self.primary.informer)
-        # In a long queue, waiting for the key's next run would keep a second copy of every written object.
-        self.primary.informer.add_handler(updated=lambda _old, new: self._drop_outdated_write(meta.key(new)))
-        for each in self._owned:
-            self._follow_owned(each)
-        for number, each in enumerate(self._all[1:]):
-            self._follow_mapped(each, f"{self.name}/{number}")
-            # An object that was created and deleted while its watch was broken causes no event.
-            each.informer.on_relist(self._enqueue_all)
+        cached = [context.informers.cache(watch) for watch in all_watches(declared)]
+        owned_end = 1 + len(declared.owns)
+        self._caches = ReconcilerCaches(declared.__name__, cached[0], cached[1:owned_end], cached[owned_end:])
+        self._primary = self._caches.primary
+        self._own_writes = OwnWrites(self.queue.add)
+        self._interrupted: list[Attempt] = []
+        """The attempts whose threads were still running when the loop was cancelled."""
+        self._follow_ups = FollowUps()
+        self._objects = ObjectWriter(self._primary, self._own_writes)
+        self._user_code = UserCode(context.client, declared.workers)
+        self._finalizers = frozenset(filter(None, (declared.finalizer, *declared.former_finalizers)))
+        self._unselected: Unselected | None = None
+        if declared.labels and self._finalizers:
+            everything = context.informers.metadata_of(self._primary.type.name)
+            self._unselected = Unselected(self._primary, everything, self._finalizers, self.queue.add)
+        surroundings = Surroundings(
+            self.operator_name, self._caches, self._own_writes, self._user_code, self.events, self.host.clock
+        )
+        self._reconciler = declared._create(surroundings, self.config, logs.get(self.name))
+        Triggers(self.name, self._caches, self._own_writes).connect(self._reconciler)
 
     @property
     def workers(self) -> int:
         """The number of objects that are reconciled concurrently, as set on the Reconciler class."""
         return self.reconciler_class.workers
 
-    def _cache(self, informers: OperatorInformers, watch: Watch) -> Cached:
-        own = resolve(watch.resource)
-        found = informers.type_of(own.name)
-        type_ = ResourceType(own.name, found.kind, found.namespaced, own.model, own.is_builtin)
-        namespace = watch.namespace if type_.namespaced else ""
-        informer = informers.informer(*own.name[:3], namespace=namespace, labels=watch.labels, fields=own.name.fields)
-        return Cached(watch, type_, informer, self.client.resource(*own.name[:3]))
-
-    def cached(self, resource: ResourceLike, *, owned: bool = False) -> list[Cached]:
-        """Return the Reconciler's caches of a resource, one for each time that it declares the resource.
-
-        With `owned`, only the entries of `owns` count. Raises ValueError if there is none.
-        """
-        if resource not in self._resolved:
-            self._resolved[resource] = resolve(resource).name[:3]
-        wanted = self._resolved[resource]
-        found = [each for each in (self._owned if owned else self._all) if each.type.name[:3] == wanted]
-        if not found:
-            where = "`owns`" if owned else "`watches`"
-            raise ValueError(f"{wanted[2]} are not cached: add them to {where} of {self.reconciler_class.__name__}")
-        return found
-
-    def owned_kind(self, api_version: str, kind: str) -> Cached:
-        """Return the cache for owned objects of a kind. Raises PermanentError if the kind is not in `owns`."""
-        for each in self._owned:
-            if (each.type.api_version, each.type.kind) == (api_version, kind):
-                return each
-        raise PermanentError(
-            f"apiVersion {api_version} and kind {kind} are not in `owns` of {self.reconciler_class.__name__}: "
-            "correct them, or add the resource there"
-        )
+    def join(self, loops: Iterable[ReconcileLoop], unsaved: dict[str, UnsavedStatus]) -> None:
+        """Learn of the operator's other loops, and take over the statuses that an earlier term could not save."""
+        self._objects.unsaved = unsaved
+        for key in unsaved:
+            self.queue.add(key)
+        if self._unselected is not None:
+            self._unselected.others = [
+                selectors.parse(each.reconciler_class.labels)
+                for each in loops
+                if str(each._primary.type) == str(self._primary.type) and each._finalizers & self._finalizers
+            ]
 
     async def run(self) -> None:
         """Wait for all of the Reconciler's informers to sync, then process the work queue until cancelled."""
-        for each in self._all:
-            await each.informer.wait_synced()
-        log.info("controller started", controller=self.name, resource=self.primary.type)
-        await super().run()
+        with contextlib.closing(self._user_code):
+            for each in self._caches.all:
+                await each.informer.wait_synced()
+            log.info("controller started", controller=self.name, resource=self._primary.type)
+            await super().run()
 
-    def _enqueue_all(self) -> None:
-        for key in self.primary.informer.keys():  # noqa: SIM118  # an informer is not a mapping
-            self.queue.add(key)
+    def keep_late_statuses(self) -> None:
+        """Keep the statuses that threads set after the loop was cancelled. Call this when they have ended."""
+        for attempt in self._interrupted:
+            self._keep_new_status(attempt)
 
-    def _follow_owned(self, cached: Cached) -> None:
-        def enqueue_owner(obj: JsonObject) -> None:
-            owner = meta.controller_of(obj) or {}
-            group = str(owner.get("apiVersion", "")).rpartition("/")[0]
-            if (group, owner.get("kind")) == (self.primary.type.name.group, self.primary.type.kind):
-                self.queue.add(self.primary.key(meta.namespace(obj), owner["name"]))
-
-        def forget(obj: JsonObject) -> None:
-            cached.applied.pop(meta.key(obj), None)
-            for key in cached.blocking.pop(meta.key(obj), ()):
-                self.queue.add(key)
-
-        _on_change(cached.informer, enqueue_owner)
-        cached.informer.add_handler(deleted=forget)
-
-    def _follow_mapped(self, cached: Cached, index: str) -> None:
-        references, keys, primary = cached.watch.references, cached.watch.keys, self.primary
-
-        def referenced_keys(obj: JsonObject) -> list[str]:
-            assert references is not None
+    async def flush(self) -> bool:
+        """Try to write the unsaved statuses while no reconcile runs. Return False if another attempt may help."""
+        is_done = True
+        for key in list(self._objects.unsaved):
             try:
-                found = references(primary.type.decode(obj)) or ()
-                listed = [name for name in ((found,) if isinstance(found, str) else found) if name]
-            except Exception:  # An index function that raises would break the cache for all objects.
-                log.exception("a `references` function failed", controller=self.name, key=meta.key(obj))
-                return []
-            return [name if "/" in name else cached.key(meta.namespace(obj), name) for name in listed]
-
-        def enqueue_mapped(obj: JsonObject) -> None:
-            if references is not None:
-                for each in primary.informer.by_index(index, meta.key(obj)):
-                    self.enqueue(each)
-            if keys is not None:
-                for key in keys(self._reconciler, cached.type.copy(obj)):
-                    self.queue.add(key)
-
-        if references is not None:
-            primary.informer.add_index(index, referenced_keys)
-        if references is not None or keys is not None:
-            _on_change(cached.informer, enqueue_mapped)
-
-    def _current(self, key: str) -> JsonObject | None:
-        """Return the newest known version of the object to reconcile, or None if it does not exist.
-
-        This is normally the informer's cached copy. If the cache has not yet seen this controller's last write to the
-        object, it is the result of that write.
-        """
-        self._drop_outdated_write(key)
-        return self._ahead[key][1] if key in self._ahead else self.primary.informer.get(key)
-
-    def _drop_outdated_write(self, key: str) -> None:
-        """Forget the result of this controller's last write to an object, if the cache has caught up with it."""
-        ahead = self._ahead.get(key)
-        if ahead is not None and meta.resource_version(self.primary.informer.get(key) or {}) not in ahead[0]:
-            del self._ahead[key]
+                await self._objects.save_status(key)
+            except ApiError as error:
+                is_done = is_done and not is_transient(error)
+        return is_done
 
     async def reconcile(self, key: str) -> float | None:
-        """Call the Reconciler's `reconcile` for the object with this key, or its `finalize` if it is being deleted.
-
-        The Reconciler's finalizer, if it has one, is added before the first `reconcile`, and `finalize` runs only
-        while the object has it. Return the seconds after which to run again, or None.
-        """
-        obj, finalizer = self._current(key), self.reconciler_class.finalizer
-        if obj is None:
-            return None
-        if meta.is_deleting(obj):
-            return await self._finalize(obj) if finalizer in meta.finalizers(obj) else None
-        if finalizer and finalizer not in meta.finalizers(obj):
-            obj = await self._patch(obj, {"metadata": {"finalizers": [*meta.finalizers(obj), finalizer]}})
-            if obj is None:
-                return None
-        return await self._call(obj, finalizing=False)
-
-    async def _finalize(self, cached: JsonObject) -> float | None:
-        obj = await self.primary.read(meta.key(cached))
-        if obj is None or not meta.is_deleting(obj) or self.reconciler_class.finalizer not in meta.finalizers(obj):
-            return None
-        return await self._call(obj, finalizing=True)
-
-    async def _call(self, obj: JsonObject, *, finalizing: bool) -> float | None:
-        """Call the Reconciler's `reconcile` (or `finalize`, if `finalizing`) on a copy of `obj`, and save status
-        changes.
-
-        Remove the finalizer once `finalize` is done. Return the seconds after which to run again, or None.
-        """
+        """Do what the object with this key needs. Return the seconds after which to run again, or None."""
+        self._own_writes.begin(key)
         try:
-            copy = self.primary.type.copy(obj)
+            again_s = await self._dispatch(key)
+        except BaseException:
+            self._own_writes.end(key, failed=True)
+            raise
+        self._own_writes.end(key, failed=False)
+        if self._primary.informer.get(key) is None:
+            if again_s is None:
+                self._forget(key)
+        elif period_s := self.reconciler_class.resync_period_s:
+            self.queue.add_after(key, period_s * (1 - RESYNC_JITTER * self.host.rng.random()))
+        return again_s
+
+    def _forget(self, key: str) -> None:
+        self._objects.unsaved.pop(key, None)
+        self._own_writes.forget(key)
+        self._follow_ups.forget(key)
+
+    async def _dispatch(self, key: str) -> float | None:
+        await self._save_earlier_status(key)
+        obj = self._objects.current(key)
+        if obj is None:
+            return await self._finalize_unselected(key)
+        if meta.is_deleting(obj):
+            live = await self._primary.read(key) if self._finalizers.intersection(meta.finalizers(obj)) else None
+            return await self._finalize(live) if live is not None and meta.is_deleting(live) else None
+        declared = self.reconciler_class
+        lacks_finalizer = declared.finalizer and declared.finalizer not in meta.finalizers(obj)
+        if lacks_finalizer and self._copy_for(Step.RECONCILE, obj) is None:
+            return None  # Nothing is created for an invalid object, so it needs no cleanup.
+        obj = await self._objects.set_finalizers(obj, add=declared.finalizer, remove=declared.former_finalizers)
+        return None if obj is None or meta.is_deleting(obj) else await self._run(Step.RECONCILE, obj)
+
+    async def _save_earlier_status(self, key: str) -> None:
+        """Write the status that the last run could not save. Raises ApiError if the next run has to wait for that."""
+        unsaved = self._objects.unsaved.get(key)
+        if unsaved is None:
+            return
+        try:
+            await self._objects.save_status(key)
+        except ApiError as error:
+            # A status that is never accepted must not hold up a new spec or a deletion.
+            obj = self._objects.current(key) or unsaved.base
+            is_urgent = meta.is_deleting(obj) or meta.generation(obj) != meta.generation(unsaved.base)
+            if is_transient(error) and not is_urgent:
+                raise
+
+    async def _finalize_unselected(self, key: str) -> float | None:
+        unselected = self._unselected
+        if unselected is None or not unselected.may_need_finalizing(key):
+            return None
+        obj = await self._primary.read(key)
+        again_s = None
+        if obj is not None and unselected.needs_finalizing(obj, self._client.write_options().field_manager):
+            again_s = await self._finalize(obj)
+        if again_s is None:
+            unselected.forget(key)
+        return again_s
+
+    async def _finalize(self, obj: JsonObject) -> float | None:
+        if not self._finalizers.intersection(meta.finalizers(obj)):
+            return None
+        if self.reconciler_class.finalizer:
+            return await self._run(Step.FINALIZE, obj)
+        await self._objects.set_finalizers(obj, remove=self._finalizers)
+        return None
+
+    def _copy_for(self, step: Step, obj: JsonObject) -> Any:
+        """Return the object to pass to user code, with any unsaved status, or None if it does not match its class."""
+        type_ = self._primary.type
+        decode = type_.copy_leniently if step is Step.FINALIZE else type_.copy
+        unsaved = self._objects.unsaved.get(meta.key(obj))
+        if unsaved is not None and meta.uid(unsaved.base) == meta.uid(obj):
+            with contextlib.suppress(ValueError):
+                return decode({**obj, "status": unsaved.on_top_of(obj).status})
+        try:
+            return decode(obj)
         except ValueError as error:
             self._give_up(obj, f"the object does not match its class: {error}")
             return None
-        if not self.primary.type.is_builtin:  # Some built-in kinds have no status.
-            status.prepare(copy)
-        before = status.of(copy)
-        try:
-            again_s = await (self._reconciler.finalize if finalizing else self._reconciler.reconcile)(copy)
-        except PermanentError as error:
-            status.mark_observed(copy)
-            await self._save_status(obj, before, status.of(copy))
-            self._give_up(obj, describe_error(error))
+
+    async def _run(self, step: Step, obj: JsonObject) -> float | None:
+        """Call one of the Reconciler's methods on a copy of `obj`, and save the status whatever happens."""
+        copy = self._copy_for(step, obj)
+        if copy is None:
             return None
+        if not self._primary.type.is_builtin:  # Some built-in kinds have no status.
+            status.prepare(copy)
+        attempt = Attempt(step, obj, copy, status.of(copy))
+        try:
+            again_s = await self._call(attempt)
+        except PermanentError as error:
+            self._give_up(obj, describe_error(error))
+            return await self._save_and_follow_up(attempt, wants_to_wait=True)
+        except asyncio.CancelledError:
+            # The Lease may be lost, so the term decides about writing the status. A thread can still add to it.
+            self._keep_new_status(attempt)
+            if attempt.jobs.unfinished and not self.queue.may_start():
+                self._interrupted.append(attempt)
+            raise
         except Exception as error:
             if not isinstance(error, ApiError) or error.code in (400, 403, 422):
                 self.events.event(obj, "Warning", "ReconcileFailed", describe_error(error))
-            if status.of(copy) != before:
-                with contextlib.suppress(ApiError):  # The first error is the one to report, and causes a retry.
-                    await self._save_status(obj, before, status.of(copy))
+            if attempt.has_new_status():
+                await self._try_to_save(attempt)
             raise
-        if again_s is not None and (isinstance(again_s, bool) or not isinstance(again_s, int | float)):
-            raise TypeError(f"a reconciler must return None or a number of seconds, not {again_s!r}")
-        if finalizing and again_s is None:
-            kept = [each for each in meta.finalizers(obj) if each != self.reconciler_class.finalizer]
-            await self._patch(obj, {"metadata": {"finalizers": kept}})
+        if step is Step.FINALIZE and again_s is None:
+            await self._release(attempt)
             return None
-        status.mark_observed(copy)
-        await self._save_status(obj, before, status.of(copy))
+        follow_up_s = await self._save_and_follow_up(attempt, wants_to_wait=again_s is not None)
+        return again_s if follow_up_s is None else follow_up_s
+
+    async def _call(self, attempt: Attempt) -> float | None:
+        timeout_s = self.reconciler_class.reconcile_timeout_s
+        deadline = asyncio.timeout(timeout_s)
+        method = attempt.step.value
+        try:
+            with attempt.jobs.tracking():
+                async with deadline:
+                    again_s = await self._user_code.call(getattr(self._reconciler, method), attempt.copy)
+        except TimeoutError as error:
+            if not deadline.expired():
+                raise
+            if attempt.jobs.unfinished:
+                log.warning("timed out, waiting for its thread", controller=self.name, key=attempt.key)
+                await attempt.jobs.wait()
+            raise TimeoutError(f"{method} did not finish within {timeout_s:g} seconds") from error
+        if again_s is None:
+            return None
+        if isinstance(again_s, bool) or not isinstance(again_s, int | float) or math.isnan(again_s):
+            raise TypeError(f"a reconciler must return None or a number of seconds, not {again_s!r}")
         return again_s
+
+    async def _release(self, attempt: Attempt) -> None:
+        """Remove the finalizer, after saving the status of an object that will outlive that."""
+        obj = attempt.obj
+        if attempt.has_new_status() and not meta.is_deleting(obj):
+            self._keep_status(attempt)
+            obj = await self._objects.save_status(attempt.key) or obj
+        elif attempt.has_new_status() and not self._finalizers.issuperset(meta.finalizers(obj)):
+            await self._try_to_save(attempt)
+        await self._objects.set_finalizers(obj, remove=self._finalizers)
+        self._objects.unsaved.pop(attempt.key, None)
+
+    def _keep_status(self, attempt: Attempt) -> None:
+        self._objects.unsaved[attempt.key] = UnsavedStatus(
+            attempt.obj, status.of(attempt.copy), attempt.initial_status
+        )
+
+    def _keep_new_status(self, attempt: Attempt) -> None:
+        if attempt.has_new_status():
+            self._keep_status(attempt)
+
+    async def _try_to_save(self, attempt: Attempt) -> None:
+        self._keep_status(attempt)
+        try:
+            await self._objects.save_status(attempt.key)
+        except ApiError as error:
+            if not self._report_access(error):
+                log.warning("cannot save the status", controller=self.name, key=attempt.key, error=error.message)
+
+    async def _save_and_follow_up(self, attempt: Attempt, *, wants_to_wait: bool) -> float | None:
+        """Save the status of a finished run. Return the delay of a later run that this change needs, or None."""
+        obj = attempt.obj
+        status.mark_observed(attempt.copy)
+        self._keep_status(attempt)
+        written = await self._objects.save_status(meta.key(obj)) or obj
+        progress = progress_between(meta.status(obj), meta.status(written))
+        if progress is not Progress.NONE and not passes_filter(self._primary, obj, written):
+            progress = Progress.NONE
+        delay_s = self._follow_ups.delay_s(attempt.key, progress, wants_to_wait=wants_to_wait)
+        if delay_s == 0:
+            self._own_writes.let_through(attempt.key)
+        return delay_s or None
 
     def _give_up(self, obj: JsonObject, message: str) -> None:
         self.terminal_errors += 1
         log.warning("reconcile failed and is not retried", controller=self.name, key=meta.key(obj), error=message)
         self.events.event(obj, "Warning", "ReconcileFailed", message)
-
-    async def _save_status(self, obj: JsonObject, before: JsonObject, after: JsonObject) -> None:
-        stored = meta.status(obj)
-        if after == stored:
-            return
-        # Fields that the class does not declare are not in `before`, so they are left alone.
-        wanted = apply_merge_patch(apply_merge_patch(stored, changes(before, after)), after)
-        if patch := changes(stored, wanted):
-            await self._patch(obj, {"status": patch}, subresource="status")
-
-    async def _patch(self, obj: JsonObject, patch: JsonObject, subresource: str = "") -> JsonObject | None:
-        """Apply a merge patch to the reconciled object `obj`, with its resourceVersion as a precondition.
-
-        Return the updated object, or None if it no longer exists. Raises ApiError 409 if it has changed on the
-        server.
-        """
-        key, version = meta.key(obj), meta.resource_version(obj)
-        body = {**patch, "metadata": {**patch.get("metadata", {}), "resourceVersion": version}}
-        try:
-            written = await self.primary.handle.patch(
-                meta.name(obj), body, namespace=meta.namespace(obj), subresource=subresource
-            )
-        except ApiError as error:
-            if error.code != 404:
-                raise
-            if await self.primary.read(key) is None:
-                return None
-            if subresource:
-                error.status["message"] += f": check that {self.primary.type} has the status subresource"
-            raise
-        replaced = {version, *self._ahead.get(key, ((),))[0]}
-        cached = self.primary.informer.get(key)
-        if meta.resource_version(written) != version and meta.resource_version(cached or {}) in replaced:
-            self._ahead[key] = replaced, written
-        return written
-
-
-def _on_change(informer: Informer, callback: Callable[[JsonObject], None]) -> None:
-    """Call `callback` for every change, with both the old and the new object, as they may map to different keys."""
-
-    def updated(old: JsonObject, new: JsonObject) -> None:
-        callback(old)
-        callback(new)
-
-    informer.add_handler(added=callback, updated=updated, deleted=callback)
 
 
 def controller_for(reconciler: type[Reconciler[Any]], operator_name: str) -> type[ReconcileLoop]:

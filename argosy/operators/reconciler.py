@@ -7,10 +7,12 @@ its RBAC rules can be derived without running it.
 
 from __future__ import annotations
 
+import asyncio
+import functools
 import hashlib
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import KW_ONLY, dataclass
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Generic, Self, TypeVar, cast, overload
 
 import orjson
 
@@ -18,13 +20,20 @@ from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.client import Client
 from argosy.custom_resources import CustomResource
+from argosy.events import EventRecorder
+from argosy.host import Clock
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.operators import status
+from argosy.operators.caches import Cached, ReconcilerCaches
+from argosy.operators.own_writes import Change, OwnWrites
 from argosy.operators.resource_types import AnyObject, ResourceLike, as_dict, metadata_of
+from argosy.operators.user_code import UserCode, is_async
+from argosy.operators.watches import EventFilter, declared
+from argosy.operators.watches import Watch as Watch
 
 if TYPE_CHECKING:
-    from argosy.operators.reconcile_loop import Cached, ReconcileLoop
+    from argosy.sync_client import SyncClient
 
 T = TypeVar("T", bound=AnyObject)
 R = TypeVar("R", bound=CustomResource)
@@ -34,27 +43,6 @@ MANAGED_BY: Final = "app.kubernetes.io/managed-by"
 
 class PermanentError(Exception):
     """Raise this from `reconcile` if a retry cannot help. The object is reconciled again when something changes."""
-
-
-@dataclass(frozen=True)
-class Watch:
-    """A resource that a `Reconciler` caches, and how its changes map to the objects to reconcile.
-
-    Without `references` or `keys`, the resource is only cached, for `Reconciler.get` and `Reconciler.list`.
-    """
-
-    resource: ResourceLike
-    _: KW_ONLY
-    references: Callable[[Any], Iterable[str | None] | str | None] | None = None
-    """A function from a reconciled object to the names of the watched objects that it uses. A name is in the
-    reconciled object's namespace unless it is written as `namespace/name`.
-    """
-    keys: Callable[[Any, Any], Iterable[str]] | None = None
-    """A function from the reconciler and a changed object to the keys (`namespace/name`) to reconcile."""
-    labels: str = ""
-    """A label selector that limits which objects are cached."""
-    namespace: str = ""
-    """The only namespace to watch, in place of the operator's namespaces."""
 
 
 @dataclass(frozen=True)
@@ -71,12 +59,54 @@ class Permission:
     """The only namespace that the rule covers, in place of the operator's namespaces."""
 
 
+@dataclass(frozen=True)
+class Surroundings:
+    """What the controller that runs a Reconciler provides to its methods."""
+
+    operator_name: str
+    caches: ReconcilerCaches
+    own_writes: OwnWrites
+    user_code: UserCode
+    events: EventRecorder
+    clock: Clock
+
+    def outline(self, obj: AnyObject) -> JsonObject:
+        """Return the apiVersion, kind and metadata of a reconciled object."""
+        type_ = self.caches.primary.type
+        return {"apiVersion": type_.api_version, "kind": type_.kind, "metadata": meta.metadata(metadata_of(obj))}
+
+    def owned_cache(self, obj: JsonObject) -> Cached:
+        """Return the cache for an owned object. Raises PermanentError if its kind is not in `owns`."""
+        for each in self.caches.owned:
+            if (each.type.api_version, each.type.kind) == (obj.get("apiVersion"), obj.get("kind")):
+                return each
+        raise PermanentError(
+            f"apiVersion {obj.get('apiVersion')} and kind {obj.get('kind')} are not in `owns` of "
+            f"{self.caches.class_name}: correct them, or add the resource there"
+        )
+
+
+class _ClientForCaller:
+    """Provides `Reconciler.client` in a class with plain handlers. Any other has an ordinary attribute."""
+
+    def __get__(self, reconciler: Reconciler[Any] | None, _owner: type) -> Any:
+        if reconciler is None:
+            return self
+        user_code = reconciler._surroundings.user_code
+        if asyncio._get_running_loop() is not None and any(map(is_async, reconciler._handler_methods())):
+            return user_code.client
+        return user_code.sync_client()
+
+
 class Reconciler(Generic[T]):
     """Keeps the objects of one resource in their desired state. Subclass it and pass the class to an `Operator`.
 
     Objects of a `CustomResource` class arrive as its instances, and all others as dictionaries. Instances have the
     attributes `client`, `config` (from the `Operator`) and `log`, which an `__init__` without arguments can use. A
     new instance is created each time the replica becomes the leader.
+
+    `reconcile` and `finalize` may be plain `def` methods, which run in threads. There, `client` is a `SyncClient`,
+    and `apply` and `delete` need no `await`.
     """
 
     resource: ClassVar[ResourceLike]
@@ -91,25 +121,47 @@ class Reconciler(Generic[T]):
     """The RBAC rules for requests made through `client`. Those for everything else are derived."""
     finalizer: ClassVar[str] = ""
     """A name such as `example.com/cleanup`. If it is set, objects are not deleted until `finalize` has succeeded."""
+    former_finalizers: ClassVar[tuple[str, ...]] = ()
+    """The finalizers of earlier versions. They are replaced with `finalizer`, or removed if there is none."""
+    event_filter: ClassVar[EventFilter | None] = None
+    """A function of the old and the new object, such as `generation_changed`, that returns False to ignore an update.
+    Creations, deletions and changes to finalizers are never ignored.
+    """
+    resync_period_s: ClassVar[float | None] = None
+    """The longest time between two reconciles of an object, for noticing changes outside the cluster."""
+    reconcile_timeout_s: ClassVar[float | None] = None
+    """The time after which `reconcile` or `finalize` is cancelled and retried. The retry waits for its threads."""
     workers: ClassVar[int] = 16
     """The number of objects that are reconciled concurrently. No object is reconciled twice at the same time."""
 
-    client: Client
+    client: Client = cast(Client, _ClientForCaller())
     config: Any
     log: logs.Log
-    _loop: ReconcileLoop
+    _surroundings: Surroundings
 
     @classmethod
-    def _create(cls, loop: ReconcileLoop) -> Self:
-        """Create an instance of this Reconciler class for the controller `loop` to run.
+    def _create(cls, surroundings: Surroundings, config: Any, log: logs.Log) -> Self:
+        """Create an instance of this Reconciler class for a controller to run.
 
         `client`, `config` and `log` are set before `__init__` is called, so a subclass's `__init__` can use them
         without taking arguments.
         """
         self = cls.__new__(cls)
-        self._loop, self.client, self.config, self.log = loop, loop.client, loop.config, logs.get(loop.name)
+        self._surroundings = surroundings
+        self.config = config
+        self.log = log
+        if all(map(is_async, self._handler_methods())):
+            self.client = surroundings.user_code.client
+        else:
+            # The caches and the client belong to the event loop.
+            for name in ("get", "owned", "list", "apply", "delete", "event"):
+                if getattr(cls, name) is getattr(Reconciler, name):
+                    setattr(self, name, functools.partial(surroundings.user_code.call_in_loop, getattr(self, name)))
         cls.__init__(self)
         return self
+
+    def _handler_methods(self) -> Sequence[Callable[..., Any]]:
+        return (self.reconcile, self.finalize) if self.finalizer else (self.reconcile,)
 
     async def reconcile(self, obj: T, /) -> float | None:
         """Bring the actual state in line with an object's spec. This is not called once the object is being deleted.
@@ -120,9 +172,9 @@ class Reconciler(Generic[T]):
         raise NotImplementedError
 
     async def finalize(self, obj: T, /) -> float | None:
-        """Clean up after an object that is being deleted. This may run more than once, and needs `finalizer`.
+        """Clean up after an object that is being deleted or has stopped matching `labels`. This needs `finalizer`.
 
-        Return None to let the deletion finish, or a number of seconds after which to run again.
+        It may run more than once. Return None to remove the finalizer, or the seconds after which to run again.
         """
         raise NotImplementedError
 
@@ -132,7 +184,7 @@ class Reconciler(Generic[T]):
     def get(self, resource: ResourceLike, name: str, namespace: str = "") -> Any: ...
     def get(self, resource: ResourceLike, name: str, namespace: str = "") -> Any:
         """Return a copy of a cached object, or None. The resource must be declared on this class."""
-        cached = self._loop.cached(resource)
+        cached = self._surroundings.caches.of(resource)
         if cached[0].type.namespaced and not namespace:
             raise ValueError(f"{cached[0].type} are namespaced, so pass the namespace of {name!r}")
         for each in cached:
@@ -143,16 +195,24 @@ class Reconciler(Generic[T]):
     def owned(self, owner: T, resource: ResourceLike) -> list[Any]:
         """Return copies of the cached objects of a resource that `owner` controls."""
         uid = meta.uid(metadata_of(owner))
-        cached = self._loop.cached(resource, owned=True)[0]
+        cached = self._surroundings.caches.of(resource, owned=True)[0]
         found = cached.informer.by_owner(uid)
-        return [cached.type.copy(obj) for obj in found if (meta.controller_of(obj) or {}).get("uid") == uid]
+        return [cached.type.copy_leniently(obj) for obj in found if (meta.controller_of(obj) or {}).get("uid") == uid]
 
     def list(self, resource: ResourceLike, namespace: str = "") -> list[Any]:
-        """Return copies of the cached objects of a resource, by default in all watched namespaces."""
-        cached = self._loop.cached(resource)
+        """Return copies of the cached objects of a resource, by default in all watched namespaces.
+
+        One object that does not match its class must not fail every caller, so its invalid values stay as stored.
+        """
+        cached = self._surroundings.caches.of(resource)
         space = namespace if cached[0].type.namespaced else ""
-        found = {meta.key(obj): obj for each in cached for obj in each.informer.list(space)}
-        return [cached[0].type.copy(obj) for obj in found.values()]
+        found: dict[str, Any] = {}
+        for each in cached:
+            type_ = each.type if each.watch.metadata_only else cached[0].type
+            for obj in each.informer.list(space):
+                if meta.key(obj) not in found:
+                    found[meta.key(obj)] = type_.copy_leniently(obj)
+        return [*found.values()]
 
     async def apply(self, owner: T, obj: AnyObject, *, adopt: bool = False) -> JsonObject:
         """Create or update an object that `owner` controls, with server-side apply, and return it as stored.
@@ -162,10 +222,11 @@ class Reconciler(Generic[T]):
         PermanentError if the object exists and belongs to someone else; with `adopt`, one that has no controller is
         taken over.
         """
-        loop, body = self._loop, as_dict(obj)
-        cached = loop.owned_kind(str(body.get("apiVersion")), str(body.get("kind")))
-        parent = {**loop.type_meta, "metadata": meta.metadata(metadata_of(owner))}
-        body = _controlled(body, parent, cached.type.namespaced, loop.operator_name)
+        surroundings = self._surroundings
+        body = as_dict(obj)
+        cached = surroundings.owned_cache(body)
+        parent = surroundings.outline(owner)
+        body = _controlled(body, parent, cached.type.namespaced, surroundings.operator_name)
         key = meta.key(body)
         existing = cached.informer.get(key)
         if existing is not None and cached.applied.get(key) == _digest(body, existing):
@@ -180,8 +241,11 @@ class Reconciler(Generic[T]):
                     raise RuntimeError(describe_error(error)) from None
                 cached.blocking.setdefault(key, set()).add(meta.key(parent))
                 raise
-        stored = await cached.handle.apply(body, field_manager=loop.operator_name, force=True)
-        cached.applied[key] = _digest(body, stored)
+        stored = await cached.handle.apply(body, field_manager=surroundings.operator_name, force=True)
+        if not cached.watch.metadata_only:  # Metadata cannot show whether the rest has drifted.
+            cached.applied[key] = _digest(body, stored)
+        if existing is not None:
+            surroundings.own_writes.wrote(meta.key(parent), Change.between(existing, stored), is_child=True)
         return stored
 
     async def _check_takeover(self, cached: Cached, existing: JsonObject, parent: JsonObject, adopt: bool) -> None:
@@ -192,18 +256,18 @@ class Reconciler(Generic[T]):
         """
         said, controller = f"{cached.type.kind} {meta.key(existing)} already exists", meta.controller_of(existing)
         if controller is None:
-            if not adopt and meta.labels(existing).get(MANAGED_BY) != self._loop.operator_name:
+            if not adopt and meta.labels(existing).get(MANAGED_BY) != self._surroundings.operator_name:
                 raise PermanentError(f"{said} and was not created by this operator: delete it or use another name")
         elif (controller.get("kind"), controller.get("name")) != (parent["kind"], meta.name(parent)):
             raise PermanentError(f"{said} and is controlled by {controller.get('kind')} {controller.get('name')}")
         # The owner was recreated. A cache may still show its predecessor, which must not take the object back.
-        elif meta.uid(await self._loop.primary.read(meta.key(parent)) or {}) != meta.uid(parent):
+        elif meta.uid(await self._surroundings.caches.primary.read(meta.key(parent)) or {}) != meta.uid(parent):
             raise errors.status_error(409, "Conflict", f"{said} and belongs to a newer {parent['kind']}")
 
     async def delete(self, obj: AnyObject) -> None:
         """Delete an owned object, unless it is already gone or was replaced by another with the same name."""
         body = as_dict(obj)
-        cached = self._loop.owned_kind(str(body.get("apiVersion")), str(body.get("kind")))
+        cached = self._surroundings.owned_cache(body)
         try:
             await cached.handle.delete(
                 meta.name(body), namespace=meta.namespace(body), uid=meta.uid(body), propagation="Background"
@@ -221,12 +285,29 @@ class Reconciler(Generic[T]):
 
         The condition records the object's generation, and lastTransitionTime changes only with the value.
         """
-        status.set_condition(obj, type_, value, reason, message, self._loop.host.clock.now())
+        status.set_condition(obj, type_, value, reason, message, self._surroundings.clock.now())
 
     def event(self, obj: T, reason: str, message: str, *, warning: bool = False) -> None:
         """Record a Kubernetes Event about the object, without waiting for it to be written."""
-        about = {**self._loop.type_meta, "metadata": meta.metadata(metadata_of(obj))}
-        self._loop.events.event(about, "Warning" if warning else "Normal", reason, message)
+        about = self._surroundings.outline(obj)
+        self._surroundings.events.event(about, "Warning" if warning else "Normal", reason, message)
+
+
+class SyncReconciler(Reconciler[T]):
+    """A `Reconciler` with the types for plain `def` handlers. Only type checkers see a difference."""
+
+    if TYPE_CHECKING:
+        client: SyncClient  # type: ignore[assignment]
+        reconcile: Any
+        finalize: Any
+        apply: Callable[..., JsonObject]  # type: ignore[assignment]
+        delete: Callable[[AnyObject], None]  # type: ignore[assignment]
+
+
+def all_watches(reconciler: type[Reconciler[Any]]) -> list[Watch]:
+    """Return everything that a reconciler watches, starting with the resource that it reconciles."""
+    own = Watch(reconciler.resource, labels=reconciler.labels, event_filter=reconciler.event_filter)
+    return [own, *declared(reconciler.owns), *declared(reconciler.watches)]
 
 
 def _digest(applied: JsonObject, stored: JsonObject) -> bytes:

@@ -88,7 +88,6 @@ def test_a_namespace_that_the_user_chose_is_not_among_the_manifests() -> None:
         ({"labels": "a in b"}, "^Wrong: "),
         ({"finalizer": "example.com/cleanup"}, "define `async def finalize"),
         ({"finalize": Full.finalize}, "only called if `finalizer` is set"),
-        ({"reconcile": lambda self, obj: None}, "define `async def reconcile"),
         ({"watches": (Watch("pods", keys=lambda pod: []),)}, "takes the reconciler and the changed object"),
     ],
 )

@@ -1,0 +1,146 @@
+"""Recognizes the watch events of a reconciler's own writes, and decides whether a status write needs another run.
+
+If every own write queued its object, a counter in the status would defeat backoff, and a timestamp would spin. If
+none did, a reconciler that moves through phases by writing its status would stop after the first.
+"""
+
+from __future__ import annotations
+
+import enum
+import re
+from collections import defaultdict, deque
+from collections.abc import Callable
+from dataclasses import dataclass, field
+from typing import Final, NamedTuple
+
+import orjson
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+MAX_CHANGES: Final = 256
+"""How many changes are remembered for one key. Any beyond that only cause an extra run."""
+MAX_EARLY_STEPS: Final = 20
+"""How many runs in a row may start before the delay that the reconciler returned."""
+FIRST_TICK_S: Final = 30.0
+MAX_TICK_S: Final = 3600.0
+
+_TIME: Final = re.compile(rb"(\d{4}-\d\d-\d\d[T ])?\d\d:\d\d:\d\d(\.\d+)?|\b[12]\d{9}(\d{3}){0,3}\b(\.\d+)?")
+"""A time of day, or a Unix time in any unit."""
+_NUMBER: Final = re.compile(rb"\b[0-9a-f][0-9a-f-]{7,}\b|(?<![\w-])-?\d[\d.]*(e-?\d+)?")
+"""A random ID, or a number that is not part of a name such as `step-2`."""
+
+
+class Change(NamedTuple):
+    """One update of an object. A relist that merges it with another update gives a different pair of versions."""
+
+    uid: str
+    old_version: str
+    new_version: str
+
+    @classmethod
+    def between(cls, old: JsonObject, new: JsonObject) -> Change:
+        """Return the change from `old` to `new`."""
+        return cls(meta.uid(new), meta.resource_version(old), meta.resource_version(new))
+
+
+@dataclass
+class _Run:
+    seen: set[Change] = field(default_factory=set)
+    """The events so far. They are held back, because one may arrive before the response to its write."""
+    own: list[Change] = field(default_factory=list)
+    children: list[Change] = field(default_factory=list)
+
+
+class OwnWrites:
+    """Queues keys for updates, except for those that a run of the same key made."""
+
+    def __init__(self, enqueue: Callable[[str], None]) -> None:
+        self.enqueue = enqueue
+        self._runs: dict[str, _Run] = {}
+        self._expected: dict[str, deque[Change]] = defaultdict(lambda: deque(maxlen=MAX_CHANGES))
+
+    def saw(self, key: str, change: Change) -> None:
+        """Queue `key` for a change that an informer reported, unless it is an own write."""
+        run = self._runs.get(key)
+        if change in self._expected.get(key, ()):
+            self._expected[key].remove(change)
+            if not self._expected[key]:
+                del self._expected[key]
+        elif run is not None and len(run.seen) < MAX_CHANGES:
+            run.seen.add(change)
+        else:
+            self.enqueue(key)
+
+    def begin(self, key: str) -> None:
+        """Record that a run of `key` starts."""
+        self._runs[key] = _Run()
+
+    def wrote(self, key: str, change: Change, *, is_child: bool = False) -> None:
+        """Record a write to the reconciled object, or to one that it owns."""
+        run = self._runs.get(key)
+        if run is not None and change.old_version != change.new_version:
+            (run.children if is_child else run.own).append(change)
+
+    def let_through(self, key: str) -> None:
+        """Let the run's last write queue the key after all. The next run then finds that write in the cache."""
+        del self._runs[key].own[-1:]
+
+    def end(self, key: str, *, failed: bool) -> None:
+        """Record that a run has ended. Its writes to owned objects queue the key, unless it is in backoff."""
+        run = self._runs.pop(key)
+        ignored = run.own + run.children if failed else run.own
+        for change in ignored:
+            if change not in run.seen:
+                self._expected[key].append(change)
+        if run.seen.difference(ignored):
+            self.enqueue(key)
+
+    def forget(self, key: str) -> None:
+        """Drop what is remembered about an object that is gone."""
+        self._expected.pop(key, None)
+
+
+class Progress(enum.Enum):
+    """The most significant kind of value that a status write changed."""
+
+    NONE = enum.auto()
+    TIMES = enum.auto()
+    NUMBERS = enum.auto()
+    STATE = enum.auto()
+
+
+def progress_between(old: JsonObject, new: JsonObject) -> Progress:
+    """Classify the difference between two statuses."""
+    if old == new:
+        return Progress.NONE
+    before, after = (_TIME.sub(b"", orjson.dumps(each, option=orjson.OPT_SORT_KEYS)) for each in (old, new))
+    if before == after:
+        return Progress.TIMES
+    return Progress.NUMBERS if _NUMBER.sub(b"", before) == _NUMBER.sub(b"", after) else Progress.STATE
+
+
+class FollowUps:
+    """Decides when an object runs again because its last run changed its status."""
+
+    def __init__(self) -> None:
+        self._streaks: dict[str, int] = {}
+        """For each key, how many runs in a row got one of the limited kinds of follow-up."""
+
+    def delay_s(self, key: str, progress: Progress, *, wants_to_wait: bool) -> float | None:
+        """Return the seconds until the follow-up, or None. `wants_to_wait` means a returned delay or giving up."""
+        streak = self._streaks.pop(key, 0)
+        if progress is Progress.NONE or (wants_to_wait and progress is not Progress.STATE):
+            return None
+        if wants_to_wait:
+            self._streaks[key] = streak + 1
+            return 0.0 if streak < MAX_EARLY_STEPS else None
+        if progress is Progress.TIMES:
+            # The next run may compute its delay from that time, so the first follow-up is immediate.
+            self._streaks[key] = min(streak + 1, MAX_EARLY_STEPS)
+            return min(MAX_TICK_S, FIRST_TICK_S * 2.0 ** (streak - 1)) if streak else 0.0
+        return 0.0
+
+    def forget(self, key: str) -> None:
+        """Drop what is remembered about an object that is gone."""
+        self._streaks.pop(key, None)
