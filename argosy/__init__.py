@@ -7,7 +7,7 @@
 
 Objects are plain dictionaries, as in a manifest. Each name is imported on first use, so `import argosy` is cheap.
 
-PYTEST_DONT_REWRITE: argosy.pth imports this module before pytest can rewrite assertions, and it has none.
+PYTEST_DONT_REWRITE: a program may import this module before pytest can rewrite assertions, and it has none.
 """
 
 # This installs the finder for former module names even if argosy.pth was not run, as with `python -S`.

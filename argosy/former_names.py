@@ -1,9 +1,9 @@
 """Keeps modules importable by the names that they had in earlier releases.
 
-`deploy` and `control_plane_processes` were once top-level packages, and programs may import them before anything else
-from Argosy. So `argosy.pth` makes every Python in the environment load this module, which must therefore stay small.
-The finder comes last, so any other module of the same name wins. Supervisors and nodes that an old release started
-keep starting their processes by the old names.
+`deploy` and `control_plane` were once top-level packages, and programs may import them before anything else from
+Argosy. So `argosy.pth` gives every Python in the environment a hook that loads this module when such a name is used.
+The finders come last, so any other module of the same name wins. Supervisors and nodes that an old release started
+keep starting their processes by the old names. docs/reference/compatibility.md says what is kept.
 """
 
 from __future__ import annotations
@@ -61,6 +61,7 @@ MOVED = {
         "argosy.control_plane.apiserver.types.managed_fields.field_set_cache"
     ),
     "argosy.control_plane.apiserver.types.patch.implied": "argosy.control_plane.apiserver.types.patch.empty_structs",
+    "argosy.control_plane.apiserver.types.patch.merge_patch": "argosy.objects.merge_patch",
     "argosy.control_plane.apiserver.types.schema.structural.shape": (
         "argosy.control_plane.apiserver.types.schema.structural.prune_and_default"
     ),
@@ -86,11 +87,13 @@ MOVED = {
     "argosy.control_plane.controllers.snapshot.definitions": "argosy.control_plane.controllers.snapshot.crds",
     "argosy.control_plane.ingress.annotations.protection": "argosy.control_plane.ingress.annotations.access_control",
     "argosy.control_plane.ingress.gateway.watched": "argosy.control_plane.ingress.gateway.cluster_view",
+    "argosy.control_plane.ingress.ingress_class": "argosy.kinds.networking.ingress_ownership",
     "argosy.control_plane.ingress.refusals": "argosy.control_plane.ingress.rejections",
     "argosy.control_plane.scheduler.framework.plugins.opinion": (
         "argosy.control_plane.scheduler.framework.plugins.extender_results"
     ),
     "argosy.daemon.loading": "argosy.daemon.fast_imports",
+    "argosy.deploy.chaos.delay_line": "argosy.shaping.delay_line",
     "argosy.deploy.chaos.recorded": "argosy.deploy.chaos.fault_recording",
     "argosy.deploy.failover.roster": "argosy.deploy.failover.control_plane_tracker",
     "argosy.deploy.lifecycle.definitions": "argosy.deploy.lifecycle.addon_crds",
@@ -102,6 +105,8 @@ MOVED = {
     "argosy.errors": "argosy.base.errors",
     "argosy.etcd.consensus.announcing": "argosy.etcd.consensus.client_url_publisher",
     "argosy.etcd.consensus.lease_keeper": "argosy.etcd.consensus.lessor",
+    "argosy.etcd.service.grpc_health": "argosy.wire.grpc_health",
+    "argosy.etcd.service.reflection": "argosy.wire.grpc_reflection",
     "argosy.etcd.state.item": "argosy.etcd.state.key_version",
     "argosy.extra": "argosy.base.optional_dependencies",
     "argosy.instance_metadata": "argosy.lookup.instance_metadata",
@@ -112,6 +117,11 @@ MOVED = {
     "argosy.kinds.pod.system_validation": "argosy.kinds.pod.os_validation",
     "argosy.log_rotation": "argosy.files.log_rotation",
     "argosy.node_agent.devices.grant": "argosy.node_agent.devices.allocation",
+    "argosy.node_agent.faults.dns_responses": "argosy.node_agent.faults.network.dns_responses",
+    "argosy.node_agent.faults.packet_queue": "argosy.node_agent.faults.network.packet_queue",
+    "argosy.node_agent.faults.packet_relay": "argosy.node_agent.faults.network.relay",
+    "argosy.node_agent.faults.packet_rules": "argosy.node_agent.faults.network.rules",
+    "argosy.node_agent.faults.shaping": "argosy.shaping.shaper",
     "argosy.node_agent.machine.group_usage": "argosy.node_agent.machine.cgroup_usage",
     "argosy.node_agent.network.former_range": "argosy.node_agent.network.stale_pod_cidr",
     "argosy.node_agent.plugins.folder_watch": "argosy.node_agent.plugins.directory_watch",
@@ -125,6 +135,7 @@ MOVED = {
     "argosy.quota": "argosy.scheduling.quota",
     "argosy.recording.editor": "argosy.recording.line_converter",
     "argosy.recording.folder": "argosy.recording.recording_dir",
+    "argosy.recording.patches": "argosy.objects.merge_patch",
     "argosy.recording.switch": "argosy.recording.control_socket",
     "argosy.resource_names": "argosy.lookup.resource_names",
     "argosy.sdk.blocking": "argosy.testing.blocking",
@@ -138,9 +149,13 @@ MOVED = {
     "argosy.ui.story.looks": "argosy.ui.story.display_status",
     "argosy.ui.story.waits": "argosy.ui.story.unhealthy",
     "argosy.why.rules.claim": "argosy.why.rules.pvc",
+    "argosy.why.rules.ingress": "argosy.why.rules.networking.ingress",
+    "argosy.why.rules.pod_network": "argosy.why.rules.networking.pod_network",
+    "argosy.why.rules.policies": "argosy.why.rules.networking.policies",
+    "argosy.why.rules.service": "argosy.why.rules.networking.service",
     "argosy.wire.floating": "argosy.wire.floating_ip",
 }
-"""The current names of modules that moved within `argosy` after 0.3.0. Both names give the same module object."""
+"""The successors of internal modules. Both names give the same module object, whose contents may have changed."""
 PROGRAMS = ("control_plane", "deploy", "etcd", "node_agent")
 """Former packages that work only with `python -m`. They cannot be imported, because python-etcd also uses `etcd`."""
 
@@ -173,7 +188,7 @@ class Finder:
             return None
         from importlib.machinery import ModuleSpec
 
-        # Loader does not inherit from importlib.abc, which every Python would otherwise have to import.
+        # Loader does not inherit from importlib.abc, which would slow down `import argosy`.
         loader: Any = Loader()
         return ModuleSpec(name, loader, origin=_current_name(name), is_package=name in self._packages)
 
@@ -210,4 +225,5 @@ class Loader:
         return compile(run, name, "exec")
 
 
-sys.meta_path.append(Finder(program()))
+FINDER = Finder(program())
+sys.meta_path.append(FINDER)

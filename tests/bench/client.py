@@ -71,7 +71,6 @@ def measure(bench: Bench) -> Iterator[Table]:
         table.notes += [f"{name} is not installed" for name in PEERS if name not in peers]
         yield table
     table = Table(f"imports (fastest of {ROUNDS})", ("", "ms"))
-    # Without -S, argosy.pth would have imported the package before the clock starts.
     for flags, statement in ((["-S"], "import argosy"), ([], "from argosy import Client")):
         command = [sys.executable, *flags, "-c", TIME_IMPORT.format(statement)]
         table.add(statement, 1000 * min(float(subprocess.check_output(command, cwd=ROOT)) for _ in range(ROUNDS)))

@@ -7,7 +7,9 @@ from __future__ import annotations
 import importlib
 import inspect
 import os
+import pkgutil
 import re
+import shutil
 import subprocess
 import sys
 from pathlib import Path
@@ -16,6 +18,7 @@ from typing import Any
 import pytest
 
 from argosy import former_names
+from tests.root import ROOT
 
 FORMER_PACKAGES = ("etcd", "control_plane", "node_agent", "deploy")
 DOCUMENTED = {
@@ -63,6 +66,10 @@ DOCUMENTED = {
     "argosy.control_plane.aggregated.server": "AggregatedServer AggregatedServer.listen(addresses, certificate, key)",
 }
 """The documented public names, and the arguments that the documentation mentions, by module."""
+USED_BY_EXAMPLES = """
+    wire.rpc:Call wire.rpc:Methods wire.rpc:GrpcNetwork.serve wire.grpc_network:GrpcNetwork.serve
+    pb.dra_pb2:Claim pb.dra_health_pb2:DeviceIdentifier pb.plugin_registration_pb2:PluginInfo objects.errors:ApiError
+"""
 TESTS = """
 from pathlib import Path
 import pytest
@@ -104,7 +111,7 @@ def test_projects_own_modules_are_not_shadowed(tmp_path: Path, as_folders: bool)
 
 @pytest.mark.parametrize("name", former_names.MODULES)
 def test_former_module_name_is_an_alias_and_warns(name: str, tmp_path: Path) -> None:
-    program = f"import argosy.{name}, {name}\nassert {name} is argosy.{name}, {name}"
+    program = f"import {name}, argosy.{name}\nassert {name} is argosy.{name}, {name}"
     done = python(tmp_path, "-c", program)
     assert done.returncode == 0, done.stderr
     assert f"DeprecationWarning: {name} is now argosy.{name}" in done.stderr
@@ -119,6 +126,27 @@ def test_documented_name_is_still_importable_with_its_parameters(module: str) ->
         if arguments:
             call = found.__func__ if isinstance(found, staticmethod) else found
             assert set(arguments.split(", ")) <= set(inspect.signature(call).parameters), name
+
+
+@pytest.mark.parametrize("name", USED_BY_EXAMPLES.split())
+def test_internal_name_that_a_released_example_used_still_exists(name: str) -> None:
+    assert pkgutil.resolve_name(f"argosy.{name}") is not None
+
+
+def test_import_hook_loads_nothing_until_a_former_name_is_imported(tmp_path: Path) -> None:
+    shutil.copy(ROOT / "argosy/argosy.pth", tmp_path)
+    (tmp_path / "argosy").symlink_to(ROOT / "argosy")
+    program = """
+import importlib.util, site, sys, encodings.utf_8_sig
+before = set(sys.modules)
+site.addsitedir(".")
+assert not any(map(importlib.util.find_spec, ("missing", "etcd", "node_agent")))
+print(sorted(set(sys.modules) - before))
+import deploy.chaos
+print("argosy.former_names" in sys.modules)
+"""
+    done = python(tmp_path, "-S", "-c", program)
+    assert done.stdout == "[]\nTrue\n", done.stderr
 
 
 def test_former_status_module_exports_the_same_errors() -> None:

@@ -1,4 +1,4 @@
-"""The public modules export their names lazily, and every module of 0.3.0 can still be imported by its old name."""
+"""The public modules export their names lazily, and modules that moved can still be imported by their old names."""
 
 import ast
 import importlib
