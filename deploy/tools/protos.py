@@ -36,6 +36,11 @@ PROTO_FILES = (
     "cel/checked.proto",
 )
 """The .proto files to compile. Their base names must differ, because one descriptor pool holds them all."""
+OLDEST_RUNTIME = (6, 31, 1)
+"""The oldest protobuf library that may load the modules. protoc would demand its own version, which packages such as
+kfp and kserve exclude. A module only passes a serialized descriptor to the library, the same way in these versions.
+"""
+_RUNTIME = re.compile(r"(?<=Domain\.PUBLIC,\n)( +\d+,\n){3}")
 _IMPORT = re.compile(r"^import(?= \w+_pb2 as )", re.M)
 """Matches the import of one generated module by another."""
 
@@ -57,6 +62,7 @@ def generate(out: Path) -> None:
         module = out / f"{path.stem}_pb2.py"
         text = module.read_text(encoding="utf-8")
         text = text.replace("_descriptor_pool.Default()", "_POOL")
+        text = _RUNTIME.sub("".join(f"    {part},\n" for part in OLDEST_RUNTIME), text)
         text = re.sub(
             r"^from google\.protobuf import descriptor_pool as _descriptor_pool$",
             "from argosy.pb import POOL as _POOL",
