@@ -19,14 +19,24 @@ if TYPE_CHECKING:
     from argosy.testing.clusters import Cluster, Process
     from argosy.testing.commands import BRIEF, Spawned, run
     from argosy.testing.failures import CommandFailed, NoContainers, NotSo, SimulationFailed
-    from argosy.testing.fixtures import _containers, cluster, cluster_flags, cluster_kubectl, heal_faults
+    from argosy.testing.fixtures import (
+        _argosy_checks,
+        _containers,
+        cluster,
+        cluster_flags,
+        cluster_kubectl,
+        heal_faults,
+    )
     from argosy.testing.options import pytest_addoption, pytest_load_initial_conftests
     from argosy.testing.reports import pytest_configure
     from argosy.testing.simulated.cluster import RunningOperator, SimulatedCluster
-    from argosy.testing.simulated.plugin import simulated_cluster
+    from argosy.testing.simulated.plugin import _argosy_seeded, simulated_cluster
 elif "pytest" in _sys.modules:
-    # This hook cannot be lazy: pluggy reads its `wrapper=True` without calling the module's __getattr__.
-    from argosy.testing.options import pytest_load_initial_conftests
+    from argosy.testing import old_pytest as _old_pytest
+
+    if not _old_pytest.IS_TOO_OLD:
+        # This hook cannot be lazy: pluggy reads its `wrapper=True` without calling the module's __getattr__.
+        from argosy.testing.options import pytest_load_initial_conftests
 
 __all__ = [
     "BRIEF",
@@ -39,6 +49,8 @@ __all__ = [
     "SimulatedCluster",
     "SimulationFailed",
     "Spawned",
+    "_argosy_checks",
+    "_argosy_seeded",
     "_containers",
     "cluster",
     "cluster_flags",
@@ -63,6 +75,7 @@ _lazy_names.install_lazy_attributes(
         "NoContainers": "argosy.testing.failures",
         "NotSo": "argosy.testing.failures",
         "SimulationFailed": "argosy.testing.failures",
+        "_argosy_checks": "argosy.testing.fixtures",
         "_containers": "argosy.testing.fixtures",
         "cluster": "argosy.testing.fixtures",
         "cluster_flags": "argosy.testing.fixtures",
@@ -73,6 +86,14 @@ _lazy_names.install_lazy_attributes(
         "pytest_configure": "argosy.testing.reports",
         "RunningOperator": "argosy.testing.simulated.cluster",
         "SimulatedCluster": "argosy.testing.simulated.cluster",
+        "_argosy_seeded": "argosy.testing.simulated.plugin",
         "simulated_cluster": "argosy.testing.simulated.plugin",
     },
 )
+
+if not TYPE_CHECKING and "pytest" in _sys.modules and _old_pytest.IS_TOO_OLD:
+    pytest_exception_interact = _old_pytest.pytest_exception_interact
+
+    def __dir__() -> list[str]:
+        """Hide the other hooks and the fixtures from pytest."""
+        return ["pytest_exception_interact"]

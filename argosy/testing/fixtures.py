@@ -27,11 +27,27 @@ __tracebackhide__ = should_hide_traceback
 
 
 @pytest.fixture(autouse=True)
+def _argosy_checks(request: pytest.FixtureRequest) -> Iterator[None]:
+    """Apply `heal_faults` and `_containers`. If they were autouse, a project's fixtures of those names would be."""
+    if clusters_of(request.node):
+        request.getfixturevalue("_containers")
+        request.getfixturevalue("heal_faults")
+        yield
+    else:  # The test may still start a cluster.
+        _check_containers(request)
+        yield from _healing(request)
+
+
+@pytest.fixture
 def heal_faults(request: pytest.FixtureRequest) -> Iterator[None]:
     """Heal the faults that a test left active through `cluster.chaos`. This fixture applies to every test.
 
     It also stops traffic probes, warns about API faults that never fired, and fails a test whose faults lapsed.
     """
+    yield from _healing(request)
+
+
+def _healing(request: pytest.FixtureRequest) -> Iterator[None]:
     begun_s = RealClock.now()
     yield
     api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
@@ -56,11 +72,17 @@ def heal_faults(request: pytest.FixtureRequest) -> Iterator[None]:
     check_lapses(request.node, clusters_of(request.node), healed, begun_s)
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def _containers(request: pytest.FixtureRequest) -> None:
     """Fail or skip a test marked `containers` if its cluster is API-only."""
+    _check_containers(request)
+
+
+def _check_containers(request: pytest.FixtureRequest) -> None:
     if request.node.get_closest_marker("containers") and "cluster" in request.fixturenames:
-        request.getfixturevalue("cluster").need_containers()
+        found = request.getfixturevalue("cluster")
+        if isinstance(found, Cluster):
+            found.need_containers()
 
 
 @pytest.fixture(scope="session")

@@ -11,7 +11,7 @@ import pytest
 from argosy.base import optional_dependencies
 from argosy.host import RealClock
 from argosy.objects.errors import ApiError
-from argosy.testing import clusters, options, results
+from argosy.testing import clusters, options, ownership, results
 from argosy.testing.clusters import Cluster
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
 from argosy.testing.recordings import TestRecording
@@ -26,6 +26,7 @@ def pytest_configure(config: pytest.Config) -> None:
     """Read the `--argosy-*` options, declare the markers, and register the plugins that the options need."""
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
     config.addinivalue_line("markers", "faults_may_lapse: a fault that lapses causes a warning instead of a failure")
+    ownership.yield_to_earlier_plugins(config)
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     config.pluginmanager.register(SimulationPlugin(config))
     Cluster.skips = chosen.containers == "skip"

@@ -31,7 +31,12 @@ _CLUSTER_KEY: Final = pytest.StashKey[SimulatedCluster]()
 
 
 @pytest.fixture
-def simulated_cluster(request: pytest.FixtureRequest) -> Iterator[SimulatedCluster]:
+def _argosy_seeded() -> None:
+    """Mark the tests that use the next fixture, rather than a project's own fixture of that name."""
+
+
+@pytest.fixture
+def simulated_cluster(request: pytest.FixtureRequest, _argosy_seeded: None) -> Iterator[SimulatedCluster]:
     """Provide a new cluster on virtual time, with the nodes `node-1` to `node-3`. It needs no root.
 
     `@pytest.mark.simulated(seeds=20, nodes=5)` repeats the test with the seeds 1 to 20, and sets the number of nodes.
@@ -66,7 +71,12 @@ class SimulationPlugin:
 
     def pytest_generate_tests(self, metafunc: pytest.Metafunc) -> None:
         """Make one test for each seed."""
-        if FIXTURE in metafunc.fixturenames:
+        # Before pytest 9, an override that requests the original fixture hides what that one requests.
+        has_seeds = any("seeds" in each.kwargs for each in metafunc.definition.iter_markers(MARKER))
+        has_option = any(metafunc.config.getoption(name) is not None for name in ("argosy_seeds", "argosy_seed"))
+        if FIXTURE in metafunc.fixturenames and (
+            "_argosy_seeded" in metafunc.fixturenames or has_seeds or has_option
+        ):
             metafunc.parametrize(FIXTURE, _choose_seeds(metafunc.definition), indirect=True, ids="seed{}".format)
 
     @pytest.hookimpl(wrapper=True)

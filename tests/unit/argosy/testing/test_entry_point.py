@@ -16,3 +16,47 @@ def test_the_short_option_names_are_accepted(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pytest", "-q", "--cluster-name=mine", "--keep-cluster"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
+
+
+OTHER_PLUGIN = """
+import pytest
+
+@pytest.fixture
+def cluster(): return "theirs"
+"""
+UNRELATED = """
+import sys, pytest
+
+@pytest.fixture(params=["own"])
+def simulated_cluster(request): return request.param
+
+@pytest.fixture
+def heal_faults(): raise AssertionError("nobody requested this")
+
+@pytest.fixture
+def _containers(): raise AssertionError("nobody requested this")
+
+@pytest.mark.containers
+@pytest.mark.simulated("own")
+def test_own(cluster, simulated_cluster, request):
+    assert (cluster, simulated_cluster, request.node.name) == ("theirs", "own", "test_own[own]")
+    assert not {"grpc", "aiohttp", "google.protobuf", "msgspec"} & sys.modules.keys()
+"""
+
+
+def run_unrelated(directory: Path, plugin: str, test: str) -> str:
+    (directory / "other.py").write_text(plugin)
+    (directory / "test_own.py").write_text(test)
+    command = [sys.executable, "-m", "pytest", "--disable-plugin-autoload", "-p", "other", "-p", "argosy.testing"]
+    return subprocess.run(command, cwd=directory, capture_output=True, text=True, check=False).stdout
+
+
+def test_a_project_keeps_its_own_fixtures_and_markers(tmp_path: Path) -> None:
+    assert "= 1 passed in" in run_unrelated(tmp_path, OTHER_PLUGIN, UNRELATED)
+
+
+def test_an_old_pytest_runs_other_tests_and_explains_the_missing_fixture(tmp_path: Path) -> None:
+    output = run_unrelated(
+        tmp_path, "import pytest\ndel pytest.StashKey", "def test_a(): ...\ndef test_b(cluster): ..."
+    )
+    assert "1 passed, 1 error" in output and "need a newer pytest" in output
