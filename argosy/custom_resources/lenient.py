@@ -69,6 +69,6 @@ def _fields(cls: Any) -> list[_Field]:
     if pydantic_models.is_model(cls):
         listed = cls.model_fields.items()
         return [_Field(name, each.alias or name, each.annotation, each.is_required()) for name, each in listed]
-    if isinstance(cls, msgspec.StructMeta):
+    if hasattr(cls, "__struct_fields__"):
         return [_Field(each.name, each.encode_name, each.type, each.required) for each in msgspec.structs.fields(cls)]
     return []

@@ -40,11 +40,13 @@ def of(value: Any) -> list[Member] | None:
 
 def _of_struct(struct: msgspec.Struct) -> list[Member]:
     assigned = getattr(struct, "_argosy_assigned", ())
-    found = []
+    config = struct.__struct_config__
+    found = [Member(config.tag_field, config.tag)] if config.tag_field else []
     for field, list_keys in _struct_fields(type(struct)):
         value = getattr(struct, field.name)
         is_assigned = field.name in assigned or bool(getattr(value, "_argosy_assigned", ()))
-        found.append(Member(field.encode_name, value, value is None is field.default, is_assigned, list_keys))
+        is_omitted = value is msgspec.UNSET or value is None is field.default
+        found.append(Member(field.encode_name, value, is_omitted, is_assigned, list_keys))
     return found
 
 

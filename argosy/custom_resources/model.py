@@ -15,6 +15,23 @@ from argosy.custom_resources.round_trip import Tracked, remember, set_slot, to_j
 from argosy.objects.types import JsonObject
 
 
+def _copy_default(default: object) -> object:
+    value = copy.deepcopy(default)
+    if isinstance(value, Tracked):  # This tells it from an equal instance that user code created.
+        set_slot(value, "_argosy_assigned", frozenset())
+    return value
+
+
+def is_left_at_default(model: Model, name: str) -> bool:
+    """Return whether a field of a new instance has its default because user code did not set it."""
+    (field,) = (each for each in msgspec.structs.fields(model) if each.name == name)
+    value = getattr(model, name)
+    if isinstance(value, Tracked) and getattr(value, "_argosy_assigned", None) != frozenset():
+        return False
+    default = field.default if field.default_factory is msgspec.NODEFAULT else field.default_factory()
+    return bool(value == default) and not getattr(value, "model_fields_set", ())
+
+
 class ModelMeta(msgspec.StructMeta):
     """Makes the fields of every subclass keyword-only, and gives each instance its own copy of a mutable default."""
 
@@ -34,7 +51,7 @@ class ModelMeta(msgspec.StructMeta):
             if not key.startswith("__")
             and (isinstance(value, list | dict | set | msgspec.Struct) or pydantic_models.is_model(type(value)))
         }
-        copied = {key: msgspec.field(default_factory=partial(copy.deepcopy, value)) for key, value in mutable.items()}
+        copied = {key: msgspec.field(default_factory=partial(_copy_default, value)) for key, value in mutable.items()}
         created: Any = super().__new__(cls, name, bases, namespace | copied, **{"kw_only": True, **options})
         for key in mutable.keys() - created.__struct_fields__:
             setattr(created, key, mutable[key])  # This one is a class variable.

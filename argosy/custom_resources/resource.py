@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import inspect
 from collections.abc import Iterable, Mapping
-from typing import TYPE_CHECKING, Any, ClassVar, Protocol, Self, TypeVar, overload
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, Self, TypeVar, overload
 
 from argosy.custom_resources.definition import OPTIONS, Definition, define
 from argosy.custom_resources.manifest import build_crd
@@ -17,6 +17,9 @@ if TYPE_CHECKING:
     from argosy.sdk.sync_handles import SyncResource
 
 Handle_co = TypeVar("Handle_co", covariant=True)
+RESERVED_FIELDS: Final = frozenset(
+    {"kind", "api_version", "name", "namespace", "definition", "crd", "resource", "objects"}
+)
 
 
 class _AnyClient(Protocol[Handle_co]):
@@ -30,9 +33,7 @@ class _CustomResourceMeta(ModelMeta):
             raise TypeError(f"{name}: unknown class argument {min(unknown)}; use one of {', '.join(OPTIONS)}, rules")
         created: Any = super().__new__(cls, name, bases, namespace, **options)
         fields, base = created.__struct_fields__, getattr(created, "definition", None)
-        if reserved := {"kind", "api_version", "name", "namespace", "definition", "crd", "resource", "objects"} & {
-            *fields
-        }:
+        if reserved := RESERVED_FIELDS.intersection(fields):
             raise TypeError(f"{name}: the field name {min(reserved)} is reserved; move the field into the spec")
         if own or base:
             # A base without fields of its own only shares options, such as the group, between kinds.

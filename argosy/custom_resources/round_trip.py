@@ -20,7 +20,7 @@ from argosy.custom_resources import members, pydantic_models
 from argosy.custom_resources.members import Member
 from argosy.objects.types import JsonObject
 
-_SCALARS: Final = frozenset({str, int, float, bool, type(None)})
+_SCALARS: Final = frozenset({str, int, float, bool, type(None), msgspec.UnsetType})
 _ABSENT: Final = msgspec.UNSET
 
 
@@ -126,7 +126,7 @@ class _Writer:
         elif isinstance(value, list | tuple):
             return [self.write(*pair) for pair in zip(value, self._match(value, place.items, keys), strict=True)]
         elif isinstance(value, set | frozenset):
-            plain = sorted(map(to_json, value))  # Sorted, so that equal sets never look like a change.
+            plain = sorted(map(to_json, value), key=_order)  # Equal sets must never look like a change.
         elif (found := members.of(value)) is not None:
             return self._write_object(value, found, origin_of(value) or place)
         else:
@@ -135,6 +135,8 @@ class _Writer:
 
     def _write_object(self, value: object, found: list[Member], origin: Origin) -> JsonObject:
         is_new = origin_of(value) is None and origin.value is not value
+        # A part that a conversion reuses was edited rather than rebuilt.
+        writer = _Writer(self.defaults, self.is_conversion and is_new)
         unknown = {}
         if isinstance(origin.raw, dict) and origin.raw is not origin.view:
             unknown = {key: raw for key, raw in origin.raw.items() if key not in origin.fields}
@@ -145,7 +147,7 @@ class _Writer:
                 if _is_unchanged(None, place):
                     written[each.key] = msgspec.to_builtins(place.raw)
                 continue
-            result = self.write(each.value, place, each.list_keys)
+            result = writer.write(each.value, place, each.list_keys)
             is_default = place.raw is _ABSENT and result == place.view and not each.is_assigned
             if self.defaults or is_new or not is_default:
                 written[each.key] = result
@@ -173,6 +175,10 @@ class _Writer:
 
 def _is_unchanged(plain: object, place: Origin) -> bool:
     return place.raw is not _ABSENT and type(plain) is type(place.view) and plain == place.view
+
+
+def _order(item: object) -> tuple[object, ...]:
+    return (0, item) if isinstance(item, int | float) else (1, str(item))
 
 
 def _canonical(view: object) -> bytes:

@@ -60,6 +60,7 @@ NOT_SWEPT = {
     "examples": "It copies files into a directory, and no cluster is involved.",
     "operator init": "It writes files into a directory, and no cluster is involved.",
     "operator manifests": "It only prints.",
+    "operator types": "It only prints.",
     "operator image": "It builds an archive; `--load` then does what `image load` does.",
     "explore": "Its clusters are in memory, and it changes no other.",
     "simulate": "Its clusters are in memory, and it changes no other.",

@@ -1,10 +1,11 @@
-"""`argosy operator`: creates an operator project, prints its manifests and builds its image."""
+"""`argosy operator`: creates an operator project, prints its manifests, builds its image and generates classes."""
 
 from __future__ import annotations
 
 import shlex
 import sys
 import tempfile
+import warnings
 from pathlib import Path
 from typing import Annotated, Final
 
@@ -37,6 +38,7 @@ def register(app: typer.Typer) -> None:
     group.command("init")(init)
     group.command("manifests")(manifests)
     group.command("image")(image)
+    group.command("types")(types)
     app.add_typer(group, name="operator")
 
 
@@ -77,11 +79,35 @@ def manifests(
     parts = [part.lower() for part in split_values(only or ())] or list(PARTS)
     if unknown := [part for part in parts if part not in PARTS]:
         raise ValueError(f"--only {unknown[0]}: must be one of {', '.join(PARTS)}")
-    objects = load(target).operator.manifests(
-        image=image, namespace=namespace, replicas=replicas, watch_namespaces=split_values(watch_namespace or ())
-    )
+    operator = load(target).operator
+    with warnings.catch_warnings(record=True, action="always") as caught:
+        objects = operator.manifests(
+            image=image, namespace=namespace, replicas=replicas, watch_namespaces=split_values(watch_namespace or ())
+        )
+    for each in caught:
+        print(f"warning: {each.message}", file=sys.stderr)
     chosen = [obj for obj in objects if any(obj["kind"] in PARTS[part] for part in parts)]
     sys.stdout.buffer.write(b"---\n".join(yaml_io.dump(obj, sort_keys=False) for obj in chosen))
+
+
+def types(
+    sources: Annotated[
+        list[str], typer.Argument(metavar="SOURCE...", help="A file or directory with CRDs, or - for standard input.")
+    ],
+    from_cluster: Annotated[
+        bool, typer.Option("--from-cluster", help="Read installed CRDs. Each source is a CRD's name or an API group.")
+    ] = False,
+    kubeconfig: Annotated[str, typer.Option(help="Kubeconfig file for --from-cluster.")] = "",
+    context: Annotated[str, typer.Option(help="Kubeconfig context for --from-cluster.")] = "",
+) -> None:
+    """Print Python classes for existing CRDs."""
+    from argosy.cli.operators import crd_sources
+    from argosy.custom_resources.generator import generate
+
+    if (kubeconfig or context) and not from_cluster:
+        raise ValueError("--kubeconfig and --context need --from-cluster")
+    crds = crd_sources.from_cluster(sources, kubeconfig, context) if from_cluster else crd_sources.from_files(sources)
+    sys.stdout.buffer.write(generate(crds).encode())
 
 
 def image(

@@ -255,3 +255,13 @@ def test_setting_a_condition_leaves_the_rest_of_a_status_alone(status_class) -> 
     assert (ready["status"], ready["severity"], same, new["type"]) == ("False", "Info", theirs, "New")
     assert obj.status.conditions[2].reason == "Why"
     assert status.of(obj).keys() == {"id", "conditions"}
+
+
+def test_unset_fields_tags_and_mixed_sets_are_written() -> None:
+    class Tagged(Model, tag="a"):
+        size: int | msgspec.UnsetType = msgspec.UNSET
+        ports: set[int | str]
+
+    obj = Tagged.from_dict({"ports": ["http", 10]})
+    obj.ports.add(9)
+    assert obj.to_dict() == {"type": "a", "ports": [9, 10, "http"]}
