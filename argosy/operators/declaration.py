@@ -45,15 +45,30 @@ class Declaration:
     def own_models(self) -> list[type[CustomResource]]:
         """Return the CustomResource classes whose CRDs the operator installs.
 
-        By default, classes outside the operator's own API groups are left out, because they describe other software's
-        resources, whose CRDs must not be overwritten.
+        A class that does not set `owns_crd` counts if it is in one of the API groups that the operator reconciles or
+        converts. Raises ValueError if `crds` or the versions of a resource contradict a class.
         """
+        models = self._presumed_models()
+        used = [resolve(watch.resource).model for watch in self.watches()]
+        used += [hook.type.model for hook in self.webhooks.hooks]
+        if self.crds is None:
+            models += [model for model in used if model and model.definition.owns_crd]
+        foreign = {each.definition.name for each in (*models, *used) if each and each.definition.owns_crd is False}
+        for model in models:
+            if model.definition.name in foreign and (model.definition.owns_crd or model in (self.crds or ())):
+                raise ValueError(
+                    f"{model.__name__} would install the CRD {model.definition.name}, for which a class has "
+                    "owns_crd=False: make `crds` and the classes of this resource agree"
+                )
+        return [model for model in dict.fromkeys(models) if model.definition.name not in foreign]
+
+    def _presumed_models(self) -> list[type[CustomResource]]:
         converted = [model for pair in self.webhooks.conversions for model in pair]
         if self.crds is not None:
             return list(dict.fromkeys([*self.crds, *converted]))
         reconciled = [resolve(each.resource).model for each in self.controllers if issubclass(each, Reconciler)]
         admitted = [hook.type.model for hook in self.webhooks.hooks]
         own = [model for model in (*reconciled, *converted, *(() if self.controllers else admitted)) if model]
-        groups = {model.definition.group for model in own}
+        groups = {model.definition.group for model in own if model.definition.owns_crd is not False}
         others = [*(resolve(watch.resource).model for watch in self.watches()), *admitted]
         return list(dict.fromkeys([*own, *(each for each in others if each and each.definition.group in groups)]))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import warnings
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -37,6 +38,7 @@ def render(
     watched = watch_namespaces or declared.namespaces
     endpoint = configurations.Endpoint(f"{name}-webhook" if declared.webhooks else "", own["namespace"])
     crds = custom_resources.crds(declared.own_models())
+    _warn_about_guesses(declared, own["namespace"], watched)
     for crd in crds:
         if meta.name(crd) in declared.webhooks.converted():
             crd["spec"]["conversion"] = configurations.conversion(endpoint)
@@ -51,7 +53,7 @@ def render(
     if declared.webhooks:
         ports = [{"name": "https", "port": configurations.SERVICE_PORT, "targetPort": "webhook"}]
         service = {"selector": _labels(name), "ports": ports}
-        # The operator fills the Secret. Creating it here saves the permission to create any Secret.
+        # The operator fills the Secret. It is listed here so that `kubectl delete -f` removes it.
         objects.append(_object("v1", "Secret", {**own, "name": configurations.secret_name(name)}))
         objects.append(_object("v1", "Service", {**own, "name": endpoint.service}, spec=service))
         flags.append(f"--webhook-service={endpoint.service}")
@@ -65,8 +67,25 @@ def render(
     return [meta.copy_object(obj) for obj in objects]
 
 
+def _warn_about_guesses(declared: Declaration, namespace: str, watched: Sequence[str]) -> None:
+    for model in declared.own_models():
+        if model.definition.owns_crd is None and model not in (declared.crds or ()):
+            warnings.warn(
+                f"{model.__name__} does not say who owns the CRD {model.definition.name}. Applying these manifests "
+                "replaces that CRD, and its objects lose the fields that the class lacks. Add the class argument "
+                "owns_crd=True if the CRD is yours, or owns_crd=False if it belongs to other software.",
+                stacklevel=4,
+            )
+    for name in rbac.of_unknown_scope(declared, namespace) if watched else ():
+        warnings.warn(
+            f"The scope of {name} is unknown, so these manifests allow reading it in the whole cluster, and writing "
+            f"it only in the watched namespaces. Name it as '{name}:Namespaced' or '{name}:Cluster'.",
+            stacklevel=4,
+        )
+
+
 def _labels(name: str) -> JsonObject:
-    return {"app.kubernetes.io/name": name}
+    return {configurations.NAME_LABEL: name}
 
 
 def _object(api_version: str, kind: str, metadata: JsonObject, **fields: object) -> JsonObject:

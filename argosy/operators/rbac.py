@@ -10,7 +10,7 @@ from argosy.operators.declaration import Declaration
 from argosy.operators.reconciler import Permission, Reconciler
 from argosy.operators.resource_types import resolve
 from argosy.operators.watches import declared as as_watches
-from argosy.operators.webhooks.configurations import secret_name
+from argosy.operators.webhooks.configurations import PLURALS, secret_name
 
 READ: Final = ("get", "list", "watch")
 VERBS: Final = (*READ, "create", "update", "patch", "delete", "deletecollection")
@@ -36,7 +36,11 @@ def permissions(declared: Declaration, namespace: str) -> Iterator[Permission]:
     yield Permission("leases", ("create",), namespace=namespace)
     yield Permission("leases", ("get", "update"), names=(name,), namespace=namespace)
     if declared.webhooks:
-        yield Permission("secrets", ("list", "watch", "update"), names=(secret_name(name),), namespace=namespace)
+        # The Secret is created with server-side apply, for which RBAC does limit `create` to a name.
+        verbs = ("list", "watch", "create", "update", "patch")
+        yield Permission("secrets", verbs, names=(secret_name(name),), namespace=namespace)
+        for plural in PLURALS:  # Another version may have left webhooks of a type that this one lacks.
+            yield Permission(plural, ("list", "patch"), names=(name,))
     for hook in declared.webhooks.hooks:
         plural = f"{'mutating' if hook.is_mutating else 'validating'}webhookconfigurations"
         yield Permission(plural, ("list", "watch", "patch"), names=(name,))
@@ -60,16 +64,35 @@ def _of_reconciler(reconciler: type[Reconciler[Any]]) -> Iterator[Permission]:
         yield Permission(reconciler.resource, ("update",), subresource="finalizers")
 
 
+def _known_scopes(needed: list[Permission]) -> dict[str, bool]:
+    """Return whether each resource is namespaced, as far as any mention of it tells."""
+    resolved = [(resolve(each.resource), each.namespace) for each in needed]
+    implied = {str(type_): True for type_, namespace in resolved if namespace}
+    return implied | {str(type_): type_.namespaced for type_, _ in resolved if type_.is_scope_known}
+
+
+def of_unknown_scope(declared: Declaration, namespace: str) -> list[str]:
+    """Return the resources, as `PLURAL.VERSION.GROUP`, whose scope only a cluster could tell."""
+    needed = list(permissions(declared, namespace))
+    known = _known_scopes(needed)
+    names = [type_.name for each in needed if str(type_ := resolve(each.resource)) not in known]
+    return sorted({f"{name.plural}.{name.version}.{name.group}" for name in names})
+
+
 def rules(declared: Declaration, namespace: str, watched: Sequence[str]) -> dict[str, list[JsonObject]]:
     """Return the RBAC rules by namespace. Those under the empty string belong in a ClusterRole."""
     verbs: dict[tuple[str, str, str, tuple[str, ...]], set[str]] = {}
-    for each in permissions(declared, namespace):
+    needed = list(permissions(declared, namespace))
+    is_namespaced = _known_scopes(needed)
+    for each in needed:
         if isinstance(each.verbs, str) or isinstance(each.names, str):
             raise ValueError(f"the verbs and names of {each} must be lists")
         type_ = resolve(each.resource)
         plural = f"{type_.name.plural}/{each.subresource}".rstrip("/")
         limited = (each.namespace,) if each.namespace else watched
-        for space in limited if limited and type_.namespaced else ("",):
+        if str(type_) not in is_namespaced and (reads := set(each.verbs) & set(READ)):
+            verbs.setdefault(("", type_.name.group, plural, tuple(each.names)), set()).update(reads)
+        for space in limited if limited and is_namespaced.get(str(type_), True) else ("",):
             verbs.setdefault((space, type_.name.group, plural, tuple(each.names)), set()).update(each.verbs)
     found: dict[str, list[JsonObject]] = {}
     for (space, group, plural, names), granted in sorted(verbs.items()):

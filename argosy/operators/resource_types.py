@@ -18,11 +18,17 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 ResourceLike = type[CustomResource] | ResourceName | str
-"""A `CustomResource` class, a `ResourceName`, a built-in name such as `deployments`, or `PLURAL.VERSION.GROUP`."""
+"""A `CustomResource` class, a `ResourceName`, a built-in name such as `deployments`, or `PLURAL.VERSION.GROUP`.
+
+The last form may end in `:Namespaced` or `:Cluster`, which tells `manifests` the resource's scope.
+"""
 AnyObject = CustomResource | Mapping[str, Any]
 """An instance of a class, or a dictionary, which may have a type from `argosy.typed`."""
 
-_QUALIFIED: Final = re.compile(r"(?P<plural>[a-z0-9-]+)\.(?P<version>v\d+(?:(?:alpha|beta)\d+)?)\.(?P<group>.+)")
+_QUALIFIED: Final = re.compile(
+    r"(?P<plural>[a-z0-9-]+)\.(?P<version>v\d+(?:(?:alpha|beta)\d+)?)\.(?P<group>[^:]+)"
+    r"(?::(?P<scope>namespaced|cluster))?"
+)
 
 
 @dataclass(frozen=True)
@@ -35,6 +41,7 @@ class ResourceType:
     namespaced: bool = True
     model: type[CustomResource] | None = None
     is_builtin: bool = False
+    is_scope_known: bool = True
 
     def __str__(self) -> str:
         return f"{self.name.plural}.{self.name.group}".rstrip(".")
@@ -73,6 +80,7 @@ def resolve(resource: ResourceLike) -> ResourceType:
         raise ValueError(f"{resource!r} is not a resource: use a CustomResource class, a ResourceName or a name")
     from argosy.kinds import BUILTIN_KINDS, KINDS
 
+    scope = None
     if isinstance(resource, str):
         short, dot, group = resource.lower().partition(".")
         for each in BUILTIN_KINDS:
@@ -82,12 +90,14 @@ def resolve(resource: ResourceLike) -> ResourceType:
         if qualified is None:
             raise ValueError(
                 f"{resource!r} is not a built-in resource: use its CustomResource class, or name it as "
-                "PLURAL.VERSION.GROUP, such as 'certificates.v1.cert-manager.io'"
+                "PLURAL.VERSION.GROUP, such as 'certificates.v1.cert-manager.io', with an optional "
+                ":Namespaced or :Cluster"
             )
+        scope = qualified["scope"]
         resource = ResourceName(qualified["group"], qualified["version"], qualified["plural"])
     builtin = KINDS.get_by_resource(resource.group, resource.plural)
     if builtin is None:
-        return ResourceType(resource)
+        return ResourceType(resource, namespaced=scope != "cluster", is_scope_known=bool(scope))
     return ResourceType(resource, builtin.kind, builtin.namespaced, is_builtin=True)
 
 

@@ -12,7 +12,7 @@ from typing import TYPE_CHECKING, Final
 from argosy import logs
 from argosy.client import Client
 from argosy.host import Host
-from argosy.objects import meta
+from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.operators.webhooks.configurations import secret_name
 from argosy.operators.webhooks.object_keeper import ObjectKeeper
@@ -85,8 +85,21 @@ class ServingCertificate(ObjectKeeper):
             data[f"{slot}.crt"] = base64.b64encode(pair.certificate).decode()
             data[f"{slot}.key"] = base64.b64encode(pair.key).decode()
         if secret is None:
-            new = {"apiVersion": "v1", "kind": "Secret", "metadata": self._metadata, "data": data}
-            stored = await self._client.secrets.create(new)
+            stored = await self._create(data)
         else:
             stored = await self._client.secrets.update({**secret, "data": data})
         log.info("created a CA for the webhooks", secret=meta.key(stored))
+
+    async def _create(self, data: JsonObject) -> JsonObject:
+        empty = {"apiVersion": "v1", "kind": "Secret", "metadata": self._metadata}
+        try:
+            return await self._client.secrets.create({**empty, "data": data})
+        except errors.ApiError as error:
+            if error.code != 403:
+                raise
+        # The manifests' rule is limited to this name, and so covers only server-side apply. Applying the data would
+        # overwrite a CA that another replica has just stored.
+        secret = await self._client.secrets.apply(empty, field_manager=self._name)
+        if secret.get("data"):
+            raise errors.status_error(409, "Conflict", "another replica has created the webhooks' CA")
+        return await self._client.secrets.update({**secret, "data": data})

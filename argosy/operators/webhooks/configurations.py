@@ -2,17 +2,26 @@
 
 from __future__ import annotations
 
+import hashlib
 from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+import orjson
+
 from argosy.objects.types import JsonObject
 from argosy.operators.options import join_address
-from argosy.operators.webhooks.handlers import CONVERT_PATH, AdmissionHook, Webhooks, label_selector
+from argosy.operators.webhooks.admission import AdmissionHook
+from argosy.operators.webhooks.handlers import CONVERT_PATH, Webhooks, label_selector
 
 GROUP: Final = "admissionregistration.k8s.io"
 SERVICE_PORT: Final = 443
 NAMESPACE_LABEL: Final = "kubernetes.io/metadata.name"
+NAME_LABEL: Final = "app.kubernetes.io/name"
+PLURALS: Final = ("mutatingwebhookconfigurations", "validatingwebhookconfigurations")
+DECLARED: Final = "operators.argosy.dev/declared-webhooks"
+"""The annotation that maps each webhook's name to a digest of its `DECLARED_FIELDS`."""
+DECLARED_FIELDS: Final = ("name", "rules", "objectSelector", "failurePolicy")
 
 
 @dataclass(frozen=True)
@@ -57,8 +66,28 @@ def admission(name: str, webhooks: Webhooks, endpoint: Endpoint, watched: Sequen
         if hooks := [
             _entry(name, each, endpoint, watched) for each in webhooks.hooks if each.is_mutating == is_mutating
         ]:
-            found.append({"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": {"name": name}, "webhooks": hooks})
+            metadata = {"name": name, "annotations": {DECLARED: _digests(hooks)}}
+            found.append({"apiVersion": f"{GROUP}/v1", "kind": kind, "metadata": metadata, "webhooks": hooks})
     return found
+
+
+def hook_suffix(operator_name: str) -> str:
+    """Return how the names of an operator's entries in a webhook configuration end."""
+    return f".{operator_name}.argosy.dev"
+
+
+def _digests(hooks: list[JsonObject]) -> str:
+    declared = {hook["name"]: orjson.dumps([hook[key] for key in DECLARED_FIELDS]) for hook in hooks}
+    return orjson.dumps({name: hashlib.sha256(text).hexdigest()[:16] for name, text in declared.items()}).decode()
+
+
+def _skip_own_objects(name: str, namespace: str) -> JsonObject:
+    """Return a match condition that is false for what the operator needs to start: its pods, Lease, CA and so on."""
+    is_labeled = f"o != null && o.metadata.?labels[?'{NAME_LABEL}'].orValue('') == '{name}'"
+    named = f"['leases/{name}', 'secrets/{secret_name(name)}']"
+    is_named = f"has(request.name) && (request.resource.resource + '/' + request.name) in {named}"
+    is_own = f"[object, oldObject].exists(o, {is_labeled}) || {is_named}"
+    return {"name": "skip-the-operator", "expression": f"!(request.namespace == '{namespace}' && ({is_own}))"}
 
 
 def _entry(name: str, hook: AdmissionHook, endpoint: Endpoint, watched: Sequence[str]) -> JsonObject:
@@ -71,13 +100,15 @@ def _entry(name: str, hook: AdmissionHook, endpoint: Endpoint, watched: Sequence
         # If the webhook is down, it must not block its own pods or the cluster's.
         exempt = ["kube-system", *([endpoint.namespace] if endpoint.service else [])]
         namespaces.append({"key": NAMESPACE_LABEL, "operator": "NotIn", "values": exempt})
+    covers_itself = hook.type.is_builtin and hook.type.namespaced and endpoint.namespace in watched
     return {
-        "name": f"{hook.name}.{name}.argosy.dev",
+        "name": hook.name + hook_suffix(name),
         "admissionReviewVersions": ["v1"],
         "clientConfig": endpoint.client_config(f"/{hook.name}"),
         "rules": [{**rule, "operations": list(hook.operations), "scope": "*"}],
         "namespaceSelector": {"matchExpressions": namespaces} if namespaces else {},
         "objectSelector": label_selector(hook.labels),
+        **({"matchConditions": [_skip_own_objects(name, endpoint.namespace)]} if covers_itself else {}),
         "failurePolicy": hook.failure_policy,
         "sideEffects": "NoneOnDryRun",
     }

@@ -1,31 +1,30 @@
-"""The webhook functions that an operator registered, and how they answer AdmissionReviews and ConversionReviews.
+"""The webhook functions that an operator registered, and which of them responds to a review.
 
-This follows controller-runtime's `pkg/webhook/admission` and `pkg/webhook/conversion`. It does no I/O.
+This follows controller-runtime's `pkg/webhook/conversion`. It does no I/O.
 """
 
 from __future__ import annotations
 
-import base64
+import functools
 import inspect
-from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
+import re
+from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final, TypeVar
-
-import orjson
 
 from argosy import logs
 from argosy.base.errors import describe_error
-from argosy.custom_resources import CustomResource
 from argosy.objects import meta, selectors
-from argosy.objects.merge_patch import apply_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.operators.merge_patch import changes
-from argosy.operators.resource_types import ResourceLike, ResourceType, as_dict, resolve
+from argosy.operators.resource_types import ResourceLike, resolve
+from argosy.operators.webhooks.admission import AdmissionHook, review_for_other_version
+from argosy.operators.webhooks.admission import AdmissionRequest as AdmissionRequest
+from argosy.operators.webhooks.admission import Denied as Denied
+from argosy.operators.webhooks.conversion import Version, convert
 
 log = logs.get("argosy.operator")
 
 F = TypeVar("F", bound=Callable[..., Any])
-Version = type[CustomResource]
+Review = Callable[[JsonObject], Awaitable[JsonObject]]
 
 OPERATIONS: Final = ("CREATE", "UPDATE", "DELETE")
 CONVERT_PATH: Final = "/convert"
@@ -37,122 +36,6 @@ _SELECTOR_OPERATORS: Final = {
 }
 
 
-class Denied(Exception):
-    """Raise this from a webhook to reject the request. The user sees the message."""
-
-
-@dataclass
-class AdmissionRequest:
-    """The details of the request that a webhook is reviewing."""
-
-    operation: str
-    """`CREATE`, `UPDATE` or `DELETE`. For `DELETE`, the webhook gets the object that is being deleted."""
-    namespace: str
-    old: Any
-    """The object before an update, in the same form as the new one, or None."""
-    user: JsonObject
-    """The requester's `username`, `uid`, `groups` and `extra`."""
-    dry_run: bool
-    warnings: list[str] = field(default_factory=list)
-    """Append messages to show to the user, whether or not the request is allowed."""
-
-
-@dataclass(frozen=True)
-class AdmissionHook:
-    """One validating or mutating webhook."""
-
-    name: str
-    """A DNS label that is unique in the operator, such as `validate-websites`."""
-    is_mutating: bool
-    type: ResourceType
-    operations: Sequence[str]
-    labels: str
-    failure_policy: str
-    function: Callable[..., Any]
-    takes_request: bool
-
-    async def review(self, request: JsonObject) -> JsonObject:
-        """Return the response to the request of an AdmissionReview. An exception denies the request."""
-        raw, old = request.get("object") or request.get("oldObject") or {}, request.get("oldObject")
-        details = AdmissionRequest(
-            operation=request.get("operation", ""),
-            namespace=request.get("namespace", ""),
-            old=None,
-            user=request.get("userInfo") or {},
-            dry_run=bool(request.get("dryRun")),
-        )
-        response: JsonObject = {"allowed": True}
-        if details.operation == "UPDATE" and _only_finalizes(old or {}, raw):
-            return response
-        try:
-            try:
-                obj = self.type.copy(raw)
-                details.old = self.type.decode(old) if old else None
-            except ValueError as error:
-                # Mutation comes before the schema's validation, whose message is the better one.
-                if self.is_mutating and not _is_valid(self.type, raw):
-                    return response
-                raise Denied(describe_error(error)) from None
-            response |= await self._call(raw, obj, details)
-        except Denied as error:
-            response = {
-                "allowed": False,
-                "status": {"code": 403, "reason": "Forbidden", "message": describe_error(error)},
-            }
-        except Exception as error:
-            log.exception("webhook failed", webhook=self.name, key=meta.key(raw))
-            message = f"{type(error).__name__}: {describe_error(error)}"
-            response = {"allowed": False, "status": {"code": 500, "message": message}}
-        return {**response, "warnings": details.warnings} if details.warnings else response
-
-    async def _call(self, raw: JsonObject, obj: Any, details: AdmissionRequest) -> JsonObject:
-        """Call the user's webhook function, and return the admission response's `patch` and `patchType` fields.
-
-        The result is empty if the webhook only validates or changed nothing.
-        """
-        before = meta.copy_object(as_dict(obj)) if self.is_mutating else {}
-        result = await _awaited(self.function(*(obj, details)[: 1 + self.takes_request]))
-        if result is not None and not (self.is_mutating and isinstance(result, type(obj))):
-            raise TypeError(f"{self.function.__name__} returned {result!r}; to reject a request, raise Denied")
-        if not self.is_mutating:
-            return {}
-        import jsonpatch
-
-        after = as_dict(obj if result is None else result)
-        if self.type.model is not None:  # Keep the fields that the class does not declare.
-            after = apply_merge_patch(raw, changes(before, after))
-        operations = jsonpatch.make_patch(raw, after).patch
-        if not operations:
-            return {}
-        return {"patchType": "JSONPatch", "patch": base64.b64encode(orjson.dumps(operations)).decode()}
-
-
-def _is_valid(type_: ResourceType, obj: JsonObject) -> bool:
-    try:
-        type_.decode(obj)
-    except ValueError:
-        return False
-    return True
-
-
-def _only_finalizes(old: JsonObject, new: JsonObject) -> bool:
-    """Return whether an update only removes finalizers from an object that is being deleted.
-
-    A webhook must allow such an update. Otherwise an object that was created before a validation rule, and that
-    breaks the rule, could never be deleted.
-    """
-
-    def rest(obj: JsonObject) -> JsonObject:
-        ignored = ("finalizers", "managedFields")
-        return {**obj, "metadata": {key: value for key, value in meta.metadata(obj).items() if key not in ignored}}
-
-    return meta.is_deleting(old) and set(meta.finalizers(new)) < set(meta.finalizers(old)) and rest(old) == rest(new)
-
-
-async def _awaited(result: Any) -> Any:
-    return await result if inspect.isawaitable(result) else result
-
-
 class Webhooks:
     """The admission and conversion webhooks of one operator. An instance is falsy if it has none."""
 
@@ -162,6 +45,16 @@ class Webhooks:
 
     def __bool__(self) -> bool:
         return bool(self.hooks or self.conversions)
+
+    def review_at(self, path: str) -> Review | None:
+        """Return the function that responds to reviews at a URL path, or None if no webhook can have that path."""
+        if path == CONVERT_PATH:
+            return self.convert
+        for hook in self.hooks:
+            if path == f"/{hook.name}":
+                return hook.review
+        is_possible = re.fullmatch("/(mutate|validate)-[a-z0-9-]{1,54}", path)
+        return functools.partial(review_for_other_version, path[1:]) if is_possible else None
 
     def admission(
         self, verb: str, resource: ResourceLike, operations: Sequence[str], labels: str, failure_policy: str
@@ -232,22 +125,19 @@ class Webhooks:
 
     async def convert(self, request: JsonObject) -> JsonObject:
         """Return the response to the request of a ConversionReview."""
-        try:
-            wanted = request["desiredAPIVersion"]
-            objects = [await self._convert_one(obj, wanted) for obj in request["objects"]]
-        except Exception as error:
-            log.exception("conversion failed")
-            return {"result": {"status": "Failure", "message": describe_error(error)}}
+        objects = []
+        for obj in request["objects"]:
+            try:
+                objects.append(await self._convert_one(obj, request["desiredAPIVersion"]))
+            except Exception as error:
+                log.exception("conversion failed", key=meta.key(obj))
+                message = f"{meta.key(obj)} in {obj.get('apiVersion')}: {describe_error(error)}"
+                return {"result": {"status": "Failure", "message": message}}
         return {"convertedObjects": objects, "result": {"status": "Success"}}
 
     async def _convert_one(self, raw: JsonObject, api_version: str) -> JsonObject:
         for step in self._route(self._version(raw["apiVersion"], raw), self._version(api_version, raw)):
-            result = await _awaited(self.conversions[step](step[0].from_dict(raw)))
-            if not isinstance(result, step[1]):
-                raise TypeError(f"{self.conversions[step].__name__} must return a {step[1].__name__}")
-            # A conversion may change only labels and annotations, where it can keep what its target lacks.
-            own = {key: value for key, value in result.metadata.items() if key in ("labels", "annotations")}
-            raw = {**result.to_dict(), "metadata": {**meta.metadata(raw), **own}}
+            raw = await convert(raw, *step, self.conversions[step])
         return raw
 
     def _version(self, api_version: str, obj: JsonObject) -> Version:

@@ -1,8 +1,10 @@
 """Points the API server at an operator's webhooks, and keeps the caBundle current. Only the leader does this.
 
-Behind a Service, the manifests define the webhooks, and only each `clientConfig` is written, so an administrator's
-changes stay. Without a Service, as on a developer's machine, the operator writes the whole configuration with its own
-URL, and takes that back when it stops, because the URL would block every request from then on.
+Behind a Service, a new leader makes the configurations list its own version's webhooks, and keeps an administrator's
+changes. Manifests of another version that arrive later announce a rollout, so they only get the caBundle.
+
+Without a Service, as on a developer's machine, the operator writes the whole configuration with its own URL, and
+takes that back when it stops, because the URL would block every request from then on.
 """
 
 from __future__ import annotations
@@ -20,9 +22,9 @@ from argosy.host import Host
 from argosy.informer import Informer
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import create_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.operators.merge_patch import changes
-from argosy.operators.webhooks import configurations
+from argosy.operators.webhooks import configurations, takeover
 from argosy.operators.webhooks.certificates import authorities
 from argosy.operators.webhooks.object_keeper import ObjectKeeper
 
@@ -33,6 +35,8 @@ log = logs.get("argosy.operator")
 
 WITHDRAW_S: Final = 5.0
 WAIT_S: Final = 0.1
+ROLLOUT_S: Final = 600.0
+"""How long a leader waits to be replaced after another version's manifests arrive. A Deployment waits as long."""
 REPLACED: Final = "operators.argosy.dev/replaced-webhooks"
 """The annotation that keeps the webhooks which a URL replaced, so that they can be restored even after a crash."""
 
@@ -54,6 +58,11 @@ class Registrar(ObjectKeeper):
         for wanted in configurations.admission(name, server.webhooks, server.endpoint, watched):
             handle = client.resource(configurations.GROUP, "v1", configurations.plural_of(wanted))
             self._admission.append((handle, self.follow(handle, name), wanted))
+        self._operator_name = name
+        used = [handle.plural for handle, _, _ in self._admission]
+        self._to_clear = [each for each in configurations.PLURALS if each not in used and self._endpoint.service]
+        self._rollout_ends_s: dict[str, float] = {}
+        """For each kind of configuration that another version's manifests replaced, when to take it over again."""
         self._crd_handle = client.resource("apiextensions.k8s.io", "v1", "customresourcedefinitions")
         self._crds = [self.follow(self._crd_handle, each) for each in server.webhooks.converted()]
         self._undo: dict[tuple[Resource, str], JsonObject | None] = {}
@@ -62,7 +71,7 @@ class Registrar(ObjectKeeper):
     async def keep(self) -> float | None:
         """Write the webhooks' address and CA bundle to their configurations and CRDs.
 
-        Return the seconds after which to retry if the webhook server is not serving yet, and otherwise None.
+        Return the seconds after which to run again while waiting for the webhook server or a rollout.
         """
         trusted = authorities(next(iter(self._secrets.list()), None), self._host)
         if not trusted:
@@ -72,45 +81,77 @@ class Registrar(ObjectKeeper):
         bundle = base64.b64encode(b"".join(pair.certificate for pair in trusted)).decode()
         for handle, informer, wanted in self._admission:
             await self._register(handle, informer, wanted, bundle)
+        while self._to_clear:
+            await self._clear(self._client.resource(configurations.GROUP, "v1", self._to_clear[-1]))
+            self._to_clear.pop()
         for informer in self._crds:
             for crd in informer.list():
                 await self._register_conversion(informer, crd, bundle)
         if not self.is_done and all(len(informer) for informer in self._crds):
             self.is_done = True
             log.info("registered the webhooks", at=self._endpoint.server_name)
-        return None
+        return ROLLOUT_S / 10 if self._rollout_ends_s else None
 
     async def _register(self, handle: Resource, informer: Informer, wanted: JsonObject, bundle: str) -> None:
-        found = informer.get(meta.name(wanted))
-        existing = {hook["name"]: hook for hook in (found or {}).get("webhooks") or ()}
-        hooks = dict(existing) if self._endpoint.service else {}
-        for hook in wanted["webhooks"]:
-            old = existing.get(hook["name"], {})
-            merged = {**hook, **old} if self._endpoint.service else {**old, **hook}
-            hooks[hook["name"]] = {**merged, "clientConfig": {**hook["clientConfig"], "caBundle": bundle}}
-        patch: JsonObject = {"webhooks": list(hooks.values())}
+        found = informer.get(meta.name(wanted)) or {}
         if not self._endpoint.service:
-            replaced = meta.annotations(found or {}).get(REPLACED)
-            if any("service" in hook["clientConfig"] for hook in existing.values()):
-                replaced = orjson.dumps(list(existing.values())).decode()
-                patch["metadata"] = {"annotations": {REPLACED: replaced}}
-            self._undo[handle, meta.name(wanted)] = (
-                {"webhooks": orjson.loads(replaced), "metadata": {"annotations": {REPLACED: None}}}
-                if replaced
-                else None
-            )
-        if found is None:
+            patch = self._point_at_url(handle, found, wanted)
+        elif self._awaits_rollout(found, wanted):
+            patch = {"webhooks": found.get("webhooks") or []}
+        else:
+            patch = takeover.take_over(found, wanted)
+        patch = meta.copy_object(patch)
+        for hook in patch["webhooks"]:
+            if takeover.is_generated(hook, wanted):
+                hook["clientConfig"]["caBundle"] = bundle
+        is_annotated = meta.annotations(patch).items() <= meta.annotations(found).items()
+        if not found:
             await self.write(informer, lambda: handle.create({**wanted, "webhooks": patch["webhooks"]}))
-        elif hooks != existing:
+        elif patch["webhooks"] != (found.get("webhooks") or []) or not is_annotated:
             await self.write(informer, lambda: _patch(handle, found, patch))
 
+    def _awaits_rollout(self, found: JsonObject, wanted: JsonObject) -> bool:
+        if not (self.is_done and found and takeover.is_from_other_version(found, wanted)):
+            self._rollout_ends_s.pop(wanted["kind"], None)
+            return False
+        now_s = self._host.clock.monotonic()
+        return now_s < self._rollout_ends_s.setdefault(wanted["kind"], now_s + ROLLOUT_S)
+
+    def _point_at_url(self, handle: Resource, found: JsonObject, wanted: JsonObject) -> JsonObject:
+        """Return the patch that replaces a configuration's webhooks with this process's, and note how to undo it."""
+        existing = {hook["name"]: hook for hook in found.get("webhooks") or ()}
+        patch: JsonObject = {"webhooks": [existing.get(hook["name"], {}) | hook for hook in wanted["webhooks"]]}
+        replaced = meta.annotations(found).get(REPLACED)
+        if any("service" in hook["clientConfig"] for hook in existing.values()):
+            replaced = orjson.dumps(list(existing.values())).decode()
+            patch["metadata"] = {"annotations": {REPLACED: replaced}}
+        self._undo[handle, meta.name(wanted)] = (
+            {"webhooks": orjson.loads(replaced), "metadata": {"annotations": {REPLACED: None}}} if replaced else None
+        )
+        return patch
+
+    async def _clear(self, handle: Resource) -> None:
+        """Remove another version's webhooks from a kind of configuration that this version does not use."""
+        wanted = {"metadata": {"annotations": {configurations.DECLARED: "{}"}}, "webhooks": []}
+        try:
+            for found in (await handle.list(fields=f"metadata.name={self._operator_name}")).items:
+                if any(takeover.is_generated(hook, found) for hook in found.get("webhooks") or ()):
+                    await _patch(handle, found, takeover.take_over(found, wanted))
+        except ApiError as error:
+            if error.code != 403:  # Rules that were written by hand may not cover a kind that is not used.
+                raise
+
     async def _register_conversion(self, informer: Informer, crd: JsonObject, bundle: str) -> None:
+        versions = {each.definition.version for each in self._server.webhooks.converted()[meta.name(crd)]}
+        is_needed = len(versions & {each["name"] for each in meta.spec(crd)["versions"]}) > 1
+        if not is_needed and "webhook" not in (meta.spec(crd).get("conversion") or {}):
+            return  # Another version's manifests removed the conversion, and that version cannot serve it.
         old, new = meta.spec(crd).get("conversion") or {}, configurations.conversion(self._endpoint)
         new["webhook"]["clientConfig"]["caBundle"] = bundle
         # Without a Service to go back to, the URL stays: reading objects unconverted would lose their fields.
         if not self._endpoint.service and "service" in (old.get("webhook") or {}).get("clientConfig", {}):
-            self._undo[self._crd_handle, meta.name(crd)] = {"spec": {"conversion": changes(new, old)}}
-        if patch := changes(old, new):
+            self._undo[self._crd_handle, meta.name(crd)] = {"spec": {"conversion": create_merge_patch(new, old)}}
+        if patch := create_merge_patch(old, new):
             await self.write(informer, lambda: _patch(self._crd_handle, crd, {"spec": {"conversion": patch}}))
 
     async def withdraw(self) -> None:

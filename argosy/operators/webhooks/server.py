@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import functools
 import ipaddress
 import os
 import socket
@@ -21,7 +20,6 @@ from argosy import logs
 from argosy.base.errors import UserError
 from argosy.daemon.exposition import MetricLines, render_family, render_histogram
 from argosy.host import Host
-from argosy.objects.types import JsonObject
 from argosy.operators.options import WEBHOOK_PORT, OperatorOptions, join_address, listen, split_address
 from argosy.operators.webhooks.configurations import Endpoint
 from argosy.operators.webhooks.handlers import CONVERT_PATH, Webhooks
@@ -36,8 +34,6 @@ log = logs.get("argosy.operator")
 MAX_REVIEW_BYTES: Final = 64 << 20
 """A ConversionReview holds a whole list of objects."""
 SHUTDOWN_S: Final = 2.0
-
-Review = Callable[[JsonObject], Awaitable[JsonObject]]
 
 
 class WebhookServer:
@@ -89,9 +85,7 @@ class WebhookServer:
         from aiohttp import web
 
         app = web.Application(client_max_size=MAX_REVIEW_BYTES)
-        reviews: dict[str, Review] = {f"/{hook.name}": hook.review for hook in self.webhooks.hooks}
-        for path, review in {**reviews, CONVERT_PATH: self.webhooks.convert}.items():
-            app.router.add_post(path, functools.partial(self._handle, review))
+        app.router.add_post("/{name}", self._handle)
         runner = web.AppRunner(app, access_log=None, shutdown_timeout=SHUTDOWN_S)
         with self._listener:
             await self._has_certificate.wait()
@@ -105,19 +99,24 @@ class WebhookServer:
                 self.is_serving = False
                 await runner.cleanup()
 
-    async def _handle(self, review: Review, request: web.Request) -> web.Response:
+    async def _handle(self, request: web.Request) -> web.Response:
         from aiohttp import web
 
+        review = self.webhooks.review_at(request.path)
+        if review is None:
+            raise web.HTTPNotFound
+        is_own = request.path in (CONVERT_PATH, *(f"/{hook.name}" for hook in self.webhooks.hooks))
+        label = request.path if is_own else "other"  # Callers must not be able to add series without limit.
         try:
             body = orjson.loads(await request.read())
             reply = {"apiVersion": body["apiVersion"], "kind": body["kind"]}
             uid = body["request"]["uid"]
         except (ValueError, KeyError, TypeError):
-            self._requests[request.path, "400"] += 1
+            self._requests[label, "400"] += 1
             return web.Response(status=400, text="expected an AdmissionReview or a ConversionReview\n")
-        with self._seconds.time_block(self._clock, request.path):
+        with self._seconds.time_block(self._clock, label):
             reply["response"] = {**await review(body["request"]), "uid": uid}
-        self._requests[request.path, "200"] += 1
+        self._requests[label, "200"] += 1
         return web.Response(body=orjson.dumps(reply), content_type="application/json")
 
     def metrics(self) -> list[MetricLines]:

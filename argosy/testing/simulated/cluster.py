@@ -96,6 +96,7 @@ class SimulatedCluster(BaseCluster):
         declared = declared if config is None else replace(declared, config=config)
         simulation.expected_errors += tuple(expected_errors)
         simulation.webhooks.by_host[webhook_host(declared)] = declared.webhooks
+        simulation.webhooks.clients[webhook_host(declared)] = simulation.client
         crds = custom_resources.crds(declared.own_models())
         configurations = register_webhooks(declared, crds)
         self.apply(*crds, *configurations)

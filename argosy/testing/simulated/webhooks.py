@@ -7,11 +7,13 @@ from urllib.parse import urlsplit
 
 import orjson
 
+from argosy.client import Client
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.operators.declaration import Declaration
+from argosy.operators.user_code import UserCode
 from argosy.operators.webhooks import configurations
-from argosy.operators.webhooks.handlers import CONVERT_PATH, Webhooks
+from argosy.operators.webhooks.handlers import Webhooks
 from argosy.wire.http import DialError, Request, Response
 from argosy.wire.http_pool import PooledHttpClient
 
@@ -22,17 +24,19 @@ class InProcessWebhooks(PooledHttpClient):
     def __init__(self) -> None:
         super().__init__()
         self.by_host: dict[str, Webhooks] = {}
+        self.clients: dict[str, Client] = {}
+        """The client that the webhooks at each host get."""
 
     async def send(self, request: Request, **_: Any) -> Response:
         """Answer a review as an operator's webhook server does. Raises DialError if no such webhook is running."""
         url = urlsplit(request.url)
         webhooks = self.by_host.get(url.hostname or "") or Webhooks()
-        reviews = {f"/{hook.name}": hook.review for hook in webhooks.hooks}
-        review = webhooks.convert if webhooks and url.path == CONVERT_PATH else reviews.get(url.path)
+        review = webhooks.review_at(url.path) if webhooks else None
         if review is None:
             raise DialError("connection refused: a simulated cluster reaches only the webhooks of a running operator")
         body = orjson.loads(request.body)
-        response = {**await review(body["request"]), "uid": body["request"]["uid"]}
+        with UserCode(self.clients[url.hostname or ""]).bound():
+            response = {**await review(body["request"]), "uid": body["request"]["uid"]}
         reply = {"apiVersion": body["apiVersion"], "kind": body["kind"], "response": response}
         return Response(200, {"content-type": "application/json"}, orjson.dumps(reply))
 

@@ -2,10 +2,13 @@
 
 import base64
 import dataclasses
+from types import SimpleNamespace
 
 import pytest
 
-from argosy import AdmissionRequest, ApiError, CustomResource, Denied, Model, Operator, Reconciler, real_host
+from argosy import AdmissionRequest, ApiError, Client, CustomResource, Denied, Model, Operator, Reconciler, real_host
+from argosy.operators.webhooks.certificates import ServingCertificate
+from argosy.operators.webhooks.configurations import Endpoint
 from argosy.testing import Cluster
 from argosy.wire import pki
 from tests.e2e.operators.widgets import Running, Widget, change, create, fetch, install, running
@@ -164,3 +167,54 @@ def test_the_service_is_restored_although_an_earlier_run_on_the_host_left_its_ur
         wait_until_mutating(api, space)
     assert api.get("mutatingwebhookconfiguration", "guard")["webhooks"] == before["webhooks"]
     api.delete("mutatingwebhookconfiguration", "guard")
+
+
+def test_webhooks_have_a_client_and_a_blocking_one_holds_up_no_other(api: Cluster, space: str) -> None:
+    operator = Operator("nested")
+
+    @operator.mutate("configmaps", labels="nested")
+    async def inner(obj: dict, request: AdmissionRequest) -> None:
+        namespace = await request.client.namespaces.get(request.namespace)
+        obj["data"] = {"text": namespace["status"]["phase"][0]}
+
+    @operator.mutate(Widget)
+    def outer(widget: Widget, request: AdmissionRequest) -> None:
+        new = {"metadata": {"name": "a", "namespace": space, "labels": {"nested": "yes"}}}
+        widget.spec.text = request.client.configmaps.create(new, dry_run=True)["data"]["text"]
+
+    with running(operator, api, space):
+        wait_until_mutating(api, space)
+
+
+def test_a_webhook_that_is_down_does_not_keep_its_operator_from_starting(api: Cluster, space: str) -> None:
+    operator = Operator("down")
+    for resource in ("pods", "secrets", "leases"):
+        operator.validate(resource)(lambda obj: None)
+    objects = operator.manifests(namespace=space, watch_namespaces=[space])
+    (template,) = (each["spec"]["template"] for each in objects if each["kind"] == "Deployment")
+    for each in objects:
+        if each["kind"] not in ("Deployment", "Secret", "Service"):
+            api.apply(each)
+
+    def create_pod(**metadata: object) -> str:
+        pod = {**template, "metadata": {"generateName": "a-", "namespace": space, **metadata}}
+        try:
+            return api.ask(lambda client: client.pods.create(pod, dry_run=True))["kind"]
+        except ApiError as error:
+            return error.message
+
+    async def create_ca(_client: Client) -> None:
+        server = SimpleNamespace(endpoint=Endpoint("down", space), use_certificate=lambda *_: None)
+        async with Client.connect(api.kubeconfig, as_user=f"system:serviceaccount:{space}:down") as own:
+            await ServingCertificate(own, real_host(), "down", space, server).keep()
+            with pytest.raises(ApiError, match="another replica"):
+                await ServingCertificate(own, real_host(), "down", space, server).keep()
+            await own.leases.create({"metadata": {"name": "down", "namespace": space}})
+
+    try:
+        api.eventually(lambda: "failed calling webhook" in create_pod())
+        assert create_pod(**template["metadata"]) == "Pod"
+        api.eventually(lambda: api.ask(create_ca) is None)
+        assert "ca.crt" in api.get("secret", "down-webhook-ca", "-n", space)["data"]
+    finally:
+        api.delete("validatingwebhookconfiguration", "down")

@@ -28,7 +28,7 @@ class WidgetStatus(Model):
     conditions: list[Condition] = []
 
 
-class Widget(CustomResource, group="operators.test", version="v1"):
+class Widget(CustomResource, group="operators.test", version="v1", owns_crd=True):
     spec: WidgetSpec
     status: WidgetStatus | None = None
 

@@ -2,7 +2,9 @@
 
 import asyncio
 import base64
+import copy
 import json
+import random
 
 import jsonpatch
 import pytest
@@ -10,6 +12,7 @@ import pytest
 from argosy import CustomResource, Denied
 from argosy.operators.webhooks.handlers import Webhooks
 from tests.e2e.operators.widgets import Widget, WidgetSpec
+from tests.unit.argosy.custom_resources.test_round_trip import Farm, Pool, PydanticFarm, Worker, edit, random_farm
 
 STORED = {"apiVersion": "operators.test/v1", "kind": "Widget", "metadata": {"name": "a"}, "spec": {"newer": 1}}
 
@@ -77,6 +80,135 @@ def test_conversions_are_chained_and_a_missing_one_is_named() -> None:
     webhooks.conversion(Three, Widget)(lambda old: None)
     two, three = ({**STORED, "apiVersion": f"operators.test/{version}"} for version in ("v2", "v3"))
     response = asyncio.run(webhooks.convert({"desiredAPIVersion": three["apiVersion"], "objects": [two]}))
-    assert response["convertedObjects"] == [{**three, "spec": {"text": "", "copies": 3}}]
+    assert response["convertedObjects"] == [{**three, "spec": {"text": "", "copies": 3, "newer": 1}}]
     response = asyncio.run(webhooks.convert({"desiredAPIVersion": two["apiVersion"], "objects": [three]}))
-    assert response["result"] == {"status": "Failure", "message": "<lambda> must return a Widget"}
+    assert response["result"] == {
+        "status": "Failure",
+        "message": "a in operators.test/v3: <lambda> must return a Widget",
+    }
+
+
+def patched(obj: dict, response: dict) -> dict:
+    assert response["allowed"], response
+    return jsonpatch.apply_patch(obj, json.loads(base64.b64decode(response.get("patch", "")) or "[]"))
+
+
+def convert(function, obj: dict, source: type, target: type) -> dict:
+    webhooks = Webhooks()
+    webhooks.conversion(source, target)(function)
+    webhooks.conversion(target, source)(deny)
+    request = {"desiredAPIVersion": target.definition.api_version, "objects": [obj]}
+    return asyncio.run(webhooks.review_at("/convert")(request))["convertedObjects"][0]
+
+
+class FarmV2(Farm, version="v2"):
+    status: Pool = Pool()
+
+
+def check_random_edits(seed: int) -> None:
+    rng = random.Random(seed)
+    stored = random_farm(rng)
+    expected = copy.deepcopy(stored)
+    cls = rng.choice([Farm, PydanticFarm])
+    stored = patched(stored, review("mutate", lambda farm: edit(rng, farm.spec, expected["spec"]), stored, None, cls))
+    assert stored == expected, seed
+    converted = convert(
+        lambda farm: edit(rng, farm.spec, expected["spec"]) or FarmV2(spec=farm.spec), stored, Farm, FarmV2
+    )
+    assert converted == {**expected, "apiVersion": "trip.test/v2"}, seed
+
+
+def test_random_mutations_and_conversions_change_nothing_else() -> None:
+    for seed in range(100):
+        check_random_edits(seed)
+
+
+def test_a_mutation_may_return_a_new_instance() -> None:
+    response = review("mutate", lambda old: Widget(metadata=old.metadata, spec=WidgetSpec(text="b", copies=2)))
+    assert patched(STORED, response)["spec"] == {"newer": 1, "text": "b", "copies": 2}
+
+
+FARM = {
+    "apiVersion": "trip.test/v1",
+    "kind": "Farm",
+    "metadata": {"name": "a", "uid": "1", "annotations": {"a": "1"}},
+    "spec": {"workers": [{"image": "a", "id": 0}, {"image": "b", "id": 1}]},
+    "status": {"tags": ["a"]},
+}
+
+
+@pytest.mark.parametrize(
+    ("metadata", "annotations"),
+    [
+        ({"name": "b", "annotations": {"b": "2"}}, {"a": "1", "b": "2"}),
+        ({"annotations": {"a": None}}, {}),
+        ({"uid": "1", "annotations": {}}, {}),
+        ({"uid": "1"}, {"a": "1"}),
+    ],
+)
+def test_a_conversion_removes_annotations_only_on_purpose(metadata: dict, annotations: dict) -> None:
+    converted = convert(lambda old: FarmV2(metadata=metadata, spec=old.spec), FARM, Farm, FarmV2)
+    assert converted["metadata"] == {**FARM["metadata"], "annotations": annotations}
+
+
+@pytest.mark.parametrize(("images", "ids"), [("xy", [0, 1]), ("xa", [None, 0]), ("x", [None])])
+def test_a_conversion_pairs_rebuilt_items_in_order_and_may_reset_the_status(images: str, ids: list) -> None:
+    new = FarmV2(spec=Pool(workers=[Worker(image=each) for each in images]), status=Pool())
+    converted = convert(lambda _: new, FARM, Farm, FarmV2)
+    assert [each.get("id") for each in converted["spec"]["workers"]] == ids
+    assert converted["status"]["tags"] == []
+
+
+BROKEN = {**STORED, "spec": {"copies": "many", "text": "old"}}
+
+
+def test_an_object_that_no_longer_fits_can_be_repaired_but_is_still_validated() -> None:
+    def check(widget: Widget, request) -> None:
+        assert "copies" in request.old_error and not request.dry_run
+        if widget.spec != request.old.spec:
+            raise Denied("immutable")
+
+    assert review("validate", check, {**STORED, "spec": {"copies": 3, "text": "old"}}, BROKEN) == {"allowed": True}
+    assert review("validate", check, {**STORED, "spec": {"copies": 3}}, BROKEN)["status"]["code"] == 403
+
+
+def test_only_the_metadata_of_an_object_that_still_does_not_fit_can_change() -> None:
+    response = review("validate", deny, {**BROKEN, "metadata": {"labels": {"a": "b"}}}, BROKEN)
+    assert response["allowed"] and "copies" in response["warnings"][0]
+    assert not review("validate", lambda _: None, {**BROKEN, "spec": {"copies": "more"}}, BROKEN)["allowed"]
+
+
+def respond(function, operation: str, labels: str = "", **request) -> dict:
+    webhooks = Webhooks()
+    webhooks.admission("validate", Widget, ["UPDATE", "DELETE"], labels, "Fail")(function)
+    return asyncio.run(webhooks.review_at("/validate-widgets")({"operation": operation, **request}))
+
+
+def test_an_object_that_does_not_fit_can_be_deleted_unless_that_is_denied() -> None:
+    response = respond(lambda widget: widget.spec.copies + 1, "DELETE", oldObject=BROKEN)
+    assert response["allowed"] and "copies" in response["warnings"][0]
+    assert not respond(deny, "DELETE", oldObject=BROKEN)["allowed"]
+    assert respond(lambda _: 1 / 0, "DELETE", oldObject=STORED)["status"]["code"] == 500
+    assert not respond(lambda _: 1 / 0, "UPDATE", object=STORED, oldObject=BROKEN)["allowed"]
+
+
+def test_only_the_garbage_collector_may_orphan_an_object_that_breaks_a_rule() -> None:
+    owned = {**STORED, "metadata": {"name": "a", "ownerReferences": [{"uid": "1"}]}}
+    collector = {"username": "system:serviceaccount:kube-system:generic-garbage-collector"}
+    assert respond(deny, "UPDATE", object=STORED, oldObject=owned, userInfo=collector)["allowed"]
+    assert not respond(deny, "UPDATE", object=STORED, oldObject=owned)["allowed"]
+    assert not respond(deny, "UPDATE", object={**STORED, "spec": {}}, oldObject=owned, userInfo=collector)["allowed"]
+
+
+def test_requests_for_the_webhooks_of_another_version_are_allowed_with_a_warning() -> None:
+    for response in (
+        respond(deny, "CREATE", object=STORED),
+        respond(deny, "DELETE", "a=b", oldObject=STORED),
+        respond(deny, "DELETE", oldObject={**STORED, "apiVersion": "operators.test/v2"}),
+        asyncio.run(Webhooks().review_at("/validate-widgets-2")({})),
+    ):
+        assert response["allowed"] and response["warnings"][0].startswith("validate-widgets")
+    assert Webhooks().review_at("/other") is None
+    labeled = {**STORED, "metadata": {"labels": {"a": "b"}}}
+    for old, new in ((labeled, STORED), (STORED, labeled)):
+        assert not respond(deny, "UPDATE", "a=b", object=new, oldObject=old)["allowed"]
