@@ -16,7 +16,7 @@ from tests.scene import scene
 from tests.unit.control_plane.apiserver.conftest import with_api as with_api
 
 PAGE = (ROOT / "docs/sdk/types.md").read_text(encoding="utf-8")
-BUILTIN_EXAMPLE, CUSTOM_EXAMPLE = re.findall(r"(?s)```python\n(.*?)```", PAGE)
+BUILTIN_EXAMPLE, CUSTOM_EXAMPLE, _ = re.findall(r"(?s)```python\n(.*?)```", PAGE)
 PROGRAM = """
 from argosy import JsonObject, Resource, SyncClient, meta
 from argosy.typed import ConfigMap, Pod
