@@ -36,7 +36,7 @@ if TYPE_CHECKING:
     from argosy.operators.reconciler import PermanentError, Permission, Reconciler, SyncReconciler
     from argosy.operators.runtime import LeadershipLost
     from argosy.operators.watches import Watch, generation_changed
-    from argosy.operators.webhooks.handlers import AdmissionRequest, Denied
+    from argosy.operators.webhooks.admission import AdmissionRequest, Denied
     from argosy.sdk.conflicts import retry_conflicts
     from argosy.sdk.loop_thread import SyncStream
     from argosy.sdk.pods import ExecResult, Pods
@@ -144,8 +144,8 @@ _lazy_names.install_lazy_attributes(
         "meta": "argosy.objects",
         "ApiError": "argosy.objects.errors",
         "JsonObject": "argosy.objects.types",
-        "AdmissionRequest": "argosy.operators.webhooks.handlers",
-        "Denied": "argosy.operators.webhooks.handlers",
+        "AdmissionRequest": "argosy.operators.webhooks.admission",
+        "Denied": "argosy.operators.webhooks.admission",
         "LeadershipLost": "argosy.operators.runtime",
         "Operator": "argosy.operators.operator",
         "OperatorOptions": "argosy.operators.options",

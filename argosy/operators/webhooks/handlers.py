@@ -17,8 +17,6 @@ from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.operators.resource_types import ResourceLike, resolve
 from argosy.operators.webhooks.admission import AdmissionHook, review_for_other_version
-from argosy.operators.webhooks.admission import AdmissionRequest as AdmissionRequest
-from argosy.operators.webhooks.admission import Denied as Denied
 from argosy.operators.webhooks.conversion import Version, convert
 
 log = logs.get("argosy.operator")

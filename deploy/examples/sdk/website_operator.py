@@ -18,7 +18,9 @@ class WebsiteStatus(Model):
     ready: int = 0
 
 
-class Website(CustomResource, group="example.com", version="v1", short_names=["site"], columns=COLUMNS):
+class Website(
+    CustomResource, group="example.com", version="v1", owns_crd=True, short_names=["site"], columns=COLUMNS
+):
     spec: WebsiteSpec
     status: WebsiteStatus = WebsiteStatus()
 
