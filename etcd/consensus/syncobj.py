@@ -227,6 +227,7 @@ class RaftEngine(SyncObj):  # type: ignore[misc]
         self._poller = _NoSockets()
         wal.get_commit_index = lambda: self.commit_index
         snapshots.get_applied_index = lambda: self.applied_index
+        snapshots.get_log_term = wal.term_at
         self.set_members(voters, learners)
 
     # State

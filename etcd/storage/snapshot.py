@@ -179,6 +179,7 @@ class SnapshotManager:
         """
         self.is_congested: Callable[[object], bool] = lambda node: False
         self.get_applied_index: Callable[[], int] = lambda: 0
+        self.get_log_term: Callable[[int], int | None] = lambda index: None
         self.on_restored: Callable[[], None] = lambda: None
         self.cluster_nodes: set[object] = set()
         self.size_bytes = 0
@@ -344,7 +345,9 @@ class SnapshotManager:
 
     def _accept(self, path: str) -> bool:
         loaded = self._read(path)
-        if loaded.header.last[1] <= self.get_applied_index():
+        _, index, term = loaded.header.last
+        # Installing clears the log. If the log has the snapshot's last entry, later ones may be acknowledged.
+        if index <= self.get_applied_index() or self.get_log_term(index) == term:
             return False
         self._generation += 1
         self._publish(path, loaded.header)

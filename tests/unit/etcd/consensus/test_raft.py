@@ -250,3 +250,13 @@ async def test_snapshot_never_undoes_applied_entries() -> None:
     await member.receive("b", AppendEntries(2, 4, [], 4, 2))
     await send_snapshot(member, index=3)
     assert member.raft.applied_index == member.wal.last_index == 4
+
+
+@scene(virtual_time)
+async def test_snapshot_keeps_acknowledged_entries() -> None:
+    """The leader may count the acknowledgement of entry 4 towards a commit, so that entry must stay."""
+    member = await follower()
+    await send_snapshot(member, index=3)
+    assert member.wal.last_index == 4
+    await member.receive("b", AppendEntries(2, 4, [entry(4, 2)], 3, 2))
+    assert member.raft.applied_index == 4
