@@ -1,20 +1,21 @@
-"""A minimal HTTP/1.1 client that supports streamed request and response bodies and protocol upgrades.
+"""The client side of HTTP/1.1, with streamed request and response bodies and protocol upgrades.
 
-Unlike the general client in argosy/wire/http.py, it exposes the raw connection, which exec, attach and port-forward
-take over. The API server uses it to reach kubelets, and the kubelet to reach the container runtime.
-argosy/wire/http_pool.py pools these connections for reuse.
+It exposes the raw connection, which exec, attach and port-forward take over. argosy/wire/http.py builds whole
+requests on it, and argosy/wire/http_pool.py reuses its connections. Errors are worded as Go words them. Servers use
+this instead of aiohttp's client, whose import would cost every kubelet 15 MB and a third of a second.
 """
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import os
+import re
 import ssl
 from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.errors import describe_error
 from argosy.streaming.pipe import CHUNK_BYTES, StreamPipe
 
 CONNECT_TIMEOUT_S: Final = 10.0
@@ -24,6 +25,7 @@ MAX_REQUEST_LINE_BYTES: Final = 1 << 20
 """The request size that Go servers accept, including upstream's. It is large because exec has its command in the URL.
 """
 MAX_ERROR_BYTES: Final = 64 << 10
+_STATUS_LINE: Final = re.compile(r"HTTP/\d\.\d +(\d{3})(?: |$)", re.ASCII)
 
 HeaderList = Sequence[tuple[str, str]]
 Body = bytes | AsyncIterator[bytes]
@@ -120,11 +122,11 @@ class Response:
             elif length := self.header("content-length"):
                 left = int(length)
                 if left < 0:
-                    raise ValueError(length)
+                    raise ValueError(f"bad Content-Length {length}")
                 while left > 0:
                     data = await self._reader.read(min(left, CHUNK_BYTES))
                     if not data:
-                        raise HttpFailure("the response is truncated")
+                        raise HttpFailure("unexpected EOF")
                     left -= len(data)
                     self._finished = left == 0
                     yield data
@@ -133,7 +135,7 @@ class Response:
                 while data := await self._reader.read(CHUNK_BYTES):
                     yield data
         except (ValueError, asyncio.IncompleteReadError, asyncio.LimitOverrunError) as error:
-            raise HttpFailure(f"the response is truncated: {error}") from None
+            raise _malformed_response(error) from None
 
     async def _read_chunks(self) -> AsyncIterator[bytes]:
         while True:
@@ -145,7 +147,7 @@ class Response:
             while size > 0:
                 data = await self._reader.read(min(size, CHUNK_BYTES))
                 if not data:
-                    raise HttpFailure("the response is truncated")
+                    raise HttpFailure("unexpected EOF")
                 size -= len(data)
                 yield data
             await self._reader.readexactly(2)
@@ -184,29 +186,32 @@ class Response:
             return
         if self._sending is not None:
             self._sending.cancel()
-        self._writer.close()
+        if self.status == 101:
+            self._writer.close()
+        else:
+            self._writer.transport.abort()  # An orderly TLS shutdown would wait for a server that hangs.
 
 
 def _has_succeeded(task: asyncio.Task[None]) -> bool:
     return task.done() and not task.cancelled() and task.exception() is None
 
 
-async def connect(target: Target) -> Connection:
+async def connect(target: Target, timeout_s: float | None = CONNECT_TIMEOUT_S) -> Connection:
     """Open a connection. Raises DialFailure if that fails, and HttpFailure if the target's `verify_peer` rejects
     it.
     """
     name = (target.server_name or None) if target.tls is not None else None
     try:
-        async with asyncio.timeout(CONNECT_TIMEOUT_S):
+        async with asyncio.timeout(timeout_s):
             reader, writer = await asyncio.open_connection(
                 target.host, target.port, ssl=target.tls, server_hostname=name, limit=MAX_HEADER_BYTES
             )
     except TimeoutError:
         raise DialFailure(f"dial tcp {_address(target)}: i/o timeout") from None
     except ssl.SSLCertVerificationError as error:
-        raise DialFailure(f"tls: failed to verify certificate: x509: {error.verify_message}") from None
-    except (OSError, ssl.SSLError) as error:
-        raise DialFailure(f"dial tcp {_address(target)}: {error.strerror or error}") from None
+        raise DialFailure(f"tls: failed to verify certificate: x509: {error.verify_message}") from error
+    except OSError as error:
+        raise DialFailure(f"dial tcp {_address(target)}: connect: {describe_connection_error(error)}") from None
     if target.verify_peer is not None:
         try:
             target.verify_peer(writer.get_extra_info("ssl_object"))
@@ -214,6 +219,20 @@ async def connect(target: Target) -> Connection:
             writer.close()
             raise
     return Connection(reader, writer, asyncio.get_running_loop().time())
+
+
+def describe_connection_error(error: BaseException) -> str:
+    """Describe a connection error in a few words."""
+    if (
+        isinstance(error, OSError)
+        and error.errno is not None
+        and error.errno > 0
+        and not isinstance(error, ssl.SSLError)
+    ):
+        return os.strerror(error.errno).lower()
+    if isinstance(error, OSError) and error.strerror:
+        return error.strerror.lower()
+    return str(error) or type(error).__name__
 
 
 def _address(target: Target) -> str:
@@ -286,23 +305,21 @@ async def send_request(
             if sending is None:
                 await writer.drain()
             while True:
-                status, headers = parse_response_headers(await reader.readuntil(b"\r\n\r\n"))
+                status, headers = await _read_response_headers(reader)
                 if status >= 200 or status == 101:
                     break
     except BaseException as error:
         if sending is not None:
             sending.cancel()
-        writer.close()
+        writer.transport.abort()
         if isinstance(error, TimeoutError):
             raise HttpFailure("timed out waiting for a response") from None
-        if isinstance(error, asyncio.IncompleteReadError) and not error.partial:
-            raise NoResponse("EOF") from None
         if isinstance(error, asyncio.IncompleteReadError | asyncio.LimitOverrunError | ValueError):
-            raise HttpFailure("the response is not valid HTTP") from None
+            raise _malformed_response(error) from None
         if isinstance(error, ConnectionError):
-            raise NoResponse(describe_error(error)) from None
+            raise NoResponse(describe_connection_error(error)) from None
         if isinstance(error, OSError) and not isinstance(error, HttpFailure):
-            raise HttpFailure(describe_error(error)) from None
+            raise HttpFailure(describe_connection_error(error)) from None
         raise
     return Response(status, headers, connection, release, bodyless=bodyless, sending=sending)
 
@@ -316,19 +333,32 @@ async def send(target: Target, method: str, path: str, headers: HeaderList = ())
     return await send_request(await connect(target), head, bodyless=method == "HEAD")
 
 
-def parse_response_headers(head: bytes) -> tuple[int, HeaderList]:
-    """Parse a response's status code and headers, lowercasing the names. Raises ValueError if they are malformed."""
-    first, *lines = head.decode("latin-1").rstrip("\r\n").split("\r\n")
-    version, status, *_ = [*first.split(" ", 2), ""]
-    if not version.startswith("HTTP/1."):
-        raise ValueError("not HTTP/1")
-    headers = []
-    for line in lines:
-        name, colon, value = line.partition(":")
-        if not colon:
-            raise ValueError("not a header")
+async def _read_response_headers(reader: asyncio.StreamReader) -> tuple[int, HeaderList]:
+    """Read a response's status and headers, lowercasing the names. As in Go, a line may end in CRLF or a bare LF."""
+    first = (await reader.readline()).decode("latin-1")
+    if not first:
+        raise NoResponse("EOF")
+    if not (status := _STATUS_LINE.match(first.rstrip())):
+        raise HttpFailure(f"malformed HTTP response {first.rstrip()[:80]!r}")
+    headers: list[tuple[str, str]] = []
+    size = len(first)
+    while line := (await reader.readuntil(b"\n")).decode("latin-1").rstrip("\r\n"):
+        size += len(line)
+        if size > MAX_HEADER_BYTES:
+            raise HttpFailure(f"the response's headers are larger than {MAX_HEADER_BYTES} bytes")
+        if headers and line[0] in " \t":
+            name, value = headers.pop()
+            value += f" {line.strip()}"
+        else:
+            name, colon, value = line.partition(":")
+            if not colon:
+                raise HttpFailure(f"malformed MIME header line: {line[:80]!r}")
         headers.append((name.strip().lower(), value.strip()))
-    return int(status), headers
+    return int(status[1]), headers
+
+
+def _malformed_response(error: Exception) -> HttpFailure:
+    return HttpFailure("unexpected EOF" if isinstance(error, EOFError) else f"malformed HTTP response: {error}")
 
 
 def encode_response_headers(status: int, reason: str, headers: Mapping[str, str]) -> bytes:

@@ -1,27 +1,26 @@
 """The HTTP client seam for probes, hooks, webhooks and adapters, with a real and an in-memory implementation.
 
-The real client is about 100 lines of HTTP/1.1 over asyncio streams, with one connection per request. It avoids
-aiohttp, whose import would cost every kubelet 15 MB and a third of a second. It is meant for simple requests to
-nearby servers, and has no compression, redirects or HTTP/2. argosy/wire/http_pool.py adds persistent connections.
+The real client sends simple requests to nearby servers through argosy/streaming/http1.py. It has no compression,
+redirects or HTTP/2. argosy/wire/http_pool.py adds persistent connections.
 """
 
 from __future__ import annotations
 
 import asyncio
-import os
-import re
+import contextlib
+import functools
 import ssl
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 from urllib.parse import urlsplit
 
+from argosy.streaming import http1
+from argosy.streaming.http1 import describe_connection_error as describe_connection_error
+from argosy.streaming.pipe import CHUNK_BYTES
 from argosy.wire.renewed_tls import ReloadingTlsContext
 
-MAX_HEADER_BYTES = 64 << 10
 MAX_BODY_BYTES = 4 << 20
-CHUNK_BYTES = 64 << 10
-_STATUS_LINE = re.compile(r"HTTP/\d\.\d +(\d{3})(?: |$)", re.ASCII)
 
 
 class HttpError(Exception):
@@ -35,7 +34,7 @@ class DialError(HttpError):
     """No connection could be made, so the request was not sent."""
 
 
-class UntrustedCertificate(HttpError):
+class UntrustedCertificate(DialError):
     """The server's certificate failed verification, so the request was not sent."""
 
     def __init__(self, message: str, verification: ssl.SSLCertVerificationError) -> None:
@@ -57,7 +56,7 @@ class Request:
     headers: Mapping[str, str] = field(default_factory=dict)
     body: bytes = b""
     repeated_headers: Sequence[tuple[str, str]] = ()
-    """Further values of `headers`. `StreamHttpClient` sends each on its own line."""
+    """Further values of `headers`. Each is sent on its own line."""
 
 
 @dataclass(frozen=True)
@@ -146,9 +145,6 @@ def insecure_tls_context() -> ReloadingTlsContext:
 class StreamHttpClient:
     """The real `HttpClient`, which opens one connection per request."""
 
-    def __init__(self) -> None:
-        self._insecure: ssl.SSLContext | None = None
-
     async def send(
         self,
         request: Request,
@@ -159,158 +155,69 @@ class StreamHttpClient:
         server_name: str = "",
         into: BodySink | None = None,
     ) -> Response:
-        """Send an HTTP request on a new connection and return the response. Raises HttpError on failure.
+        """Send an HTTP request and return the response. Raises HttpError on failure.
 
         The body is cut at `max_body_bytes`, or streamed to the function `into` if that is given.
         """
-        body = _Body(max_body_bytes, into)
+        response = None
         failure: HttpError
         try:
+            url = parse_url(request.url)
+            context = (tls or self._insecure_context) if url.is_tls else None
+            target = http1.Target(url.host, url.port, context, server_name=server_name)
             async with asyncio.timeout(timeout_s):
-                return await self._exchange(request, tls, body, server_name)
+                response = await self._open_request(target, request, url)
+                with contextlib.closing(response):
+                    body = await _read_body(response, max_body_bytes, into)
+            return Response(response.status, dict(response.headers), body)
         except TimeoutError:
             failure = HttpTimeout(f"{request.url}: no response within {timeout_s:g} s")
-        except asyncio.IncompleteReadError:
-            failure = HttpError(f"{request.url}: unexpected EOF")
-        except ssl.SSLCertVerificationError as error:
-            failure = UntrustedCertificate(f"{request.url}: {describe_connection_error(error)}", error)
-        except (OSError, ssl.SSLError, asyncio.LimitOverrunError, ValueError) as error:
+        except http1.DialFailure as error:
+            if isinstance(error.__cause__, ssl.SSLCertVerificationError):
+                raise UntrustedCertificate(f"{request.url}: {error}", error.__cause__) from None
+            failure = DialError(f"{request.url}: {error}")
+        except (OSError, ValueError) as error:
             failure = HttpError(f"{request.url}: {describe_connection_error(error)}")
-        failure.in_body = body.has_begun
+        failure.in_body = response is not None
         raise failure
 
-    async def _exchange(
-        self, request: Request, tls: ssl.SSLContext | None, body: _Body, server_name: str
-    ) -> Response:
-        url = parse_url(request.url)
-        context = (tls or self._insecure_context()) if url.is_tls else None
-        head = _encode_headers(request, url.path, url.netloc)
-        name = (server_name or None) if context is not None else None
-        reader, writer = await asyncio.open_connection(
-            url.host, url.port, ssl=context, server_hostname=name, limit=MAX_HEADER_BYTES
+    async def _open_request(self, target: http1.Target, request: Request, url: Url) -> http1.Response:
+        """Send the request on a new connection, and return the response once its headers arrive."""
+        headers = _go_style_headers(request, url.netloc)
+        encoded = http1.encode_request_headers(target, request.method, url.path, headers, request.body)
+        connection = await http1.connect(target, timeout_s=None)
+        return await http1.send_request(
+            connection, encoded, request.body, bodyless=request.method == "HEAD", header_timeout_s=None
         )
-        try:
-            writer.write(head + request.body)
-            await writer.drain()
-            return await _read(reader, request.method, body)
-        finally:
-            writer.transport.abort()
 
+    @functools.cached_property
     def _insecure_context(self) -> ssl.SSLContext:
-        if self._insecure is None:
-            self._insecure = insecure_tls_context()
-        return self._insecure
+        return insecure_tls_context()
 
 
-def describe_connection_error(error: BaseException) -> str:
-    """Describe a connection error in a few words."""
-    if (
-        isinstance(error, OSError)
-        and error.errno is not None
-        and error.errno > 0
-        and not isinstance(error, ssl.SSLError)
-    ):
-        return os.strerror(error.errno).lower()
-    if isinstance(error, OSError) and error.strerror:
-        return error.strerror.lower()
-    return str(error) or type(error).__name__
-
-
-def _encode_headers(request: Request, target: str, host: str) -> bytes:
-    """Encode the request as Go does, with names such as `User-Agent`, since hand-written servers match their case."""
+def _go_style_headers(request: Request, host: str) -> http1.HeaderList:
+    """List the headers as Go does, with names such as `User-Agent`, since hand-written servers match their case."""
     headers = {"host": host, **{name.lower(): value for name, value in request.headers.items()}}
     headers["host"] = headers["host"] or host
     headers["connection"] = "close"
     headers.setdefault("accept", "*/*")
-    if request.body or request.method in ("POST", "PUT", "PATCH"):
-        headers["content-length"] = str(len(request.body))
-    lines = [f"{request.method} {target} HTTP/1.1"]
-    for name, value in (*headers.items(), *request.repeated_headers):
-        if value or name not in ("accept", "user-agent"):  # An empty value removes these two.
-            lines.append(f"{'-'.join(map(str.capitalize, name.split('-')))}: {value}")
-    if any("\r" in line or "\n" in line for line in lines):
-        raise ValueError("the request line or a header contains a line break")
-    return ("\r\n".join(lines) + "\r\n\r\n").encode("latin-1")
+    return [
+        ("-".join(map(str.capitalize, name.split("-"))), value)
+        for name, value in (*headers.items(), *request.repeated_headers)
+        if value or name not in ("accept", "user-agent")  # An empty value removes these two.
+    ]
 
 
-class _Body:
-    """Receives a response body, and either buffers it up to a limit or streams it to a sink."""
-
-    def __init__(self, max_bytes: int, into: BodySink | None) -> None:
-        self.buffer = bytearray()
-        self.has_begun = False
-        self._max_bytes = max_bytes
-        self._into = into
-
-    @property
-    def remaining_bytes(self) -> int:
-        """The number of bytes that can still be accepted."""
-        return CHUNK_BYTES if self._into is not None else self._max_bytes - len(self.buffer)
-
-    def add(self, part: bytes) -> None:
-        if self._into is not None:
-            self._into(part)
-        else:
-            self.buffer += part
-
-    async def copy(self, reader: asyncio.StreamReader, size: int) -> None:
-        """Read `size` bytes, or as many as the limit allows. Raises IncompleteReadError on an early EOF."""
-        while size > 0 and self.remaining_bytes > 0:
-            part = await reader.readexactly(min(size, self.remaining_bytes, CHUNK_BYTES))
-            self.add(part)
-            size -= len(part)
-
-
-async def _read_head(reader: asyncio.StreamReader) -> tuple[int, dict[str, str]]:
-    """Read a response's status and headers. As in Go, a line may end in CRLF or in a bare LF."""
-    first = await reader.readline()
-    if not first:
-        raise ValueError("EOF")
-    text = first.decode("latin-1").rstrip("\r\n")
-    if not (status := _STATUS_LINE.match(text)):
-        raise ValueError(f"malformed HTTP response {text[:80]!r}")
-    headers: dict[str, str] = {}
-    name, size = "", len(first)
-    while line := (await reader.readuntil(b"\n")).decode("latin-1").rstrip("\r\n"):
-        size += len(line)
-        if size > MAX_HEADER_BYTES:
-            raise ValueError(f"the response's headers are larger than {MAX_HEADER_BYTES} bytes")
-        if name and line[0] in " \t":
-            headers[name] += f" {line.strip()}"
+async def _read_body(response: http1.Response, max_bytes: int, into: BodySink | None) -> bytes:
+    body = bytearray()
+    async for chunk in response.body():
+        if into is not None:
+            into(chunk)
             continue
-        name, colon, value = line.partition(":")
-        if not colon:
-            raise ValueError(f"malformed MIME header line: {line[:80]!r}")
-        name = name.strip().lower()
-        headers[name] = value.strip()
-    return int(status[1]), headers
-
-
-async def _read(reader: asyncio.StreamReader, method: str, body: _Body) -> Response:
-    status, headers = await _read_head(reader)
-    while status < 200 and status != 101:
-        status, headers = await _read_head(reader)
-    body.has_begun = True
-    if method == "HEAD" or status in (101, 204, 304):
-        return Response(status, headers, b"")
-    if headers.get("transfer-encoding", "").lower().endswith("chunked"):
-        await _read_chunks(reader, body)
-    elif "content-length" in headers:
-        await body.copy(reader, int(headers["content-length"]))
-    else:
-        while body.remaining_bytes > 0 and (part := await reader.read(min(CHUNK_BYTES, body.remaining_bytes))):
-            body.add(part)
-    return Response(status, headers, bytes(body.buffer))
-
-
-async def _read_chunks(reader: asyncio.StreamReader, body: _Body) -> None:
-    while body.remaining_bytes > 0:
-        size = int((await reader.readuntil(b"\r\n")).split(b";")[0].strip(), 16)
-        if size == 0:
-            return
-        await body.copy(reader, size)
-        if body.remaining_bytes > 0:
-            await reader.readexactly(2)
+        body += chunk
+        if len(body) >= max_bytes:
+            break
+    return bytes(body[:max_bytes])
 
 
 Handler = Callable[[Request], Awaitable[Response]]
@@ -348,7 +255,7 @@ class MemoryHttpClient:
         port = parts.port or (443 if parts.scheme == "https" else 80)
         handler = self._handlers.get(f"{parts.hostname}:{port}")
         if handler is None:
-            raise DialError(f"{request.url}: connection refused")
+            raise DialError(f"{request.url}: dial tcp {parts.netloc}: connect: connection refused")
         try:
             async with asyncio.timeout(timeout_s):
                 response = await handler(request)

@@ -10,33 +10,12 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import ssl
 from typing import Final
 
-from argosy.base.errors import describe_error
 from argosy.streaming import http1
-from argosy.streaming.http1 import (
-    HEADER_TIMEOUT_S,
-    Body,
-    Connection,
-    DialFailure,
-    HeaderList,
-    HttpFailure,
-    NoResponse,
-    Target,
-)
+from argosy.streaming.http1 import HEADER_TIMEOUT_S, Body, Connection, HeaderList, HttpFailure, NoResponse, Target
 from argosy.tasks import background
-from argosy.wire.http import (
-    MAX_BODY_BYTES,
-    BodySink,
-    DialError,
-    HttpError,
-    HttpTimeout,
-    Request,
-    Response,
-    insecure_tls_context,
-    parse_url,
-)
+from argosy.wire.http import Request, StreamHttpClient, Url
 
 IDLE_TIMEOUT_S: Final = 60.0
 MAX_CONNECTION_AGE_S: Final = 3600.0
@@ -52,71 +31,22 @@ class _IdleConnection:
         self.connection, self.watch = connection, watch
 
 
-class PooledHttpClient:
+class PooledHttpClient(StreamHttpClient):
     """An HTTP/1.1 client that keeps idle connections open and reuses them."""
 
     def __init__(self, idle_max: int = MAX_IDLE_CONNECTIONS) -> None:
         self._idle_max = idle_max
         self._idle: dict[Target, list[_IdleConnection]] = {}
         self._count = 0
-        self._insecure_context: ssl.SSLContext | None = None
 
     @property
     def idle_count(self) -> int:
         """The number of idle connections in the pool."""
         return self._count
 
-    async def send(
-        self,
-        request: Request,
-        *,
-        timeout_s: float,
-        tls: ssl.SSLContext | None = None,
-        max_body_bytes: int = MAX_BODY_BYTES,
-        server_name: str = "",
-        into: BodySink | None = None,
-    ) -> Response:
-        """Send a request as `HttpClient.send` does, reusing an idle connection if there is one."""
-        try:
-            async with asyncio.timeout(timeout_s):
-                return await self._send(request, tls, max_body_bytes, server_name, into)
-        except TimeoutError:
-            raise HttpTimeout(f"{request.url}: no response within {timeout_s:g} s") from None
-        except DialFailure as error:
-            raise DialError(f"{request.url}: {error}") from None
-        except (OSError, ValueError) as error:
-            raise HttpError(f"{request.url}: {describe_error(error)}") from None
-
-    async def _send(
-        self,
-        request: Request,
-        tls: ssl.SSLContext | None,
-        max_body_bytes: int,
-        server_name: str,
-        into: BodySink | None,
-    ) -> Response:
-        url = parse_url(request.url)
-        context: ssl.SSLContext | None = None
-        if url.is_tls:
-            if tls is None and self._insecure_context is None:
-                self._insecure_context = insecure_tls_context()
-            context = tls or self._insecure_context
-        target = Target(url.host, url.port, context, server_name=server_name)
-        response = await self.open(
-            target, request.method, url.path, tuple(request.headers.items()), request.body, is_repeatable=True
-        )
-        try:
-            body = bytearray()
-            async for chunk in response.body():
-                if into is not None:
-                    into(chunk)
-                    continue
-                body += chunk
-                if len(body) >= max_body_bytes:
-                    break
-            return Response(response.status, dict(response.headers), bytes(body[:max_body_bytes]))
-        finally:
-            response.close()
+    async def _open_request(self, target: Target, request: Request, url: Url) -> http1.Response:
+        headers = (*request.headers.items(), *request.repeated_headers)
+        return await self.open(target, request.method, url.path, headers, request.body, is_repeatable=True)
 
     async def open(
         self,

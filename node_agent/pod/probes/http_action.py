@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import string
 from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import quote, urljoin, urlsplit
@@ -66,7 +67,7 @@ def build_request(action: JsonObject, container: JsonObject, pod_ips: Sequence[s
     repeated: list[tuple[str, str]] = []
     for header in action.get("httpHeaders") or []:
         name = str(header["name"]).lower()
-        value = str(header.get("value") or "").encode().decode("latin-1")  # Headers are sent as Latin-1.
+        value = str(header.get("value") or "")
         if name not in given:
             given[name] = value
         elif name not in ("host", "user-agent"):
@@ -92,7 +93,7 @@ async def send_with_redirects(http: HttpClient, request: Request, timeout_s: flo
         if response.status not in _REDIRECT_STATUSES or not location:
             return response
         try:
-            target = urljoin(request.url, location)
+            target = urljoin(request.url, quote(location, safe=string.punctuation, encoding="latin-1"))
         except ValueError:
             raise HttpError(f'Get "{request.url}": failed to parse Location header "{location}"') from None
         if urlsplit(target).hostname != urlsplit(request.url).hostname:
@@ -109,8 +110,6 @@ def _describe(error: HttpError, url: str) -> str:
     if isinstance(error, HttpTimeout):
         when = "or context cancellation while reading body" if error.in_body else "exceeded while awaiting headers"
         text = f"context deadline exceeded (Client.Timeout {when})"
-    elif text in ("connection refused", "no route to host", "network is unreachable"):
-        text = f"dial tcp {urlsplit(url).netloc}: connect: {text}"
     elif text == "connection reset by peer":
         text = f"read tcp {urlsplit(url).netloc}: read: {text}"
     elif _NOT_TLS in text:

@@ -179,7 +179,7 @@ def test_admission_webhooks_mutate_and_deny(cluster: Cluster, reference: Referen
     [
         ("/slow", '/slow?timeout=1s": context deadline exceeded'),
         ("/giant", "the response is larger than 8388608 bytes"),
-        ("/garbage", "the response is not valid HTTP"),
+        ("/garbage", "malformed HTTP response"),
         ("/label", "tls: failed to verify certificate: x509:"),
     ],
 )

@@ -28,7 +28,7 @@ async def test_unreachable_prometheus_emits_an_event_and_is_retried(world: World
     await world.settle(100)
     why = (
         "cannot refresh the list of metrics from Prometheus, keeping the previous list: "
-        "http://10.0.0.9:9090/api/v1/series: connection refused"
+        "http://10.0.0.9:9090/api/v1/series: dial tcp 10.0.0.9:9090: connect: connection refused"
     )
     assert set(world.events("PrometheusAway")) == {why}
 

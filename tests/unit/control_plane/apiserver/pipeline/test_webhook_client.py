@@ -152,11 +152,11 @@ async def test_idle_connection_closed_by_the_server_is_replaced_transparently(ap
 HEAD = b"HTTP/1.1 200 OK\r\n"
 GARBAGE = {
     b"": "EOF",
-    b"SSH-2.0-x\r\n\r\n": "the response is not valid HTTP",
-    HEAD + b"Content-Length: 9\r\n\r\n{": "the response is truncated",
-    HEAD + b"Content-Length: -5\r\n\r\n": "the response is truncated",
-    HEAD + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n": "the response is truncated",
-    HEAD + b"X: " + b"y" * 100_000: "the response is not valid HTTP",
+    b"SSH-2.0-x\r\n\r\n": "malformed HTTP response",
+    HEAD + b"Content-Length: 9\r\n\r\n{": "unexpected EOF",
+    HEAD + b"Content-Length: -5\r\n\r\n": "malformed HTTP response",
+    HEAD + b"Transfer-Encoding: chunked\r\n\r\nzz\r\n": "malformed HTTP response",
+    HEAD + b"X: " + b"y" * 100_000: "malformed HTTP response",
     HEAD + b"Content-Length: 3\r\n\r\n[1]": "json parse error",
     HEAD + b"Content-Length: 3\r\n\r\nabc": "json parse error",
     HEAD + b"\r\n" + b"[" * 100_000: "json parse error",

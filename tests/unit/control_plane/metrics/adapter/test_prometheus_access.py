@@ -56,7 +56,7 @@ def test_token_and_headers_are_sent_only_to_a_verified_server(tmp_path: Path) ->
     assert b"Authorization: Bearer secret\r\n" in head and b"X-Scope-Orgid: team=a\r\n" in head
 
     pki.CertificateAuthority.create("stranger", real_host()).key_pair.write(str(tmp_path / "other"))
-    with pytest.raises(PrometheusError, match="certificate verify failed"):
+    with pytest.raises(PrometheusError, match="failed to verify certificate"):
         query_over_tls(tmp_path, load_credentials(str(tmp_path / "other.crt"), "", "", "", []))
 
 

@@ -414,7 +414,9 @@ async def test_unreachable_prometheus_gives_a_stable_error_message(world: World)
     await start_controllers(world)
     world.api.put("scaledobjects", scaled_object(triggers=[PROMETHEUS], pollingInterval=5))
     await world.settle(100)
-    assert set(world.events("KEDAScalerFailed")) == {"http://10.244.0.8:9090/api/v1/query: connection refused"}
+    assert set(world.events("KEDAScalerFailed")) == {
+        "http://10.244.0.8:9090/api/v1/query: dial tcp 10.244.0.8:9090: connect: connection refused"
+    }
     assert len([call for call in world.api.calls if call[1] == "scaledobjects"]) == 1
 
 

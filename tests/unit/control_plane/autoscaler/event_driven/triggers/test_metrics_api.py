@@ -52,7 +52,7 @@ async def test_a_failure_does_not_show_the_key() -> None:
         await read_trigger(
             "metrics-api", {**METADATA, "authMode": "apiKey", "method": "query"}, {"apiKey": "a"}, MemoryHttpClient()
         )
-    assert str(found.value) == "http://api.default:80/stats: connection refused"
+    assert str(found.value) == "http://api.default:80/stats: dial tcp 127.0.0.1:80: connect: connection refused"
 
 
 @pytest.mark.parametrize(("way", "value"), [("", 3), ("sum", 6), ("min", 1), ("max", 5)])
@@ -75,7 +75,7 @@ async def test_server_certificate_is_verified_unless_unsafe_ssl() -> None:
         metadata = {**METADATA, "url": f"https://{SERVER_HOST}:{server.sockets[0].getsockname()[1]}"}
         assert (await read_trigger("metrics-api", {**metadata, "authMode": "tls"}, CLIENT)).value == 4
         assert (await read_trigger("metrics-api", {**metadata, "unsafeSsl": "true"})).value == 4
-        with pytest.raises(TriggerReadError, match="certificate verify failed"):
+        with pytest.raises(TriggerReadError, match="failed to verify certificate"):
             await read_trigger("metrics-api", metadata)
     with pytest.raises(InvalidTriggerError, match="must begin with https://"):
         make_trigger("metrics-api", {**METADATA, "authMode": "tls"}, CLIENT)

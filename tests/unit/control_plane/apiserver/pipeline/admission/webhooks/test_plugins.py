@@ -221,7 +221,7 @@ async def test_failure_policy_decides_the_outcome_of_failed_calls(api, server) -
     error = await assert_rejected(api.configmaps.create(config_map()), 500)
     assert error.message == (
         'Internal error occurred: failed calling webhook "b.example.org": failed to call webhook: Post '
-        '"https://hook.default.svc:443/h?timeout=1s": the response is not valid HTTP'
+        "\"https://hook.default.svc:443/h?timeout=1s\": malformed HTTP response 'garbage'"
     )
 
     async def never(heard):
