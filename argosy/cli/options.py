@@ -156,10 +156,10 @@ def is_json_output(output: str) -> bool:
 
 
 def parse_duration_flag(text: str, flag: str) -> float:
-    """Parse a Go duration such as 1m30s into seconds. Raises ValueError that names the flag."""
+    """Parse a duration such as 1m30s into seconds. Raises ValueError that names the flag."""
     from argosy.objects import durations
 
     try:
-        return durations.parse_go_duration(text)
+        return durations.parse_duration(text, signed=True)
     except ValueError:
         raise ValueError(f"{flag} {text}: expected a duration such as 10s, 200ms or 1m30s") from None

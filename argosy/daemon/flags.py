@@ -51,12 +51,12 @@ def option(
 
 
 def parse_seconds(text: str) -> float:
-    """Parse a flag value that is a number of seconds or a Go duration such as `10m`."""
+    """Parse a flag value that is a number of seconds or a duration such as `10m`."""
     try:
         found = float(text)
     except ValueError:
         try:
-            found = durations.parse_go_duration(text)
+            found = durations.parse_duration(text)
         except ValueError:
             found = math.nan
     if not found >= 0:

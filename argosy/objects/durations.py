@@ -1,9 +1,15 @@
-"""Format durations and ages as kubectl does, and parse the Go duration strings used in flags and fields."""
+"""Parses and formats durations.
+
+Whatever upstream defines, such as an API field, takes exactly Go's syntax (`parse_go_duration`). Argosy's own flags
+and files also take days and units in words (`parse_duration`).
+"""
 
 from __future__ import annotations
 
+import contextlib
 import re
 from functools import lru_cache
+from typing import Final
 
 from argosy.objects.times import parse_rfc3339
 
@@ -24,6 +30,19 @@ _PART = re.compile(r"(?!\Z)([0-9]*)\.?([0-9]*)([^0-9.]*)")
 """Splits any text, valid or not, into parts of integer digits, fraction digits and unit."""
 _MAX_DIGITS = 19
 """More digits than this would overflow in any unit or, in a fraction, be finer than a nanosecond."""
+SECONDS_PER_UNIT: Final = {
+    word: seconds
+    for words, seconds in (
+        ("us", 1e-6),
+        ("ms millis millisecond milliseconds", 0.001),
+        ("s sec secs second seconds", 1.0),
+        ("m min mins minute minutes", 60.0),
+        ("h hr hrs hour hours", 3600.0),
+        ("d day days", 86_400.0),
+    )
+    for word in words.split()
+}
+_WORDED_PART: Final = re.compile(r"(?<![0-9.])([0-9]+(?:\.[0-9]*)?|\.[0-9]+) ?([a-z]+) ?")
 
 
 def human_duration(seconds: float) -> str:
@@ -102,3 +121,45 @@ def parse_go_duration(text: str) -> float:
     if not parts or total_ns > MAX_DURATION_NS + negative:
         raise invalid
     return (-total_ns if negative else total_ns) / 10**9
+
+
+def parse_nonnegative_go_duration(text: str) -> float:
+    """Parse a Go duration in a configuration file into seconds. Raises ValueError if it is malformed or negative."""
+    with contextlib.suppress(ValueError):
+        if (seconds := parse_go_duration(text)) >= 0:
+            return seconds
+    raise ValueError(f"{text!r}: expected a duration such as 10s, 200ms or 1m30s, which must not be negative")
+
+
+def parse_duration(text: str, *, signed: bool = False) -> float:
+    """Parse a Go duration, or one such as `5 min` or `2d`, into seconds.
+
+    Raises ValueError if it is malformed, or negative without `signed`.
+    """
+
+    def to_go_syntax(part: re.Match[str]) -> str:
+        unit_s = SECONDS_PER_UNIT.get(part[2])
+        return f"{float(part[1]) * unit_s:.9f}s" if unit_s else part[0]
+
+    with contextlib.suppress(ValueError):
+        seconds = parse_go_duration(_WORDED_PART.sub(to_go_syntax, text.strip().lower()))
+        if signed or seconds >= 0:
+            return seconds
+    raise ValueError(f"{text[:80]!r} is not a duration such as 200ms, 90s or 1h30m")
+
+
+def format_go_duration(seconds: float) -> str:
+    """Format seconds like Go's time.Duration.String, as in `1h2m3.5s`, `150ms` or `0s`."""
+    return format_go_duration_ns(round(min(seconds * 10**9, MAX_DURATION_NS)))
+
+
+def format_go_duration_ns(nanoseconds: int) -> str:
+    """Format nanoseconds like `format_go_duration`, without a float's loss of precision."""
+    if nanoseconds < 0:
+        return f"-{format_go_duration_ns(-nanoseconds)}"
+    unit = next((unit for unit in ("s", "ms", "µs", "ns") if nanoseconds >= _UNITS_NS[unit]), "s")
+    minutes, rest_ns = divmod(nanoseconds, _UNITS_NS["m"])
+    text = f"{rest_ns / _UNITS_NS[unit]:.9f}".rstrip("0").rstrip(".") + unit
+    if minutes >= 60:
+        return f"{minutes // 60}h{minutes % 60}m{text}"
+    return f"{minutes}m{text}" if minutes else text

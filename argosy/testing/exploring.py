@@ -18,7 +18,7 @@ from argosy.explore.core.points import Point, parse_point
 from argosy.explore.core.report import format_report, format_summary
 from argosy.explore.progress import TerminalProgress
 from argosy.explore.settings import Action, Settings
-from argosy.objects.durations import parse_go_duration
+from argosy.objects.durations import parse_duration
 from argosy.testing import clusters, results
 from argosy.testing.options import PluginOptions
 
@@ -54,7 +54,7 @@ class Exploring:
     def _read_duration(self, name: str) -> float:
         text = self._config.getoption(f"argosy_explore_{name}")
         try:
-            seconds = parse_go_duration(text) if text else 0.0
+            seconds = parse_duration(text) if text else 0.0
         except ValueError:
             seconds = 0.0
         if text and seconds <= 0:

@@ -9,8 +9,8 @@ import ipaddress
 import re
 from typing import Final
 
-from argosy.objects import durations, quantity
 from argosy.objects import names as object_names
+from argosy.objects import quantity
 
 TAINT_EFFECTS: Final = ("NoSchedule", "PreferNoSchedule", "NoExecute")
 _RESERVED_PREFIX: Final = re.compile(r"([a-z0-9-]+\.)*(kubernetes\.io|k8s\.io)/")
@@ -73,17 +73,6 @@ def parse_size(text: str) -> int:
         raise ValueError(f"{text!r}: expected a size such as 512Mi or 4Gi") from None
     if found <= 0:
         raise ValueError(f"{text!r}: the size must be greater than 0")
-    return found
-
-
-def parse_duration(text: str) -> float:
-    """Parse a Go duration such as `1m30s` into seconds. Raises ValueError if it is malformed or negative."""
-    try:
-        found = durations.parse_go_duration(text)
-    except ValueError:
-        raise ValueError(f"{text!r}: expected a duration such as 10s, 200ms or 1m30s") from None
-    if found < 0:
-        raise ValueError(f"{text!r}: the duration must not be negative")
     return found
 
 

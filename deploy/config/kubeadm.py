@@ -19,6 +19,7 @@ from argosy.deploy.config import checks, features, kubelet
 from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
 from argosy.deploy.spec.cluster import Mount
 from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
+from argosy.objects.durations import parse_nonnegative_go_duration
 
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _PROGRAMS: Final = {"apiServer": "API server", "controllerManager": "controller manager", "scheduler": "scheduler"}
@@ -314,7 +315,7 @@ def translate_flag(process: str, name: str, value: str) -> str:
         text = value
         try:
             if kind == "float":
-                text = f"{checks.parse_duration(value) if value[-1:].isalpha() else float(value):g}"
+                text = f"{parse_nonnegative_go_duration(value) if value[-1:].isalpha() else float(value):g}"
             elif kind == "int":
                 int(value)
             elif kind == "bool":

@@ -25,6 +25,7 @@ from argosy.config_file.schema import (
 )
 from argosy.deploy.config import checks, features
 from argosy.objects import quantity
+from argosy.objects.durations import parse_nonnegative_go_duration
 
 KIND: Final = "KubeletConfiguration"
 API_VERSION: Final = "kubelet.config.k8s.io/v1beta1"
@@ -215,7 +216,7 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
             node.flags.append(f"--container-log-max-bytes={_parse_log_size(value)}")
         elif name in _DURATION_FLAGS.values():
             if value not in ("0", "0s"):
-                node.flags.append(f"--{name}={checks.parse_duration(value):g}")
+                node.flags.append(f"--{name}={parse_nonnegative_go_duration(value):g}")
         elif name in (*FLAG_BY_FIELD.values(), *FLAGS_WITHOUT_FIELD):
             node.flags.append(f"--{name}={value}")
         elif name in _TUNING_FLAGS.split():

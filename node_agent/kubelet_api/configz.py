@@ -11,6 +11,7 @@ from argosy.node_agent.config import Config
 from argosy.node_agent.kubelet_api.access import AUTHORIZED_CACHE_TTL_S, TOKEN_CACHE_TTL_S, UNAUTHORIZED_CACHE_TTL_S
 from argosy.node_agent.topology import settings
 from argosy.objects import quantity
+from argosy.objects.durations import format_go_duration
 from argosy.objects.types import JsonObject
 
 
@@ -90,13 +91,6 @@ def _managers(config: Config) -> JsonObject:
         "topologyManagerPolicyOptions": _signals(config.topology_manager_policy_options, "="),
     }
     return {name: value for name, value in fields.items() if value}
-
-
-def format_go_duration(seconds: float) -> str:
-    """Format a duration as Go does, such as `2m0s`."""
-    minutes, rest = divmod(seconds, 60)
-    hours, minutes = divmod(int(minutes), 60)
-    return (f"{hours}h" if hours else "") + (f"{minutes}m" if hours or minutes else "") + f"{rest:g}s"
 
 
 def _signals(thresholds: Sequence[str], between: str) -> dict[str, str]:

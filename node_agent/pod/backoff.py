@@ -56,11 +56,3 @@ class Backoff:
 
     def _expired(self, entry: _Entry, at: float) -> bool:
         return at - entry.updated_at > 2 * self._max_s
-
-
-def format_go_duration(seconds: float) -> str:
-    """Format seconds as Go prints a duration: `10s`, `2m40s`, `5m0s`."""
-    whole = int(seconds)
-    if whole < 60:
-        return f"{whole}s"
-    return f"{whole // 60}m{whole % 60}s"

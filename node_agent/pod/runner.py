@@ -30,6 +30,7 @@ from argosy.node_agent.pod_spec.security import has_user_namespace
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, RuntimeFailure, SandboxConfig
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
+from argosy.objects.durations import format_go_duration
 from argosy.objects.errors import ApiError
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.types import JsonObject
@@ -341,7 +342,7 @@ class PodRunner:
     def _crash_loop(self, container: JsonObject, delay_s: float) -> None:
         name, pod, waiting = container["name"], self._local.pod, self._local.status.waiting
         shown = f"{meta.name(pod)}_{meta.namespace(pod)}({self._local.uid})"
-        message = f"back-off {backoff.format_go_duration(delay_s)} restarting failed container={name} pod={shown}"
+        message = f"back-off {format_go_duration(int(delay_s))} restarting failed container={name} pod={shown}"
         waiting[name] = WaitingState("CrashLoopBackOff", message)
         event = f"Back-off restarting failed container {name} in pod {shown}"
         self._context.recorder.event(

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.cli.machines import node_options
-from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output
+from argosy.cli.options import DEFAULT_NAME, NameOption, OutputOption, is_json_output, parse_duration_flag
 
 if TYPE_CHECKING:
     from argosy.deploy.join.server_tokens import ServerToken
@@ -244,9 +244,7 @@ def _load_control_plane(name: str) -> tuple[Layout, ClusterConfig]:
 
 def _seconds(ttl: str) -> float:
     """Parse `--ttl` into seconds. Raises ValueError if it is malformed or negative."""
-    from argosy.objects import durations
-
-    seconds = durations.parse_go_duration(ttl)
+    seconds = parse_duration_flag(ttl, "--ttl")
     if seconds < 0:
         raise ValueError(f"--ttl {ttl}: must not be negative")
     return seconds

@@ -13,12 +13,13 @@ from typing import Any, Final
 
 from argosy.host import Clock
 from argosy.node_agent.pod.actions import should_restart_on_exit
-from argosy.node_agent.pod.backoff import Backoff, format_go_duration
+from argosy.node_agent.pod.backoff import Backoff
 from argosy.node_agent.pod.status.pod_status import PodFailure, StatusInputs, WaitingState, build_pod_status
 from argosy.node_agent.pod_spec.containers import is_sidecar
 from argosy.node_agent.runtime.interface import ContainerState, ContainerStatus, Sandbox
 from argosy.node_agent.runtime.pod_state import PodState
 from argosy.objects import meta
+from argosy.objects.durations import format_go_duration
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import timings
 from argosy.simulation.core.settings import PodBehavior, ProcessState
@@ -173,7 +174,7 @@ class SimulatedPod:
                 return
             failed_s = self._clock.monotonic()
             if wait_s := self._backoff.remaining_s(name, failed_s, failed_s):
-                message = f"back-off {format_go_duration(wait_s)} restarting failed container={name}"
+                message = f"back-off {format_go_duration(int(wait_s))} restarting failed container={name}"
                 self._waiting[name] = WaitingState("CrashLoopBackOff", message)
             await asyncio.sleep(max(wait_s, RESTART_S))
             self._backoff.record_failure(name, self._clock.monotonic(), failed_at=failed_s)

@@ -9,9 +9,10 @@ from typing import Final
 from zoneinfo import ZoneInfo
 
 from argosy.config_file.schema import suggest_name
+from argosy.objects.durations import parse_duration
 from argosy.simulation.inputs.load.series import CHOICES, LoadFormat
 from argosy.simulation.inputs.model_file import Model, read_flag
-from argosy.simulation.inputs.values import MAX_DURATION_S, parse_duration
+from argosy.simulation.inputs.values import MAX_DURATION_S
 from argosy.simulation.scenario import ScenarioError
 
 MIN_DURATION_S: Final = 30

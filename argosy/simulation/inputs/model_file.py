@@ -29,7 +29,8 @@ from argosy.config_file.schema import (
 from argosy.deploy.config import checks
 from argosy.deploy.spec.layout import check_name
 from argosy.objects import quantity
-from argosy.simulation.inputs.values import MAX_DURATION_S, MAX_RATE_PER_S, format_duration, parse_duration, quote
+from argosy.objects.durations import parse_duration
+from argosy.simulation.inputs.values import MAX_DURATION_S, MAX_RATE_PER_S, format_duration, quote
 from argosy.simulation.scenario import ScenarioError
 
 MAX_NODES: Final = 2000

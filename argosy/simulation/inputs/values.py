@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import os
-import re
 import sys
 from collections.abc import Iterable
 from typing import Final
@@ -16,19 +15,6 @@ MAX_FILE_BYTES: Final = 32 << 20
 MAX_DURATION_S: Final = 31 * 86_400
 MAX_RATE_PER_S: Final = 10_000_000
 MAX_NAMES_LISTED: Final = 8
-SECONDS_PER_UNIT: Final = {
-    word: seconds
-    for words, seconds in (
-        ("us", 1e-6),
-        ("ms millis millisecond milliseconds", 0.001),
-        ("s sec secs second seconds", 1.0),
-        ("m min mins minute minutes", 60.0),
-        ("h hr hrs hour hours", 3600.0),
-        ("d day days", 86_400.0),
-    )
-    for word in words.split()
-}
-_DURATION_PART: Final = re.compile(r"([0-9]{1,12}(?:\.[0-9]{1,9})?|\.[0-9]{1,9}) ?([a-z]+) ?")
 
 
 def read_bytes(file: str) -> bytes:
@@ -46,16 +32,6 @@ def read_bytes(file: str) -> bytes:
     if len(data) > MAX_FILE_BYTES:
         raise ScenarioError(f"{display_name(file)} is larger than the limit of {MAX_FILE_BYTES >> 20} MiB")
     return data
-
-
-def parse_duration(text: str) -> float:
-    """Parse a duration with units, such as `1h30m`, `5 min` or `2d`, into seconds. Raises ValueError."""
-    written, seconds, end = text.strip().lower(), 0.0, 0
-    while (part := _DURATION_PART.match(written, end)) and part[2] in SECONDS_PER_UNIT:
-        seconds, end = seconds + float(part[1]) * SECONDS_PER_UNIT[part[2]], part.end()
-    if written != "0" and not 0 < end == len(written):
-        raise ValueError(f"{quote(text)} is not a duration such as 200ms, 90s or 1h30m")
-    return round(seconds, 9)
 
 
 def format_duration(seconds: float) -> str:

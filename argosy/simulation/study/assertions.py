@@ -11,8 +11,9 @@ from typing import Final
 
 from argosy.base.verdict import Doubt
 from argosy.config_file.schema import suggest_name
+from argosy.objects.durations import parse_duration
 from argosy.simulation import units
-from argosy.simulation.inputs.values import list_names, parse_duration
+from argosy.simulation.inputs.values import list_names
 from argosy.simulation.report.totals import Totals
 from argosy.simulation.result import Check, Result
 from argosy.simulation.scenario import Scenario, ScenarioError, Workload

@@ -130,12 +130,6 @@ def _parse_fraction(text: str) -> float:
     return float(text)
 
 
-def _seconds(text: str) -> float:
-    if (seconds := durations.parse_go_duration(text)) < 0:
-        raise ValueError(text)
-    return seconds
-
-
 def _parse_bool(text: str) -> bool:
     if text not in (*booleans.TRUE_STRINGS, *booleans.FALSE_STRINGS):
         raise ValueError(text)
@@ -144,15 +138,15 @@ def _parse_bool(text: str) -> bool:
 
 _EXPECTED: Final[dict[Callable[[str], Any], str]] = {
     _parse_fraction: "a number between 0 and 1",
-    _seconds: "a duration such as 10m",
+    durations.parse_nonnegative_go_duration: "a duration such as 10m",
     _parse_bool: "true or false",
 }
 _OPTIONS: Final[dict[str, Callable[[str], Any]]] = {
     "scale_down_utilization_threshold": _parse_fraction,
     "scale_down_gpu_utilization_threshold": _parse_fraction,
-    "scale_down_unneeded_time": _seconds,
-    "scale_down_unready_time": _seconds,
-    "max_node_provision_time": _seconds,
+    "scale_down_unneeded_time": durations.parse_nonnegative_go_duration,
+    "scale_down_unready_time": durations.parse_nonnegative_go_duration,
+    "max_node_provision_time": durations.parse_nonnegative_go_duration,
     "ignore_daemonsets_utilization": _parse_bool,
 }
 

@@ -73,12 +73,9 @@ def parse_duration_s(item: Directive, word: str) -> float:
     invalid.
     """
     try:
-        found = durations.parse_go_duration(word)
+        return durations.parse_nonnegative_go_duration(word)
     except ValueError:
-        found = -1.0
-    if found < 0:
-        raise item.error(f"{word} is not a valid duration, such as 30s")
-    return found
+        raise item.error(f"{word} is not a valid duration, such as 30s") from None
 
 
 def parse_rcode(item: Directive, word: str) -> int:

@@ -45,15 +45,6 @@ def _record(needed: str = "", **fields: SchemaType) -> RecordType:
     return RecordType([Field(name, kind, "", required=name in needed.split()) for name, kind in fields.items()])
 
 
-def _duration(text: str) -> None:
-    try:
-        if durations.parse_go_duration(text) >= 0:
-            return
-    except ValueError:
-        pass
-    raise ValueError(f"{text!r}: expected a duration such as 10s, 200ms or 1m30s")
-
-
 def _name(text: str) -> None:
     if complaints := names.check_qualified_name(text):
         raise ValueError(f"{text!r}: {complaints[0]}")
@@ -84,7 +75,7 @@ def _path(text: str) -> None:
 _TEXT: Final = StringType()
 _SWITCH: Final = BooleanType()
 _PERCENT: Final = NumberType(0, 100)
-_DURATION: Final = StringType(check=_duration)
+_DURATION: Final = StringType(check=durations.parse_nonnegative_go_duration)
 _VERB: Final = StringType(check=_path)
 _PLUGINS: Final = ListType(_record("name", name=_TEXT, weight=NumberType(0, _MAX_NUMBER)))
 _PLUGIN_SET: Final = _record(enabled=_PLUGINS, disabled=_PLUGINS)

@@ -17,6 +17,7 @@ from argosy.node_agent.pod_spec.environment import SECRET_RESOURCE, ObjectGetter
 from argosy.node_agent.runtime.interface import Image, Runtime, RuntimeFailure, SandboxConfig
 from argosy.node_agent.runtime.shield import continue_in_background
 from argosy.objects import meta
+from argosy.objects.durations import format_go_duration
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
@@ -223,7 +224,8 @@ class ImageManager:
         took, waited = clock.monotonic() - begun, clock.monotonic() - asked
         self._pull_s[meta.uid(pod)] = self.total_pull_time_s(meta.uid(pod)) + waited
         message = (
-            f'Successfully pulled image "{name}" in {_duration(took)} ({_duration(waited)} including waiting). '
+            f'Successfully pulled image "{name}" in {format_go_duration(round(took, 3))} '
+            f"({format_go_duration(round(waited, 3))} including waiting). "
             f"Image size: {image.size_bytes} bytes."
         )
         recorder.event(pod, "Normal", "Pulled", message, field_path=field_path)
@@ -332,12 +334,3 @@ def _pull_error(image: str, runtime_error: str) -> tuple[str, str]:
         if runtime_error.startswith(reason):
             return reason, f"image pull failed for {image} because {because}{runtime_error.removeprefix(reason)}"
     return "ErrImagePull", runtime_error
-
-
-def _duration(seconds: float) -> str:
-    """Format a duration in whole milliseconds as Go does: `35ms`, `1.2s`."""
-    if seconds < 1:
-        return f"{int(seconds * 1000)}ms"
-    if seconds < 60:
-        return f"{int(seconds * 1000) / 1000:g}s"
-    return f"{int(seconds) // 60}m{int((seconds % 60) * 1000) / 1000:g}s"

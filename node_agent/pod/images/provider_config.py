@@ -74,11 +74,6 @@ def _pattern(text: str) -> None:
         raise ValueError(f"{text!r}: expected HOST[:PORT][/PATH], without a scheme and with * only in the host")
 
 
-def _duration(text: str) -> None:
-    if durations.parse_go_duration(text) < 0:
-        raise ValueError(f"{text}: must be greater than or equal to 0")
-
-
 def _annotation(text: str) -> None:
     if faults := names.check_qualified_name(text.lower()):
         raise ValueError(f"{text!r}: {faults[0]}")
@@ -104,7 +99,12 @@ _PROVIDER: Final = RecordType(
     (
         Field("name", StringType(check=_name), "the executable's name", required=True),
         Field("matchImages", ListType(StringType(check=_pattern)), "the images that it is called for", required=True),
-        Field("defaultCacheDuration", StringType(check=_duration), "how long responses are cached", required=True),
+        Field(
+            "defaultCacheDuration",
+            StringType(check=durations.parse_nonnegative_go_duration),
+            "how long responses are cached",
+            required=True,
+        ),
         Field("apiVersion", StringType(PROVIDER_API_VERSIONS), "the request and response version", required=True),
         Field("args", ListType(StringType()), "the executable's arguments"),
         Field("env", ListType(_VARIABLE), "variables added to the kubelet's environment"),

@@ -6,8 +6,9 @@ import re
 from collections.abc import Iterable
 from typing import Final, NamedTuple
 
+from argosy.objects.durations import SECONDS_PER_UNIT
 from argosy.simulation.inputs.load.series import split_words
-from argosy.simulation.inputs.values import SECONDS_PER_UNIT, quote
+from argosy.simulation.inputs.values import quote
 
 GAPS: Final = frozenset(("", "-", "–", "—", "nan", "na", "n/a", "#n/a", "null", "none", "undefined", "no data"))
 COUNTED_THINGS: Final = frozenset(

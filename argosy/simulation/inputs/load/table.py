@@ -10,11 +10,12 @@ from dataclasses import dataclass
 from itertools import islice
 from typing import Final, NamedTuple
 
+from argosy.objects.durations import SECONDS_PER_UNIT
 from argosy.simulation.inputs.load.dates import read_moment
 from argosy.simulation.inputs.load.numbers import is_load_unit, read_number
 from argosy.simulation.inputs.load.series import check_series_count, split_words
 from argosy.simulation.inputs.load.times import is_time, is_unix_time
-from argosy.simulation.inputs.values import SECONDS_PER_UNIT, quote
+from argosy.simulation.inputs.values import quote
 from argosy.simulation.scenario import ScenarioError
 
 MAX_LINES: Final = 200_000

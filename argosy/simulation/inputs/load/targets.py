@@ -9,11 +9,12 @@ from dataclasses import dataclass, field
 from typing import Final
 
 from argosy.config_file.schema import suggest_name
+from argosy.objects.durations import SECONDS_PER_UNIT
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.load.numbers import COUNTED_THINGS, RATE_ABBREVIATIONS
 from argosy.simulation.inputs.load.series import Series, split_words
 from argosy.simulation.inputs.objects import Key
-from argosy.simulation.inputs.values import SECONDS_PER_UNIT, list_names, quote
+from argosy.simulation.inputs.values import list_names, quote
 from argosy.simulation.result import Note
 from argosy.simulation.scenario import ScenarioError
 

@@ -8,10 +8,11 @@ from dataclasses import dataclass
 from itertools import accumulate, pairwise
 from typing import Final, NamedTuple
 
+from argosy.objects.durations import SECONDS_PER_UNIT, parse_duration
 from argosy.simulation.inputs.load import numbers
 from argosy.simulation.inputs.load.dates import Moment, read_moment, to_unix_s
 from argosy.simulation.inputs.load.series import CHOICES, LoadFormat, TimeBase, split_words
-from argosy.simulation.inputs.values import SECONDS_PER_UNIT, format_duration, parse_duration, quote
+from argosy.simulation.inputs.values import format_duration, quote
 from argosy.simulation.scenario import ScenarioError
 
 DAY_S: Final = 86_400

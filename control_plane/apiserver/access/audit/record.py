@@ -18,9 +18,9 @@ from argosy import logs, yaml_io
 from argosy.control_plane.apiserver.access.audit.policy import LEVEL_NAMES, AuditLevel, AuditRule, AuditStage
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, AuthzDecision
 from argosy.control_plane.apiserver.state.request import User
-from argosy.control_plane.apiserver.types.protobuf.scalars import format_go_duration
 from argosy.host import Clock
 from argosy.objects import names
+from argosy.objects.durations import format_go_duration_ns
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
@@ -202,7 +202,7 @@ class AuditRecord:
         if total_s > SLOW_REQUEST_S:
             for part, seconds in {**self._spent_s, "total": total_s}.items():
                 if nanoseconds := round(seconds * 1e9):
-                    self.annotate(LATENCY_ANNOTATION_PREFIX + part, format_go_duration(nanoseconds))
+                    self.annotate(LATENCY_ANNOTATION_PREFIX + part, format_go_duration_ns(nanoseconds))
         self._emit(AuditStage.RESPONSE_COMPLETE)
 
     def emit_panic(self, failure: BaseException) -> None:

@@ -24,12 +24,11 @@ from argosy.control_plane.apiserver.types.protobuf.wire import (
     length_delimited,
     to_signed,
 )
-from argosy.objects.durations import parse_go_duration
+from argosy.objects.durations import format_go_duration_ns, parse_go_duration
 from argosy.objects.times import format_datetime
 from argosy.objects.types import JsonObject
 
 _EPOCH = datetime(1970, 1, 1, tzinfo=UTC)
-_UNITS = ((3_600_000_000_000, "h"), (60_000_000_000, "m"))
 
 Json = str | int | float | bool | list[object] | JsonObject | None
 
@@ -70,7 +69,7 @@ def decode_special_type(form: FieldEncoding, data: bytes) -> Json:
             return _time(data, micro=True)
         case FieldEncoding.DURATION:
             value = next((v for number, wire, v, _ in iter_fields(data) if number == 1 and wire == VARINT), 0)
-            return format_go_duration(to_signed(value))
+            return format_go_duration_ns(to_signed(value))
         case FieldEncoding.INT_OR_STRING:
             return _int_or_string(data)
         case FieldEncoding.STRINGS:
@@ -124,31 +123,6 @@ def _embedded_json(data: bytes) -> Json:
     except orjson.JSONDecodeError as error:
         raise ProtobufError(f"embedded object is not JSON: {error}") from None
     return value
-
-
-def format_go_duration(nanoseconds: int) -> str:
-    """Format a duration like Go's time.Duration.String, as in `1h2m3.5s`, `150ms` or `0s`."""
-    if nanoseconds == 0:
-        return "0s"
-    sign, left = ("-", -nanoseconds) if nanoseconds < 0 else ("", nanoseconds)
-    if left < 1_000_000_000:
-        for size, unit in ((1_000_000, "ms"), (1_000, "µs"), (1, "ns")):
-            if left >= size:
-                return f"{sign}{_decimal(left, size)}{unit}"
-    result = ""
-    for size, unit in _UNITS:
-        if left >= size or result:
-            result += f"{left // size}{unit}"
-            left %= size
-    return f"{sign}{result}{_decimal(left, 1_000_000_000)}s"
-
-
-def _decimal(value: int, unit: int) -> str:
-    whole, part = divmod(value, unit)
-    if not part:
-        return str(whole)
-    digits = len(str(unit)) - 1
-    return f"{whole}.{str(part).rjust(digits, '0').rstrip('0')}"
 
 
 def encode_special_type(form: FieldEncoding, value: Any) -> bytes:

@@ -5,6 +5,7 @@ import re
 import pytest
 
 from argosy.objects import durations
+from argosy.objects.durations import format_go_duration, parse_duration
 
 
 @pytest.mark.parametrize(
@@ -55,3 +56,25 @@ def test_a_go_duration_says_what_is_wrong_with_its_unit() -> None:
     for text, unit in (("1x", "x"), ("1s ", "s "), ("1h5min", "min"), ("1d", "d"), ("1h-5m", "h-")):
         with pytest.raises(ValueError, match=f'^time: unknown unit "{unit}" in duration "{text}"$'):
             durations.parse_go_duration(text)
+
+
+def test_own_flags_take_gos_syntax_and_units_in_words() -> None:
+    seconds = {
+        "0": 0,
+        "+1.h": 3600,
+        "1s500µs": 1.0005,
+        "7ns": 7e-9,
+        " 5 Min ": 300,
+        "2d 1 hour": 176_400,
+        ".1d": 8640,
+    }
+    assert {text: parse_duration(text) for text in seconds} == seconds
+    assert parse_duration("-1m30s", signed=True) == -90
+    for text in ("", "5", "-1s", "1.2.3s", "1 week", "1h 5", "9" * 400 + "d"):
+        with pytest.raises(ValueError, match="is not a duration"):
+            parse_duration(text)
+
+
+@pytest.mark.parametrize("text", ["0s", "1ns", "1.5µs", "35ms", "59.999999999s", "5m0s", "1h0m0.001s", "-2h2m5.5s"])
+def test_durations_are_formatted_as_go_does(text: str) -> None:
+    assert format_go_duration(parse_duration(text, signed=True)) == text

@@ -185,7 +185,7 @@ async def test_a_token_as_the_password_is_never_shared_between_pods(*, tmp_path:
         (configuration(matchImages=["https://reg.test"]), "without a scheme"),
         (configuration(matchImages=[]), "at least 1 item in matchImages"),
         (configuration(defaultCacheDuration=None), "defaultCacheDuration is missing"),
-        (configuration(defaultCacheDuration="-1s"), "greater than or equal to 0"),
+        (configuration(defaultCacheDuration="-1s"), "must not be negative"),
         (configuration(tokenAttributes=TOKENS, apiVersion=PROTOCOL + "beta1"), "only supported for"),
         (configuration(tokenAttributes=TOKENS | {"cacheType": None}), "cacheType is missing"),
         (configuration() + "---\n" + configuration(), 'duplicate provider name "login"'),

@@ -12,7 +12,7 @@ from argosy.api_types.messages import FieldEncoding
 from argosy.control_plane.apiserver.types.decode.request_body import decode_body
 from argosy.control_plane.apiserver.types.protobuf import MAGIC_PREFIX, ProtobufError, decode_envelope, encode
 from argosy.control_plane.apiserver.types.protobuf.decoder import decode_message
-from argosy.control_plane.apiserver.types.protobuf.scalars import format_go_duration
+from argosy.objects.durations import format_go_duration_ns
 from argosy.objects.errors import ApiError
 from tests.unit.control_plane.apiserver.protobuf_writer import bytes_field, envelope, varint, varint_field
 
@@ -205,4 +205,4 @@ def test_durations_are_written_as_go_does() -> None:
         (0, "0s"), (1, "1ns"), (1500, "1.5µs"), (150_000_000, "150ms"), (second, "1s"), (90 * second, "1m30s"),
         (3600 * second, "1h0m0s"), (3_723_500_000_000, "1h2m3.5s"), (-second, "-1s"),
     ):  # fmt: skip
-        assert format_go_duration(nanoseconds) == text
+        assert format_go_duration_ns(nanoseconds) == text
