@@ -222,9 +222,7 @@ async def _run(agent: NodeAgent, jobs: Sequence[Coroutine[object, object, None]]
     except asyncio.CancelledError:
         log.info("kubelet is stopping")
     finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await background.cancel_and_wait(*tasks)
 
 
 async def _serve(server: KubeletServer, certificates: CertificateRotator | None) -> None:

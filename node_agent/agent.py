@@ -365,9 +365,7 @@ class NodeAgent:
         try:
             await self.pods.run(self.relister, after=self._service_informer.wait_synced)
         finally:
-            for task in beside:
-                task.cancel()
-            await asyncio.gather(*beside, return_exceptions=True)
+            await background.cancel_and_wait(*beside)
 
     async def _clean_up_after_reboot(self) -> None:
         """Stop all old sandboxes after a reboot, since the runtime may still believe that they run."""

@@ -9,7 +9,7 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import math
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Callable, Sequence
 from typing import Any, Final
 
 from argosy import logs
@@ -24,6 +24,7 @@ from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import HostDnsConfig, build_host_topology
 from argosy.host import Host
+from argosy.tasks import background
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Methods, Network, Tls
 
@@ -84,14 +85,14 @@ class ControlPlane:
                 self._network,
             )
             vital.append(_start_task(closing, server.run(), server.stop))
-            await _wait_first(server.ready.wait(), self._stopping.wait(), *vital)
+            await background.wait_first(server.ready.wait(), self._stopping.wait(), *vital)
             if server.ready.is_set():
                 await self._serve_etcd_read_proxy(closing)
                 self.ready.set()
                 for kind, part in clients.COMPONENTS.items():
                     if kind in self._flags:
                         _start_task(closing, self._run_with_restarts(kind, part))
-                await _wait_first(self._stopping.wait(), *vital)
+                await background.wait_first(self._stopping.wait(), *vital)
 
     async def save_etcd_snapshot(self, path: str) -> None:
         """Write an etcd snapshot to an existing file. Raises EtcdUnavailableError or OSError on failure."""
@@ -183,14 +184,3 @@ def _start_task(
 
     closing.push_async_callback(end)
     return task
-
-
-async def _wait_first(*waiting: Awaitable[object]) -> None:
-    """Wait until one of the awaitables is done, and raise its exception if it failed."""
-    tasks = [asyncio.ensure_future(item) for item in waiting]
-    done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    for task, item in zip(tasks, waiting, strict=True):
-        if task is not item:
-            task.cancel()
-    for task in done:
-        task.result()

@@ -9,7 +9,6 @@ import asyncio
 import contextlib
 import os
 import socket
-from collections.abc import Coroutine
 from typing import Final, Protocol
 
 from argosy.tasks import background
@@ -137,7 +136,7 @@ async def relay(one: Pipe, two: Pipe) -> None:
             await target.close_write()
 
     with contextlib.closing(two), contextlib.closing(one):
-        await _run_until_one_ends(forward(one, two), forward(two, one))
+        await background.wait_first(forward(one, two), forward(two, one))
 
 
 async def relay_session(client: Pipe, backend: Pipe) -> None:
@@ -159,7 +158,7 @@ async def relay_session(client: Pipe, backend: Pipe) -> None:
 
     with contextlib.closing(client):
         with contextlib.closing(backend):
-            await _run_until_one_ends(send_input(), send_output())
+            await background.wait_first(send_input(), send_output())
         with contextlib.suppress(OSError):  # This includes TimeoutError.
             async with asyncio.timeout(LINGER_TIMEOUT_S):
                 await _discard(client, LINGER_QUIET_S)
@@ -176,13 +175,3 @@ async def _discard(source: Pipe, quiet_s: float | None) -> None:
         async with asyncio.timeout(quiet_s):
             if not await source.read():
                 return
-
-
-async def _run_until_one_ends(*directions: Coroutine[None, None, None]) -> None:
-    tasks = [background.spawn(direction, "stream relay") for direction in directions]
-    try:
-        await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)

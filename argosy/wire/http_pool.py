@@ -86,9 +86,7 @@ class PooledHttpClient(StreamHttpClient):
     async def close(self) -> None:
         """Close all idle connections in the pool."""
         tasks = [idle.watch for pooled in self._idle.values() for idle in pooled]
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await background.cancel_and_wait(*tasks)
 
     async def _take(self, target: Target) -> Connection | None:
         """Take the most recently used idle connection that is still open, or return None."""

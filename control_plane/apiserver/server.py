@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import Iterable
+from collections.abc import Awaitable, Iterable
 from typing import TYPE_CHECKING, Final
 
 from argosy import kinds as argosy_kinds
@@ -168,31 +168,9 @@ class ApiServer:
         finally:
             await self._shut_down(tasks)
 
-    async def _until_stopped(self, awaitable: object, tasks: list[asyncio.Task[None]]) -> None:
+    async def _until_stopped(self, awaitable: Awaitable[object], tasks: list[asyncio.Task[None]]) -> None:
         """Wait until `awaitable` finishes, `stop` is called, or one of the long-running tasks ends."""
-        waiting = asyncio.ensure_future(awaitable)  # type: ignore[call-overload]
-        stopping = asyncio.create_task(self._stopping.wait())
-        done: asyncio.Future[None] = asyncio.get_running_loop().create_future()
-
-        def finished(_task: object) -> None:
-            if not done.done():
-                done.set_result(None)
-
-        for task in (waiting, stopping, *tasks):
-            task.add_done_callback(finished)
-        try:
-            await done
-        finally:
-            stopping.cancel()
-            for task in (waiting, *tasks):
-                task.remove_done_callback(finished)
-            if not waiting.done():
-                waiting.cancel()
-        for task in tasks:
-            if task.done() and not task.cancelled() and task.exception() is not None:
-                raise RuntimeError("a background task of the API server failed") from task.exception()
-        if waiting.done() and not waiting.cancelled():
-            waiting.result()
+        await background.wait_first(*tasks, awaitable, self._stopping.wait())
 
     async def _bootstrap(self) -> None:
         """Create the initial objects of a cluster, retrying until the writes succeed."""

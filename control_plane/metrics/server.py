@@ -84,9 +84,7 @@ class MetricsServer:
         try:
             await asyncio.gather(*tasks)
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await background.cancel_and_wait(*tasks)
             await self._informers.stop()
 
     async def _scrape(self) -> None:

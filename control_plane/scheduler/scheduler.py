@@ -306,9 +306,7 @@ class Scheduler:
             await self._loop()
         finally:
             tasks = [writing, *self._extender_tasks]
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await background.cancel_and_wait(*tasks)
             await self._writer.cancel_all()
             await self._devices.writer.cancel_releases()
 

@@ -26,6 +26,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import REGISTRY_GATEWAY_PORT, REGISTRY_KEY_HEADER
 from argosy.deploy.spec.topology import LOOPBACK
+from argosy.tasks import background
 
 HEADER_TIMEOUT_S: Final = 10.0
 CONNECT_TIMEOUT_S: Final = 3.0
@@ -101,9 +102,8 @@ class RegistryGateway:
             async with slots:
                 try:
                     pull = _read(await asyncio.wait_for(reader.readuntil(b"\r\n\r\n"), HEADER_TIMEOUT_S), self._key)
-                    await _until_client_disconnects(
-                        asyncio.create_task(_forward_pull(pull, namespace, writer)), reader
-                    )
+                    # A pull has no timeout; it ends early when the client disconnects.
+                    await background.wait_first(_forward_pull(pull, namespace, writer), reader.read(1))
                 except _Rejected as refusal:
                     status = f"{refusal}; {self._advice}" if isinstance(refusal, _NoRegistry) else refusal
                     writer.write(f"HTTP/1.1 {status}\r\nContent-Length: 0\r\nConnection: close\r\n\r\n".encode())
@@ -133,20 +133,6 @@ def _read(head: bytes, key: str) -> _Pull:
         f"{name}: {' '.join(value.split())}" for name in _FORWARDED_HEADERS for value in headers.get_all(name, ())
     ]
     return _Pull(registry["host"], int(registry["port"]), "\r\n".join([*lines, "", ""]).encode("latin-1"))
-
-
-async def _until_client_disconnects(transfer: asyncio.Task[None], client: asyncio.StreamReader) -> None:
-    """Wait until the task `transfer` finishes or the client disconnects, whichever comes first.
-
-    There is no timeout. A disconnect cancels the task. If the task fails, its error is raised.
-    """
-    gone = asyncio.create_task(client.read(1))
-    try:
-        await asyncio.wait((transfer, gone), return_when=asyncio.FIRST_COMPLETED)
-        (transfer if transfer.done() else gone).result()
-    finally:
-        transfer.cancel()
-        gone.cancel()
 
 
 async def _forward_pull(pull: _Pull, namespace: str, client: asyncio.StreamWriter) -> None:

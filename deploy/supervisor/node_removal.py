@@ -58,9 +58,7 @@ class NodeRemover:
     async def close(self) -> None:
         """Cancel the node removals in progress, and wait for their tasks to end."""
         tasks = list(self._tasks.values())
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await background.cancel_and_wait(*tasks)
 
     async def _remove_node(self, name: str) -> None:
         """Remove a node, retrying until it succeeds."""

@@ -91,9 +91,7 @@ class DevicePlugins:
             finally:
                 await server.stop(0)
         finally:
-            for task in self._following.values():
-                task.cancel()
-            await asyncio.gather(*self._following.values(), return_exceptions=True)
+            await background.cancel_and_wait(*self._following.values())
 
     async def _register_by_call(self, message: bytes, _call: Call) -> bytes:
         from argosy.pb.device_plugin_pb2 import RegisterRequest

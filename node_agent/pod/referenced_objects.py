@@ -117,9 +117,7 @@ class ReferencedObjects:
         tasks = [item.task for item in self._watched.values()]
         self._watched.clear()
         self._held.clear()
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+        await background.cancel_and_wait(*tasks)
 
     async def get(self, kind: str, namespace: str, name: str) -> JsonObject | None:
         """Return an object from its watch or else the API server, or None if it does not exist.

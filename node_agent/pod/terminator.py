@@ -53,8 +53,7 @@ class PodTerminator:
         try:
             await self._local.stopper.stop_pod(self._local.pod, pod_state, grace_s)
         finally:
-            reporting.cancel()
-            await asyncio.gather(reporting, return_exceptions=True)
+            await background.cancel_and_wait(reporting)
 
     async def _report_readiness(self, pod_state: PodState) -> None:
         """Keep the readiness in a terminating pod's status up to date, until cancelled.

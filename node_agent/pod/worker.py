@@ -276,8 +276,7 @@ class PodWorker:
                     pass
         finally:
             self._context.probes.forget(self.uid)
-            reporting.cancel()
-            await asyncio.gather(reporting, return_exceptions=True)
+            await background.cancel_and_wait(reporting)
 
     async def _guarded_sync(self) -> float:
         """Run one sync, handling its errors, and return the seconds until the next is due."""

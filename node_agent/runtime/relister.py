@@ -107,8 +107,7 @@ class Relister:
                 self._notice.clear()
                 await self._settle()
         finally:
-            listening.cancel()
-            await asyncio.gather(listening, return_exceptions=True)
+            await background.cancel_and_wait(listening)
 
     def pod_states(self, pod_uid: str) -> Mapping[str, object]:
         """Return the state of each of the pod's sandboxes and containers, by ID, from the latest listing of the

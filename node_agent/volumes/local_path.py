@@ -316,9 +316,7 @@ class LocalPathProvisioner:
             await asyncio.gather(*tasks)
         finally:
             tasks += [self._serving] if self._serving is not None else []
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await background.cancel_and_wait(*tasks)
 
     async def _reconcile(self, key: str) -> float | None:
         if key == SWEEP_KEY:

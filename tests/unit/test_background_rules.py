@@ -32,11 +32,9 @@ REVIEWED = {
     "argosy/wire/http2/stream.py:_start_handler": "its done callback logs the failure",
     "control_plane/apiserver/access/audit/writer.py:__init__": "the thread logs each failed write and continues",
     "control_plane/apiserver/edges/rest/http2.py:start": "its done callback logs the failure",
-    "control_plane/apiserver/server.py:_until_stopped": "waiting on an event cannot fail",
     "deploy/chaos/pods/probe.py:__init__": "`wait` and `stop` raise the thread's failure",
     "deploy/envtest/spare.py:adopt_launcher_context": "the thread only waits for its client to go",
     "deploy/linux/netns.py:run_in_namespace": "the caller joins the thread and raises its failure",
-    "deploy/network/registry_gateway.py:_serve": "_until_client_disconnects raises the task's failure",
     "etcd/storage/writers.py:__init__": "the thread passes every failure to the event loop",
     "node_agent/volumes/bounded_io.py:_start_thread": "the thread passes every failure to the event loop",
 }

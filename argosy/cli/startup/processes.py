@@ -177,20 +177,14 @@ async def wait_while_checking(waiting: Coroutine[Any, Any, None], check: Callabl
     """Await `waiting` while calling `check` periodically in a thread. An exception from either ends the wait."""
     import asyncio
 
+    from argosy.tasks import background
+
     async def keep_checking() -> None:
         while True:
             await asyncio.sleep(SUPERVISOR_POLL_S)
             await asyncio.to_thread(check)
 
-    tasks = [asyncio.create_task(waiting), asyncio.create_task(keep_checking())]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in done:
-            task.result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    await background.wait_first(waiting, keep_checking())
 
 
 async def _wait_ready(layout: Layout, config: ClusterConfig, progress: Progress, ready_s: float) -> None:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import asyncio
 import base64
 import fcntl
 import os
@@ -95,10 +94,7 @@ class Sandbox:
         """
         plane = ControlPlane(self.layout, self._config, self._listener.fileno(), real_host(), Http2Network())
         self._running = background.spawn(plane.run(), "control plane")
-        ready = background.spawn(plane.ready.wait(), "control plane readiness")
-        await asyncio.wait((self._running, ready), return_when=asyncio.FIRST_COMPLETED)
-        if self._running.done():
-            self._running.result()
+        await background.wait_first(self._running, plane.ready.wait())
         assert plane.api_server is not None
         return plane.api_server.pipeline
 

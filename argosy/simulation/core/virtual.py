@@ -19,6 +19,7 @@ from typing import Any, Final, NoReturn, TypeVar
 
 from argosy.host import Host, SeededRng
 from argosy.simulation.core.disk import SimDisk
+from argosy.tasks import background
 
 T = TypeVar("T")
 Callback = Callable[..., object]
@@ -205,6 +206,4 @@ def _refuse_thread(work: object) -> NoReturn:
 
 async def _cancel_all() -> None:
     pending = [task for task in asyncio.all_tasks() if task is not asyncio.current_task()]
-    for task in pending:
-        task.cancel()
-    await asyncio.gather(*pending, return_exceptions=True)
+    await background.cancel_and_wait(*pending)

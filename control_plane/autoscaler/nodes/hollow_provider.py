@@ -134,9 +134,7 @@ class HollowProvider:
 
     async def close(self) -> None:
         """Cancel the startup of hollow nodes that have not started yet."""
-        for task in self._tasks.values():
-            task.cancel()
-        await asyncio.gather(*self._tasks.values(), return_exceptions=True)
+        await background.cancel_and_wait(*self._tasks.values())
 
     def _check_reachable(self) -> None:
         if self.faults.unreachable:

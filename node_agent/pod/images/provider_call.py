@@ -21,6 +21,7 @@ from argosy.base.errors import describe_error
 from argosy.node_agent.pod.images.provider_config import ProviderConfig
 from argosy.node_agent.runtime.interface import RegistryAuth
 from argosy.objects import durations
+from argosy.tasks import background
 
 log = logs.get("node_agent.pod.images.provider_call")
 
@@ -80,9 +81,7 @@ async def _run(provider: ProviderConfig, request: bytes) -> bytes:
     finally:
         with contextlib.suppress(ProcessLookupError):
             os.killpg(process.pid, signal.SIGKILL)
-        for reader in readers:
-            reader.cancel()
-        await asyncio.gather(*readers, return_exceptions=True)
+        await background.cancel_and_wait(*readers)
         code = await asyncio.to_thread(process.wait)
     if code != 0:
         stderr_tail = complaints[-MAX_LOGGED_STDERR_BYTES:].decode(errors="replace").strip()

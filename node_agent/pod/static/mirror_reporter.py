@@ -58,9 +58,7 @@ class MirrorReporter(PodStatusReporter):
             try:
                 await self._replaced_mirror.wait()
             finally:
-                for task in writing:
-                    task.cancel()
-                await asyncio.gather(*writing, return_exceptions=True)
+                await background.cancel_and_wait(*writing)
 
     async def wait_written(self) -> None:
         """Wait until the static pod's status is written to its mirror pod, if it has one, but at most

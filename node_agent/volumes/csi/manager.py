@@ -79,9 +79,7 @@ class CsiManager:
                 tasks.create_task(self.drivers.run(), name="CSI drivers")
                 tasks.create_task(self._in_use.run(), name="volumes in use")
         finally:
-            for task in self._tasks:
-                task.cancel()
-            await asyncio.gather(*self._tasks, return_exceptions=True)
+            await background.cancel_and_wait(*self._tasks)
 
     async def set_up(self, context: VolumeContext, claim: JsonObject | None, volume: JsonObject | None) -> str:
         """Have the CSI driver publish a volume for a pod, wait until it is mountable, and return its path.

@@ -19,6 +19,7 @@ from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.streaming.http1 import HttpFailure
+from argosy.tasks import background
 
 CHECK_TIMEOUT_S: Final = 5.0
 DISCOVERY_ATTEMPTS: Final = 5
@@ -92,9 +93,7 @@ class AvailabilityChecker:
                 if not failure:
                     return ALL_CHECKS_PASSED
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await background.cancel_and_wait(*tasks)
         return AvailabilityResult(False, "FailedDiscoveryCheck", failure)
 
     async def _attempt(self, remote: AggregatedApi) -> str:

@@ -140,9 +140,7 @@ class AggregationManager:
         try:
             await asyncio.gather(*tasks)
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await background.cancel_and_wait(*tasks)
 
     async def _register(self) -> None:
         """Keep an APIService for each group version that this API server serves itself, until cancelled.

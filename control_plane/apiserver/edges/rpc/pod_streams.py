@@ -99,8 +99,7 @@ class GrpcPodStreams:
             if running.options.stdin:
                 await asyncio.wait((incoming,), timeout=DRAIN_TIMEOUT_S)  # See `_drain_requests` for the reason.
         finally:
-            incoming.cancel()
-            await asyncio.gather(incoming, return_exceptions=True)
+            await background.cancel_and_wait(incoming)
             await running.close()
 
     async def _begin(

@@ -193,8 +193,7 @@ class ExecSession:
     async def close(self) -> None:
         """Close the SPDY session with the kubelet and stop its background task."""
         await self.session.close()
-        self.task.cancel()
-        await asyncio.gather(self.task, return_exceptions=True)
+        await background.cancel_and_wait(self.task)
 
 
 async def open_exec(

@@ -154,14 +154,7 @@ async def _log_messages(request: web.BaseRequest, open_log: LogOpener) -> web.St
     upstream = await open_log()
     try:
         socket = await _accept(request, protocol)
-        gone = background.spawn(_drain(socket), "log client")
-        sending = background.spawn(_send_log(socket, upstream, base64_coded="base64" in protocol), "log stream")
-        try:
-            await asyncio.wait((gone, sending), return_when=asyncio.FIRST_COMPLETED)
-        finally:
-            gone.cancel()
-            sending.cancel()
-            await asyncio.gather(gone, sending, return_exceptions=True)
+        await background.wait_first(_drain(socket), _send_log(socket, upstream, base64_coded="base64" in protocol))
         await socket.close()
     finally:
         if upstream is not None:
@@ -257,16 +250,8 @@ async def _translate(
                     data = b"" if found.get("status") == "Success" else str(found.get("message", "")).encode()
                 await show(channel, data)
 
-    tasks = [asyncio.ensure_future(incoming()), asyncio.ensure_future(outgoing())]
-    try:
-        done, _ = await asyncio.wait(tasks, return_when=asyncio.FIRST_COMPLETED)
-        for task in done:
-            with contextlib.suppress(ConnectionError):
-                task.result()
-    finally:
-        for task in tasks:
-            task.cancel()
-        await asyncio.gather(*tasks, return_exceptions=True)
+    with contextlib.suppress(ConnectionError):
+        await background.wait_first(incoming(), outgoing())
 
 
 def _frame(data: str | bytes, base64_coded: bool) -> tuple[int, bytes] | None:

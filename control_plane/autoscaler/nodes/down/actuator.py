@@ -124,9 +124,7 @@ class ScaleDownActuator:
 
     async def close(self) -> None:
         """Cancel the node removals in progress and wait for their tasks to end."""
-        for task in self._removals.values():
-            task.cancel()
-        await asyncio.gather(*self._removals.values(), return_exceptions=True)
+        await background.cancel_and_wait(*self._removals.values())
 
     async def process_finished_removals(self, snapshot: ProviderSnapshot, now_s: float) -> None:
         """Follow each removal to its end, and forget the removed nodes that are no longer listed."""

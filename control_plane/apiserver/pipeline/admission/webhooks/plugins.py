@@ -38,6 +38,7 @@ from argosy.kinds.admission.webhook_configuration import MUTATING_WEBHOOKS_PLURA
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.tasks import background
 
 DRY_RUN_SAFE_SIDE_EFFECTS: Final = ("None", "NoneOnDryRun")
 MUTATION_ANNOTATION_PREFIX: Final = "mutation.webhook.admission.k8s.io/"
@@ -283,9 +284,7 @@ class ValidatingWebhooks(_WebhookPlugin):
             for task in tasks:
                 await task
         finally:
-            for task in tasks:
-                task.cancel()
-            await asyncio.gather(*tasks, return_exceptions=True)
+            await background.cancel_and_wait(*tasks)
 
     async def _call_one(self, hook: Webhook, body: JsonObject, attributes: AdmissionAttributes, call: str) -> None:
         """Send the AdmissionReview `body` to one validating webhook. `call` identifies this call in audit
