@@ -20,6 +20,7 @@ from dataclasses import dataclass, field, fields
 from typing import Any
 
 from argosy.base.well_known import NODE_STATUS_FILE
+from argosy.files import atomic_file
 from argosy.files.log_rotation import open_process_log, rotate_if_too_large
 from argosy.host import Clock, RealClock
 
@@ -211,10 +212,8 @@ class Init:
     def _report(self) -> None:
         with contextlib.suppress(OSError):
             os.makedirs(os.path.dirname(self.status_file), exist_ok=True)
-            temporary = self.status_file + ".new"
-            with open(temporary, "w", encoding="utf-8") as file:
-                json.dump({"services": [service.to_status() for service in self.services]}, file)
-            os.rename(temporary, self.status_file)
+            status = {"services": [service.to_status() for service in self.services]}
+            atomic_file.write_unsynced(self.status_file, json.dumps(status).encode())
 
     def _end_pods(self) -> None:
         """Send SIGPWR to the kubelet so that it terminates the pods for a node shutdown, and wait for the kubelet to

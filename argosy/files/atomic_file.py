@@ -58,6 +58,13 @@ def write(path: str, data: bytes, mode: int) -> None:
         file.write(data)
 
 
+def write_unsynced(path: str | os.PathLike[str], data: bytes) -> None:
+    """Replace a file atomically without waiting for the disk, so a power failure may empty it. Raises OSError."""
+    with open(f"{path}.new", "wb") as file:
+        file.write(data)
+    os.replace(f"{path}.new", path)
+
+
 def remove(path: str) -> None:
     """Remove a file, if it exists, so that it stays removed after a power failure. Raises OSError."""
     with contextlib.suppress(FileNotFoundError):

@@ -20,6 +20,7 @@ from typing import Final, Protocol
 
 import msgspec
 
+from argosy.files import atomic_file
 from argosy.host import Clock
 from argosy.shaping.ceiling import OVERFLOWED, LoadMeter
 
@@ -66,7 +67,7 @@ class RelayFiles:
     def send_plan(self, plan: bytes, find_pid: Callable[[], int]) -> None:
         """Wait until the relay applies a plan. `find_pid` returns 0 once it has exited. Raises OSError."""
         self.loaded.unlink(missing_ok=True)
-        replace_file(self.plan, plan)
+        atomic_file.write_unsynced(self.plan, plan)
         if pid := find_pid():
             os.kill(pid, _RELOAD)
         for _ in range(int(PLAN_TIMEOUT_S / POLL_S)):
@@ -110,7 +111,7 @@ def serve(relay: Relay, files: RelayFiles, clock: Clock) -> None:
         warning = OVERFLOWED if overflows > previous else meter.check(busy_since_s, clock.monotonic())
         if warning and len(warnings) < len(relay.faults):
             warnings = dict.fromkeys(relay.faults, warning) | warnings
-            replace_file(files.warnings, msgspec.json.encode(warnings))
+            atomic_file.write_unsynced(files.warnings, msgspec.json.encode(warnings))
 
 
 def _reload(relay: Relay, files: RelayFiles) -> dict[str, str]:
@@ -119,8 +120,8 @@ def _reload(relay: Relay, files: RelayFiles) -> dict[str, str]:
         return {}
     relay.load(plan)
     warnings = {fault: text for fault, text in files.read_warnings().items() if fault in relay.faults}
-    replace_file(files.warnings, msgspec.json.encode(warnings))
-    replace_file(files.loaded, plan)
+    atomic_file.write_unsynced(files.warnings, msgspec.json.encode(warnings))
+    atomic_file.write_unsynced(files.loaded, plan)
     return warnings
 
 
@@ -135,13 +136,6 @@ def enlarge_buffer(source: socket.socket) -> None:
 def count_drops(source: socket.socket) -> int:
     """Return how many packets did not fit in a socket's buffer."""
     return int(_MEMINFO_DROPS.unpack(source.getsockopt(socket.SOL_SOCKET, _SO_MEMINFO, _MEMINFO_DROPS.size))[0])
-
-
-def replace_file(path: Path, data: bytes) -> None:
-    """Replace a file atomically. It is not synced, because packets would wait and no fault survives a reboot."""
-    draft = Path(f"{path}.new")
-    draft.write_bytes(data)
-    draft.rename(path)
 
 
 def _read(path: Path) -> bytes:

@@ -13,6 +13,7 @@ from argosy.base.well_known import cluster_name_flag
 from argosy.deploy.chaos.fault import Fault, FaultError
 from argosy.deploy.linux import locks
 from argosy.deploy.spec.layout import Layout
+from argosy.files import atomic_file
 
 
 @contextlib.contextmanager
@@ -85,10 +86,7 @@ def add_fault(layout: Layout, fault: Fault) -> Fault:
 
 def save_fault(layout: Layout, fault: Fault) -> None:
     """Atomically write a fault's file in the cluster's fault journal, replacing any earlier version."""
-    path = _path(layout, fault.id)
-    with open(path + ".new", "w", encoding="utf-8") as file:
-        json.dump(fault.as_json(), file)
-    os.rename(path + ".new", path)
+    atomic_file.write_unsynced(_path(layout, fault.id), json.dumps(fault.as_json()).encode())
 
 
 def remove_fault(layout: Layout, fault: Fault) -> None:

@@ -13,6 +13,7 @@ from typing import Final
 
 from argosy.deploy.images import oci, wget
 from argosy.deploy.linux.elf import is_static
+from argosy.files import atomic_file
 from argosy.host import architecture
 
 BUSYBOX_PATHS: Final = (
@@ -180,9 +181,4 @@ def build_images() -> list[oci.Image]:
 def write_archive(path: str) -> None:
     """Write all built-in images into one OCI archive. Raises OSError."""
     os.makedirs(os.path.dirname(path), exist_ok=True)
-    temporary = path + ".new"
-    with open(temporary, "wb") as file:
-        file.write(oci.build_archive(build_images()))
-        file.flush()
-        os.fsync(file.fileno())
-    os.rename(temporary, path)
+    atomic_file.write(path, oci.build_archive(build_images()), 0o644)

@@ -24,6 +24,7 @@ from argosy.deploy.linux import children, netns
 from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, NetworkMember
+from argosy.files import atomic_file
 from argosy.pod_network import tunnel
 from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
@@ -164,9 +165,7 @@ class MachineNetwork:
         settings = NODE_SYSCTLS | (_settings_ipv6() if first_in_family(self._pods, IPV6) else {})
         if not os.path.exists(self._saved_sysctls_path):
             found = {name: value for name in settings if (value := _read(name)) is not None}
-            with open(self._saved_sysctls_path + ".new", "w", encoding="ascii") as file:
-                json.dump(found, file)
-            os.rename(self._saved_sysctls_path + ".new", self._saved_sysctls_path)
+            atomic_file.write_unsynced(self._saved_sysctls_path, json.dumps(found).encode())
         for name, value in settings.items():
             if _read(name) not in (None, value):
                 _write(name, value)

@@ -6,7 +6,6 @@ Each child is recorded with its start time, to detect PID reuse, and with the so
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Mapping
 from typing import Any
 
@@ -15,6 +14,7 @@ from argosy.deploy.linux import children
 from argosy.deploy.linux.children import RunningProcess
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.supervisor.unit import Unit
+from argosy.files import atomic_file
 
 log = logs.get("deploy.adoption")
 
@@ -28,11 +28,8 @@ def save_children(layout: Layout, units: Mapping[str, Unit]) -> None:
         for name, unit in units.items()
         if unit.running is not None
     }
-    temporary = layout.children_file + ".new"
     try:
-        with open(temporary, "w", encoding="utf-8") as file:
-            json.dump(found, file, indent=1)
-        os.rename(temporary, layout.children_file)
+        atomic_file.write_unsynced(layout.children_file, json.dumps(found, indent=1).encode())
     except OSError as error:
         log.warning("cannot save the list of processes; a new supervisor would restart some of them", error=error)
 

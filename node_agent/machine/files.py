@@ -15,6 +15,7 @@ import shutil
 from collections.abc import Sequence
 
 from argosy import logs
+from argosy.files import atomic_file
 from argosy.node_agent.config import USER_IDS_PER_POD
 from argosy.node_agent.machine.id_ranges import MAPPINGS_FILE_NAME, IdRangeAllocator
 from argosy.node_agent.machine.log_links import LogLinks, link_name
@@ -157,9 +158,7 @@ class NodeFiles:
         """Atomically write the checkpoint of the resources allocated to the pod with this UID."""
         path = self._allocation_file(uid)
         os.makedirs(os.path.dirname(path), mode=0o750, exist_ok=True)
-        with open(f"{path}.new", "w", encoding="utf-8") as file:
-            json.dump(content, file)
-        os.replace(f"{path}.new", path)
+        atomic_file.write_unsynced(path, json.dumps(content).encode())
 
     def _allocation_file(self, uid: str) -> str:
         return os.path.join(self._pods, uid, "allocation.json")

@@ -11,6 +11,7 @@ import json
 import os
 from typing import Final
 
+from argosy.files import atomic_file
 from argosy.node_agent.config import USER_IDS_PER_POD
 from argosy.node_agent.pod_spec.environment import ContainerConfigError
 from argosy.node_agent.runtime.interface import IdRange
@@ -107,8 +108,4 @@ class IdRangeAllocator:
     def _record(self, uid: str, found: IdRange) -> None:
         mappings = [{"hostId": found.host_id, "containerId": 0, "length": found.length}]
         path = os.path.join(self._pods, uid, MAPPINGS_FILE_NAME)
-        with open(f"{path}.new", "w", encoding="utf-8") as file:
-            json.dump({"uidMappings": mappings, "gidMappings": mappings}, file)
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(f"{path}.new", path)
+        atomic_file.write(path, json.dumps({"uidMappings": mappings, "gidMappings": mappings}).encode(), 0o644)

@@ -13,6 +13,7 @@ import os
 from collections.abc import Sequence
 
 from argosy.base.well_known import POD_BRIDGE
+from argosy.files import atomic_file
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
 from argosy.objects.types import JsonObject
 
@@ -56,10 +57,7 @@ def write_conflist(conf_dir: str, content: JsonObject) -> bool:
     except FileNotFoundError:
         pass
     os.makedirs(conf_dir, mode=0o755, exist_ok=True)
-    temporary = path + ".tmp"
-    with open(temporary, "w", encoding="utf-8") as file:
-        file.write(text)
-    os.rename(temporary, path)
+    atomic_file.write_unsynced(path, text.encode())
     return True
 
 

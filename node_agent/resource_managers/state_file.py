@@ -7,6 +7,7 @@ import os
 from typing import Protocol
 
 from argosy import logs
+from argosy.files import atomic_file
 from argosy.objects.types import JsonObject
 
 log = logs.get("node_agent.resource_managers.state_file")
@@ -55,9 +56,5 @@ class StateFile:
         if state == self._written:
             return
         os.makedirs(os.path.dirname(self._path), mode=0o750, exist_ok=True)
-        with open(f"{self._path}.new", "w", encoding="utf-8") as file:
-            json.dump(state, file, separators=(",", ":"))
-            file.flush()
-            os.fsync(file.fileno())
-        os.replace(f"{self._path}.new", self._path)
+        atomic_file.write(self._path, json.dumps(state, separators=(",", ":")).encode(), 0o644)
         self._written = state

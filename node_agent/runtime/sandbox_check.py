@@ -11,7 +11,6 @@ from __future__ import annotations
 import asyncio
 import contextlib
 import json
-import os
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -19,6 +18,7 @@ from pathlib import Path
 from typing import Final
 
 from argosy import logs
+from argosy.files import atomic_file
 from argosy.node_agent.runtime import interface as rt
 from argosy.node_agent.runtime.cri import CriRuntime
 from argosy.wire.rpc import Channel
@@ -176,10 +176,8 @@ class SandboxCheck:
             await self._runtime.remove_sandbox(sandbox.id)
 
     def _write(self) -> None:
-        new = Path(f"{self._settings.result_file}.new")
         outcome = {"problem": self.problem, "handler": self.handler, "failures": self._failures}
-        new.write_text(json.dumps(outcome), "utf-8")
-        os.rename(new, self._settings.result_file)
+        atomic_file.write_unsynced(self._settings.result_file, json.dumps(outcome).encode())
 
 
 class CheckedRuntime(CriRuntime):

@@ -7,6 +7,7 @@ from typing import Generic, TypeVar
 
 import msgspec
 
+from argosy.files import atomic_file
 from argosy.node_agent.faults.injection import Injection
 
 T = TypeVar("T")
@@ -54,9 +55,7 @@ class Slot(Generic[T]):
     def write(self, content: T) -> None:
         """Replace the content if it differs. Raises OSError on failure."""
         if content != self.read():
-            draft = self.path.with_name(f"{self.path.name}.new")
-            draft.write_bytes(msgspec.json.encode(content))
-            draft.rename(self.path)
+            atomic_file.write_unsynced(self.path, msgspec.json.encode(content))
 
 
 class Mailbox:

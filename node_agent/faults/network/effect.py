@@ -11,6 +11,7 @@ from typing import Final
 import msgspec
 
 from argosy.base.errors import describe_error
+from argosy.files import atomic_file
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
@@ -19,7 +20,7 @@ from argosy.node_agent.faults.workers import Workers
 from argosy.pod_network.kernel import KernelError, run_command
 from argosy.shaping import netem
 from argosy.shaping.ceiling import OVERFLOWED
-from argosy.shaping.relay import RelayFiles, replace_file
+from argosy.shaping.relay import RelayFiles
 
 RELAY: Final = "relay"
 RELAY_MODULE: Final = "argosy.node_agent.faults.network.relay"
@@ -141,7 +142,7 @@ class NetworkEffect:
             self._checkpoint.unlink()
 
     def _save(self, applied: _Applied) -> None:
-        replace_file(self._checkpoint, msgspec.json.encode(applied))
+        atomic_file.write_unsynced(self._checkpoint, msgspec.json.encode(applied))
         self._applied = applied
 
 

@@ -16,6 +16,7 @@ import msgspec
 
 from argosy.base.errors import describe_error
 from argosy.base.processes import read_start_ticks
+from argosy.files.open_files import open_descriptor, proc_fd_path
 from argosy.host import Host
 from argosy.node_agent.faults.effect import Outcome
 from argosy.node_agent.faults.injection import Injection
@@ -107,12 +108,11 @@ class VolumeFaults:
     @contextmanager
     def _open_socket(self, key: str) -> Iterator[tuple[socket.socket, str]]:
         """Yield a new socket and a worker's address, which is short enough whatever the directory's path."""
-        directory = os.open(self._directory, os.O_PATH)
-        try:
-            with socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as opened:
-                yield opened, f"/proc/self/fd/{directory}/{key}.sock"
-        finally:
-            os.close(directory)
+        with (
+            open_descriptor(str(self._directory), os.O_PATH) as directory,
+            socket.socket(socket.AF_UNIX, socket.SOCK_SEQPACKET) as opened,
+        ):
+            yield opened, f"{proc_fd_path(directory)}/{key}.sock"
 
 
 def _find_obstacle(shim_pid: int) -> str:

@@ -17,6 +17,7 @@ from typing import Protocol
 from urllib.parse import quote, unquote
 
 from argosy import logs
+from argosy.files import atomic_file
 from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner, repository_name
 from argosy.node_agent.runtime.interface import Image, Runtime
 from argosy.objects.types import JsonObject
@@ -95,12 +96,11 @@ class FileCheckpointStore:
                 os.unlink(path)
             return
         os.makedirs(os.path.dirname(path), mode=0o700, exist_ok=True)
-        with open(f"{path}.new", "w", encoding="utf-8") as file:
-            json.dump({"of": name, **content}, file)
-            if self._durable:
-                file.flush()
-                os.fsync(file.fileno())
-        os.replace(f"{path}.new", path)
+        data = json.dumps({"of": name, **content}).encode()
+        if self._durable:
+            atomic_file.write(path, data, 0o644)
+        else:
+            atomic_file.write_unsynced(path, data)
 
 
 class PullRecords:

@@ -7,11 +7,11 @@ new flags may point to another etcd cluster.
 from __future__ import annotations
 
 import json
-import os
 from collections.abc import Sequence
 from dataclasses import dataclass
 
 from argosy import logs
+from argosy.files import atomic_file
 
 log = logs.get("apiserver.state.storage.endpoints_file")
 
@@ -58,15 +58,12 @@ class EndpointsFile:
         The file is replaced atomically. A failure is only logged, because the next start can still use the addresses
         from its command line.
         """
-        temporary = self._path + ".new"
         content = {
             "flags": list(configured_endpoints),
             "members": list(learned.members),
             "cluster_id": learned.cluster_id,
         }
         try:
-            with open(temporary, "w", encoding="utf-8") as file:
-                json.dump(content, file)
-            os.replace(temporary, self._path)
+            atomic_file.write_unsynced(self._path, json.dumps(content).encode())
         except OSError as error:
             log.warning("cannot save the etcd endpoints", path=self._path, error=error)
