@@ -8,8 +8,6 @@ from argosy.objects import names
 from argosy.objects.errors import FieldError, are_enough, forbidden_field, invalid_value, required, too_long
 from argosy.objects.types import JsonObject
 
-SELECTOR_OPERATORS = ("In", "NotIn", "Exists", "DoesNotExist")
-
 
 def validate_labels(labels: object, path: str) -> list[FieldError]:
     """Validate the keys and values of a map of labels."""

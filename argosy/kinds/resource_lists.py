@@ -106,15 +106,6 @@ def validate_container_resource(name: str, path: str) -> list[FieldError]:
     return errors
 
 
-def validate_resource_list(resources: Mapping[str, object] | None, path: str) -> list[FieldError]:
-    """Validate a resource list that does not belong to a container, such as overhead or capacity."""
-    errors: list[FieldError] = []
-    for name, text in sorted((resources or {}).items()):
-        where = f"{path}[{name}]"
-        errors += validate_resource_name(name, where) + validate_quantity(name, text, where)
-    return errors
-
-
 def _amount(text: object) -> quantity.Quantity | None:
     try:
         return quantity.parse(text)

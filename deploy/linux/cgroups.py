@@ -219,15 +219,6 @@ def _remove_tree(group: str) -> bool:
     return clean
 
 
-def list_child_cgroups(group: str) -> list[str]:
-    """Return the names of a cgroup's direct children, in any hierarchy."""
-    result: set[str] = set()
-    for item in list_hierarchies():
-        with contextlib.suppress(OSError), os.scandir(f"{item.path}/{group}") as entries:
-            result.update(entry.name for entry in entries if entry.is_dir(follow_symlinks=False))
-    return sorted(result)
-
-
 def _delegate(directory: str) -> None:
     """Enable all of a v2 cgroup's controllers for its children."""
     missing = _controllers(f"{directory}/cgroup.controllers") - _controllers(f"{directory}/cgroup.subtree_control")

@@ -14,7 +14,7 @@ import os
 import subprocess
 import sys
 from collections.abc import Callable
-from dataclasses import dataclass, field
+from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
@@ -60,14 +60,6 @@ _DISK_KINDS: Final = ("ext2", "ext3", "ext4", "xfs", "btrfs", "f2fs", "zfs", "ov
 
 class BootError(UserError):
     """A node failed to boot. The message says at which step."""
-
-
-@dataclass(frozen=True)
-class HostMounts:
-    """The host mounts that a node needs in addition to the root file system."""
-
-    disks: list[str] = field(default_factory=list)
-    binds: list[tuple[str, str, bool]] = field(default_factory=list)
 
 
 def parse_disk_mount_points(mountinfo: str) -> list[str]:

@@ -52,11 +52,6 @@ class LabelColumns:
         self.value_ids(key)
         return self._values[key].get(value, LABEL_ABSENT - 1)
 
-    def ids_by_value(self, key: str) -> dict[str, int]:
-        """Return the integer ID of each known value of the node label `key`."""
-        self.value_ids(key)
-        return self._values[key]
-
     def set_row(self, row: int, labels: Mapping[str, str]) -> None:
         """Store the labels of the new or changed node at index `row` of the cluster snapshot."""
         for key, values in self._values.items():

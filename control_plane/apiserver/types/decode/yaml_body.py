@@ -10,8 +10,3 @@ def load(body: bytes) -> tuple[Any, list[str]]:
     """Return the first YAML document and a message for each duplicate key. Raises YamlError if it is invalid."""
     value, duplicates, _ = yaml_io.load_first(body)
     return value, list(map(str, duplicates))
-
-
-def as_error(duplicates: list[str]) -> str:
-    """Combine messages about duplicate keys into one error message."""
-    return "yaml: unmarshal errors:\n  " + "\n  ".join(duplicates)

@@ -42,7 +42,6 @@ class SizedType:
 
 
 DYN_TYPE: Final = SizedType("dyn")
-STRING_TYPE: Final = SizedType("string", min_bytes=2)
 _SCALARS: Final = {
     "boolean": SizedType("bool", min_bytes=4),
     "integer": SizedType("int"),
