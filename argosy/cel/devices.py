@@ -12,8 +12,8 @@ from typing import Any, Final
 
 from argosy.cel import functions, metering
 from argosy.cel.budget import BudgetExhausted
-from argosy.cel.environment import CelError, Environment, Expression
-from argosy.cel.error_messages import COST_LIMIT_MESSAGE
+from argosy.cel.environment import Environment, Expression
+from argosy.cel.error_messages import COST_LIMIT_MESSAGE, CelError
 from argosy.objects.types import JsonObject
 
 MAX_MISSING_DOMAINS: Final = 32

@@ -12,6 +12,7 @@ from functools import cache, partial
 from typing import Any, Final
 
 from argosy.cel import error_messages, mixed_numbers, named_formats, nul_strings
+from argosy.cel.error_messages import CelError
 from argosy.pb import checked_pb2
 
 MAX_EXPRESSION_CHARS: Final = 64 << 10
@@ -19,10 +20,6 @@ OPAQUE_TYPE_PREFIX: Final = "kubernetes.authorization."
 """The name prefix of opaque types, which have functions but no fields."""
 _UNSUPPORTED_MACRO: Final = re.compile(r"\.\s*(transformMap(?:Entry)?)\s*\(")
 """Matches the macros that the library can compile but not evaluate."""
-
-
-class CelError(Exception):
-    """An expression failed to compile or evaluate. The message is meant for the expression's author."""
 
 
 @cache

@@ -28,6 +28,10 @@ MAX_MESSAGE_BYTES: Final = 5 << 10
 COST_LIMIT_MESSAGE: Final = "operation cancelled: actual cost limit exceeded"
 
 
+class CelError(Exception):
+    """An expression failed to compile or evaluate. The message is meant for the expression's author."""
+
+
 def translate_compile_error(text: str) -> str:
     """Translate a compile error message, keeping the position of each error."""
     return _QUALIFIED.sub(_point_at_root_name, _STRUCT.sub(r"\1", _STATUS.sub("", text)))

@@ -17,8 +17,7 @@ from math import ceil
 from typing import Any, Final
 
 from argosy.cel.budget import CostBudget
-from argosy.cel.environment import CelError
-from argosy.cel.error_messages import COST_LIMIT_MESSAGE
+from argosy.cel.error_messages import COST_LIMIT_MESSAGE, CelError
 from argosy.cel.nul_strings import preserve_nul_in_result
 
 EXPRESSION_COST_LIMIT: Final = 1_000_000

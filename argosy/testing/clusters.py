@@ -248,7 +248,9 @@ class Cluster(BaseCluster):
         """
         used[self.name] = self
         kubeconfig = (
-            service_accounts.kubeconfig_for(self, service_account) if service_account else str(self.kubeconfig)
+            service_accounts.kubeconfig_for(self, self.kubeconfig, service_account)
+            if service_account
+            else str(self.kubeconfig)
         )
         variables = {"KUBECONFIG": kubeconfig, **(environment or {})}
         self.spawned.append(Spawned(_texts(command), variables))

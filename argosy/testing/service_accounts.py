@@ -12,13 +12,13 @@ from argosy.testing.failures import CommandFailed, should_hide_traceback
 
 if TYPE_CHECKING:
     from argosy.client import Client
-    from argosy.testing.clusters import Cluster
+    from argosy.testing.base_cluster import BaseCluster
 
 TOKEN_LIFETIME_S: Final = 24 * 3600
 __tracebackhide__ = should_hide_traceback
 
 
-def kubeconfig_for(cluster: Cluster, account: str) -> str:
+def kubeconfig_for(cluster: BaseCluster, original: Path, account: str) -> str:
     """Return the path of a new kubeconfig for `NAMESPACE/NAME`. Raises CommandFailed if there is no such account."""
     from argosy.deploy.chaos.api_fault_options import parse_service_account
 
@@ -28,7 +28,7 @@ def kubeconfig_for(cluster: Cluster, account: str) -> str:
     except ApiError as error:
         advice = "; create it first, and name it as NAMESPACE/NAME" if error.code == 404 else ""
         raise CommandFailed(f"cannot run as service account {namespace}/{name}: {error.message}{advice}") from None
-    return _write_kubeconfig(cluster.kubeconfig, namespace, name, token)
+    return _write_kubeconfig(original, namespace, name, token)
 
 
 async def _request_token(client: Client, namespace: str, name: str) -> str:

@@ -5,10 +5,21 @@ from __future__ import annotations
 import asyncio
 from collections import deque
 from collections.abc import Callable
-from typing import TYPE_CHECKING
+from typing import Protocol
 
-if TYPE_CHECKING:
-    from argosy.wire.memory import MemoryNetwork
+
+class Links(Protocol):
+    """The state of a network's links, each a source and a target, that decides when messages arrive."""
+
+    grain_s: float
+    cut_links: dict[tuple[str, str], int]
+
+    @property
+    def loop(self) -> asyncio.AbstractEventLoop:
+        """The event loop that delivers the messages."""
+
+    def delay_s(self, link: tuple[str, str]) -> float:
+        """Return the latency of the next message on a link."""
 
 
 class DelayedQueue:
@@ -19,7 +30,7 @@ class DelayedQueue:
 
     __slots__ = ("_last_due", "_link", "_network", "_queue", "_timer")
 
-    def __init__(self, network: MemoryNetwork, source: str, target: str) -> None:
+    def __init__(self, network: Links, source: str, target: str) -> None:
         self._network = network
         self._link = (source, target)
         self._queue: deque[tuple[float, Callable[..., None], tuple[object, ...]]] = deque()

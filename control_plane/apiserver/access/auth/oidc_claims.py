@@ -7,7 +7,8 @@ from __future__ import annotations
 
 from typing import Any
 
-from argosy.cel.environment import CelError, Environment, Expression
+from argosy.cel.environment import Environment, Expression
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.request import ANONYMOUS, User

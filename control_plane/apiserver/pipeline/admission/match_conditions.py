@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable
 from typing import Any
 
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.admission.authorizer import build_authorizer_variable
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.objects.types import JsonObject

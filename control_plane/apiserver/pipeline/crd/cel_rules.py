@@ -12,7 +12,8 @@ from dataclasses import dataclass
 from functools import cache
 from typing import Final, NamedTuple
 
-from argosy.cel.environment import CelError, Environment, Expression
+from argosy.cel.environment import Environment, Expression
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.crd.rule_costs import (
     NodeCostChecker,
     SchemaCostTracker,

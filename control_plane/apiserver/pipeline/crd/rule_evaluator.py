@@ -19,7 +19,7 @@ from argosy.cel.budget import (
     CostBudget,
     count_values,
 )
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.crd.cel_rules import OLD_SELF_LIST_VARIABLE, CelRule, compile_rules
 from argosy.control_plane.apiserver.types.cel import split_evaluation
 from argosy.control_plane.apiserver.types.cel.schema_types import needs_conversion, to_cel_value

@@ -10,7 +10,7 @@ from __future__ import annotations
 import re
 from typing import Any, Final
 
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.cel.functions import to_python
 from argosy.cel.nul_strings import preserve_nul_in_result
 

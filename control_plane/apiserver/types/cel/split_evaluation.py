@@ -13,7 +13,8 @@ from functools import lru_cache, partial
 from typing import Any, Final
 
 from argosy.cel import error_messages
-from argosy.cel.environment import CelError, Environment, Expression
+from argosy.cel.environment import Environment, Expression
+from argosy.cel.error_messages import CelError
 
 _TOKEN: Final = re.compile(
     r"""//[^\n]*|[rRbB]*(?:\"{3}[\s\S]*?\"{3}|'{3}[\s\S]*?'{3}|"(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')"""

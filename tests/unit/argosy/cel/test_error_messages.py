@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from argosy.cel.environment import CelError, Environment
+from argosy.cel.environment import Environment
+from argosy.cel.error_messages import CelError
 
 
 def test_invalid_expressions_raise_cel_errors():

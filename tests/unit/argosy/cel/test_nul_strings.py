@@ -2,7 +2,8 @@
 
 import pytest
 
-from argosy.cel.environment import CelError, Environment
+from argosy.cel.environment import Environment
+from argosy.cel.error_messages import CelError
 
 ENVIRONMENT = Environment({"self": "dyn"})
 VALUES = {"self": {"a": ["x\0evil"]}}

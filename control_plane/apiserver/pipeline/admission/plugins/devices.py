@@ -10,7 +10,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.cel.environment import CelError, Environment
+from argosy.cel.environment import Environment
+from argosy.cel.error_messages import CelError
 from argosy.cel.metering import EXPRESSION_COST_LIMIT
 from argosy.control_plane.apiserver.access.auth import claim_status
 from argosy.control_plane.apiserver.access.auth.attributes import attributes_for_request

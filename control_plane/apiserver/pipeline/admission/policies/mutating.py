@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from argosy.cel.budget import BudgetExhausted, count_values
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_evaluation import PolicyEvaluation
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_plugin import (

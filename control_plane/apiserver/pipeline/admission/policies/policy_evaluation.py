@@ -13,7 +13,8 @@ from typing import Any
 
 from argosy.cel import error_messages
 from argosy.cel.budget import EVALUATION_BASE_COST, BudgetExhausted, CostBudget
-from argosy.cel.environment import BoundVariables, CelError
+from argosy.cel.environment import BoundVariables
+from argosy.cel.error_messages import CelError
 from argosy.cel.metering import MATCH_CONDITIONS_COST_BUDGET, POLICY_COST_BUDGET, CostTracker
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler, referenced_variables
 from argosy.control_plane.apiserver.pipeline.admission.match_conditions import all_conditions_match, evaluation_error

@@ -12,7 +12,7 @@ import contextlib
 from collections.abc import Sequence
 from typing import Final
 
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import MASTERS_GROUP

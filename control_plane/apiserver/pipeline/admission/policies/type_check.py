@@ -10,7 +10,7 @@ from collections.abc import Callable
 from itertools import product
 from typing import Final
 
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.admission.expressions import CelTypeChecker
 from argosy.control_plane.apiserver.pipeline.admission.policies.params import format_param_kind, resolve_param_kind
 from argosy.control_plane.apiserver.pipeline.admission.policies.policy_source import policy_variables

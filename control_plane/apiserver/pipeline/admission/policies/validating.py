@@ -11,7 +11,8 @@ from typing import Any, Final
 import orjson
 
 from argosy.cel.budget import count_values
-from argosy.cel.environment import BoundVariables, CelError
+from argosy.cel.environment import BoundVariables
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics

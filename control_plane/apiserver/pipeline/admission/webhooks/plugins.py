@@ -14,7 +14,7 @@ from typing import Final
 import orjson
 
 from argosy import logs
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.control_plane.apiserver.access.audit.policy import AuditLevel
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,

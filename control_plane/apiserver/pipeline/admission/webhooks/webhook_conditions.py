@@ -8,7 +8,7 @@ from __future__ import annotations
 from typing import Any
 
 from argosy.cel.budget import BudgetExhausted
-from argosy.cel.environment import CelError
+from argosy.cel.error_messages import CelError
 from argosy.cel.metering import MATCH_CONDITIONS_COST_BUDGET, CostTracker
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,

@@ -3,8 +3,7 @@
 import pytest
 
 from argosy.cel.budget import BUDGET_EXHAUSTED_MESSAGE
-from argosy.cel.environment import CelError
-from argosy.cel.error_messages import COST_LIMIT_MESSAGE
+from argosy.cel.error_messages import COST_LIMIT_MESSAGE, CelError
 from argosy.cel.metering import POLICY_COST_BUDGET, CostTracker
 from argosy.control_plane.apiserver.access.auth.attributes import NO_OPINION
 from argosy.control_plane.apiserver.pipeline.admission.expressions import ExpressionCompiler
