@@ -66,7 +66,10 @@ def explore(
 
 class _Exploration:
     def __init__(self, pool: Pool, settings: Settings, listener: Listener, report: Report) -> None:
-        self._pool, self._settings, self._listener, self._report = pool, settings, listener, report
+        self._pool = pool
+        self._settings = settings
+        self._listener = listener
+        self._report = report
         self._began_s = RealClock.monotonic()
         self._learning = Learning(pool, settings, self._note)
         self.tasks = asyncio.TaskGroup()
@@ -119,10 +122,13 @@ class _Exploration:
 
         If `replay` is given, it is the only fault to try.
         """
-        baseline, report, settings = self._learning.baseline, self._report, self._settings
+        baseline = self._learning.baseline
+        report = self._report
+        settings = self._settings
         for task in self._controls.values():
             task.cancel()
-        self._controls, self._suspected = {}, []
+        self._controls = {}
+        self._suspected = []
         if replay is not None and max(replay.step, replay.until) >= len(baseline.steps):
             raise SetupError(f"--replay {replay}: the scenario's last step is {len(baseline.steps) - 1}")
         points = [replay] if replay else plan_points(baseline)
@@ -130,7 +136,9 @@ class _Exploration:
         report.steps = [str(step) for step in baseline.steps]
         report.scenario_doubts = find_scenario_doubts(baseline.traces, is_test=not settings.operator)
         report.varying_fields = baseline.list_varying_fields()
-        report.results, report.findings, report.is_replay = {}, [], replay is not None
+        report.results = {}
+        report.findings = []
+        report.is_replay = replay is not None
         report.runs_without_fault.clear()
         report.patience_s = settings.patience_s or PATIENCE_S
         if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
@@ -144,7 +152,8 @@ class _Exploration:
             self._listener.on_progress(self._report, self._pool.idle)
 
     def _update_totals(self) -> None:
-        self._report.runs, self._report.duration_s = self._pool.finished, RealClock.monotonic() - self._began_s
+        self._report.runs = self._pool.finished
+        self._report.duration_s = RealClock.monotonic() - self._began_s
 
     async def _test_points(self) -> None:
         async with asyncio.TaskGroup() as group:

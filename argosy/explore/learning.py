@@ -31,7 +31,8 @@ class Learning:
     baseline: Baseline
 
     def __init__(self, pool: Pool, settings: Settings, note: Callable[[str], None]) -> None:
-        self._pool, self._note = pool, note
+        self._pool = pool
+        self._note = note
         self.job = Job(settings=settings)
         self._runs = 0
 
@@ -100,7 +101,8 @@ class Learning:
         return True
 
     async def _run_first(self) -> Trace:
-        outcome, settings = await self._run(), self.job.settings
+        outcome = await self._run()
+        settings = self.job.settings
         has_exited = outcome.failure and outcome.failure.reason == "exit"
         if has_exited and settings.operator and settings.actions[0].verb == "run":
             # The operator may need the CRDs that the script installs.
@@ -158,7 +160,8 @@ def _find_disagreement(baseline: Baseline) -> str:
 
 def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
     """Return the trace of a fault-free scenario run. Raises SetupError with the reason if the run failed."""
-    failure, trace = outcome.failure, outcome.trace
+    failure = outcome.failure
+    trace = outcome.trace
     if trace is None:
         raise SetupError(outcome.error)
     if failure is None:

@@ -39,14 +39,17 @@ class Pool:
     """
 
     def __init__(self, link: socket.socket, directory: str, jobs: int) -> None:
-        self._link, self.directory = link, directory
+        self._link = link
+        self.directory = directory
         affordable = min(MAX_RUNS, _available_memory_bytes() // RUN_MEMORY_BYTES)
         self.max_runs = 1 if jobs == 1 else max(1, jobs, affordable)
         """The limit on runs, including the idle ones."""
         self._max_active = jobs or RUNS_PER_CPU * len(os.sched_getaffinity(0))
         self._queue: list[tuple[bool, int, asyncio.Future[None]]] = []
         self._tickets = itertools.count()
-        self.running = self.idle = self.finished = 0
+        self.running = 0
+        self.idle = 0
+        self.finished = 0
 
     async def run(
         self,
@@ -77,7 +80,8 @@ class Pool:
                         self.finished += 1
                         await reader.read()  # The process has exited, so its ports are free.
                         return message
-                    self.idle, is_idle = self.idle + (not is_idle), True
+                    self.idle = self.idle + (not is_idle)
+                    is_idle = True
                     if message.failure is not None:
                         on_suspicion(message.failure)
                     self._admit()

@@ -36,7 +36,8 @@ def read_scenario(path: str) -> tuple[list[Action], list[Action]]:
             actions.append(action)
             continue
         installs = not actions and all(obj["kind"] in SETUP_KINDS for _, obj in action.objects)
-        early, late = Action("apply", action.name), Action("apply", action.name)
+        early = Action("apply", action.name)
+        late = Action("apply", action.name)
         for where, obj in action.objects:
             is_new_crd = obj["kind"] == CRD and obj["metadata"]["name"] not in defined
             is_first_setup = not actions and obj["kind"] in SETUP_KINDS

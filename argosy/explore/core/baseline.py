@@ -81,7 +81,8 @@ class Baseline:
 
     def compare(self, index: int, objects: Sequence[tuple[Ref, JsonObject]], trace: Trace) -> list[Difference]:
         """Return how a run's objects differ from those that the fault-free runs had after scenario step `index`."""
-        actual, states = self._normalize(objects, trace), self._states[index]
+        actual = self._normalize(objects, trace)
+        states = self._states[index]
         written = {self.names.of(ref, trace) for ref in trace.written}
         if not written <= self._written:
             # This run changed objects that the clean runs left alone, so their clean state is needed too.
@@ -111,7 +112,8 @@ class Baseline:
         steps = len(trace.steps) if len(trace.steps) <= self.shared_steps else math.inf
         for clean in self.traces:
             usual |= self._count((effect for effect in clean.effects if effect.step < steps), clean)
-        counts, found = self._count(trace.effects, trace), []
+        counts = self._count(trace.effects, trace)
+        found = []
         for (action, ref), count in sorted(counts.items()):
             most = usual[action, ref]
             if count <= most or self._is_ignored(ref):
@@ -161,7 +163,8 @@ class Baseline:
     ) -> Iterator[Difference]:
         expected = clean[0].fields
         for path in sorted({*expected, *actual.fields}):
-            wanted, found = expected.get(path, ()), actual.fields.get(path, ())
+            wanted = expected.get(path, ())
+            found = actual.fields.get(path, ())
             if wanted == found or self._is_ignored(ref, path) or (ref.resource, path) in self.restless:
                 continue
             if (ref, path) in varying and (found or not all(path in objects.fields for objects in clean)):

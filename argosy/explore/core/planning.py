@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.points import Point
@@ -29,6 +29,24 @@ _ORDER: Final = (
 """The faults in order of how many bugs they tend to find."""
 
 
+class _RequestKind(NamedTuple):
+    """The requests among which an ApiFault counts to find the one to hit."""
+
+    step: int
+    verb: str
+    resource: str
+
+
+class _Rank(NamedTuple):
+    """A point's place in the plan. Lower values come first, and earlier fields matter more."""
+
+    repeats: int
+    """How many earlier points have the same fault, verb, resource and span."""
+    turn: int
+    """The point's position among those with the same fault."""
+    fault_order: int
+
+
 def plan_points(baseline: Baseline) -> list[Point]:
     """Return the fault points to test, each being one fault at one moment of the scenario.
 
@@ -46,7 +64,7 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
 
     If an object's name is random, the fault selects the request by its position among the requests for any name.
     """
-    earlier: dict[tuple[int, str, str], list[Call]] = defaultdict(list)
+    earlier: dict[_RequestKind, list[Call]] = defaultdict(list)
     repeats: Counter[tuple[object, ...]] = Counter()
     throttled_changes: set[tuple[str, str]] = set()
     for call in trace.calls:
@@ -55,11 +73,12 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
         resource = "/".join(filter(None, (call.target.resource, call.subresource)))
         stable = baseline.names.of(call.target, trace)
         namespace, name = ("" if "*" in part else part for part in (stable.namespace, stable.name))
-        similar = earlier[call.step, call.verb, resource]
+        kind = _RequestKind(call.step, call.verb, resource)
+        similar = earlier[kind]
         similar.append(call)
-        repeats[call.step, call.verb, resource, stable, call.is_change] += 1
+        repeats[kind, stable, call.is_change] += 1
         may_be_routine = not call.is_change or (bool(baseline.restless) and call.verb in ("update", "patch"))
-        if may_be_routine and repeats[call.step, call.verb, resource, stable, call.is_change] > MAX_REPEATS:
+        if may_be_routine and repeats[kind, stable, call.is_change] > MAX_REPEATS:
             continue
         matching = [c for c in similar if namespace in ("", c.target.namespace) and name in ("", c.target.name)]
         # An ApiFault counts only the requests that its effect can apply to.
@@ -75,23 +94,26 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
         if call.can_conflict and call.code < 400:
             counts["conflict"] = sum(c.can_conflict for c in matching)
         for fault, nth in counts.items():
-            yield Point(fault, call.step, 0, call.verb, resource, namespace, name, nth)
+            yield Point(fault, call.step, verb=call.verb, resource=resource, namespace=namespace, name=name, nth=nth)
 
 
 def _watch_points(baseline: Baseline) -> Iterator[Point]:
     """Yield the faults that delay, drop or break the operator's watches, or keep the operator down while objects
     change.
     """
-    trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
+    trace = baseline.traces[0]
+    steps = baseline.steps[: baseline.shared_steps]
     scripted = {ref.resource for step in steps for ref in step.written}
     changed = scripted | {ref.resource for ref in trace.written}
+    ignored = set(_DEFINITIONS) - changed
     actions = [index for index, step in enumerate(steps) if step.written and not step.is_start and index]
     for index in actions:
-        watched = sorted(steps[index - 1].watches - (set(_DEFINITIONS) - changed))
+        watched = sorted(steps[index - 1].watches - ignored)
         if index == actions[0]:
-            later = {resource for step in steps for resource in step.watches} - (set(_DEFINITIONS) - changed)
+            later = {resource for step in steps for resource in step.watches} - ignored
             yield from (Point("lag", index, resource=resource) for resource in sorted(later))
-            yield from [Point("lag", index)] * (len(later) > 1)
+            if len(later) > 1:
+                yield Point("lag", index)
             yield from (Point("reconnect", index, resource=resource) for resource in watched)
         finalized = sorted(_finalized_resources(steps[index - 1], steps[index]).intersection(watched))
         for until in _span_ends(baseline, index):
@@ -100,8 +122,10 @@ def _watch_points(baseline: Baseline) -> Iterator[Point]:
             yield from (Point("missed-deletion", index, until, resource=resource) for resource in finalized)
         active = {call.target.resource for call in trace.calls if call.step == index and call.is_change}
         active |= {ref.resource for ref in steps[index].written}
-        for resource in (resource for resource in watched if resource in active and len(watched) > 1):
-            yield from (Point(fault, index, index, resource=resource) for fault in ("missed-events", "stall"))
+        if len(watched) > 1:
+            for resource in sorted(active.intersection(watched)):
+                yield Point("missed-events", index, until=index, resource=resource)
+                yield Point("stall", index, until=index, resource=resource)
 
 
 def _finalized_resources(before: Step, step: Step) -> set[str]:
@@ -136,18 +160,25 @@ def _stale_points(baseline: Baseline) -> Iterator[Point]:
     The most dangerous come first: those that could make the operator repeat an earlier deletion after the deleted
     object has been recreated.
     """
-    trace, steps = baseline.traces[0], baseline.steps[: baseline.shared_steps]
+    trace = baseline.traces[0]
+    steps = baseline.steps[: baseline.shared_steps]
     cached = {call.target.resource for call in trace.calls if call.can_be_stale and call.verb in READS}
+    if not cached:
+        return
     actions = [index for index, step in enumerate(steps) if step.written and not step.is_start]
     others: list[Point] = []
-    for index in actions if cached else ():
-        resources = ["", *sorted({ref.resource for ref in steps[index].written} & cached if len(cached) > 1 else ())]
+    for index in actions:
+        resources = [""]  # The empty name selects all resources.
+        if len(cached) > 1:
+            resources += sorted({ref.resource for ref in steps[index].written} & cached)
         deletions = [effect for effect in trace.effects if effect.step == index and effect.action == "deleted"]
         later = [until for until in actions if until > index]
         for nth, effect in enumerate(deletions[:MAX_STALE_DELETIONS], start=1):
             stable = baseline.names.of(effect.target, trace)
-            for until in [until for until in (index, *later) if baseline.exists_after(until, stable)][:2]:
-                yield from (Point("stale-restart", index, until, "delete", name, nth=nth) for name in resources)
+            recreated = [until for until in (index, *later) if baseline.exists_after(until, stable)]
+            for until in recreated[:2]:
+                for name in resources:
+                    yield Point("stale-restart", index, until, verb="delete", resource=name, nth=nth)
         for until in dict.fromkeys((*later[:2], *later[-1:], index)):
             others += [Point("stale-restart", index, until, resource=name) for name in resources]
     yield from others
@@ -159,14 +190,15 @@ def _interleave(points: Iterable[Point]) -> list[Point]:
     Each type is tried once on every combination of verb and resource before any combination is repeated.
     """
     seen: Counter[tuple[object, ...]] = Counter()
-    by_fault: dict[str, list[tuple[int, bool, Point]]] = defaultdict(list)
+    repeats: dict[Point, int] = {}
     for point in points:
-        sort = (point.fault, point.verb, point.resource, point.until - point.step if point.until else 0)
-        by_fault[point.fault].append((seen[sort], point.step == 0, point))
-        seen[sort] += 1
-    ranked = [
-        (repeat, turn, _ORDER.index(fault), point)
-        for fault, found in by_fault.items()
-        for turn, (repeat, _, point) in enumerate(sorted(found, key=lambda item: item[:2]))
-    ]
-    return [item[3] for item in sorted(ranked, key=lambda item: item[:3])]
+        span = point.until - point.step if point.until else 0
+        combination = (point.fault, point.verb, point.resource, span)
+        repeats[point] = seen[combination]
+        seen[combination] += 1
+    turns: Counter[str] = Counter()
+    ranks: dict[Point, _Rank] = {}
+    for point in sorted(repeats, key=lambda point: (repeats[point], point.step == 0)):
+        ranks[point] = _Rank(repeats[point], turns[point.fault], _ORDER.index(point.fault))
+        turns[point.fault] += 1
+    return sorted(ranks, key=lambda point: ranks[point])

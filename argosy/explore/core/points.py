@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Final
+from typing import Final, NamedTuple
 
 import msgspec
 from msgspec import Struct
@@ -102,6 +102,12 @@ def describe_point(point: Point, steps: list[str]) -> str:
     }[point.fault]
 
 
+class _FaultSpec(NamedTuple):
+    match: dict[str, str]
+    trigger: JsonObject
+    effect: JsonObject
+
+
 def build_api_faults(point: Point, users: list[str], revision: int = 0) -> list[JsonObject]:
     """Build the ApiFault objects that inject the fault `point` into the API requests of `users`.
 
@@ -111,19 +117,19 @@ def build_api_faults(point: Point, users: list[str], revision: int = 0) -> list[
     request = {"verbs": point.verb, "namespaces": point.namespace, "names": point.name}
     is_throttled = point.fault in ("throttle", "reconnect")
     trigger = {"nth": point.nth, "count": THROTTLED_REQUESTS if is_throttled else 1}
-    specs: list[tuple[dict[str, str], JsonObject, JsonObject]] = []
+    specs: list[_FaultSpec] = []
     if point.fault in REQUEST_FAULTS:
-        specs = [({**selectors, **request}, trigger, REQUEST_FAULTS[point.fault])]
+        specs = [_FaultSpec({**selectors, **request}, trigger, REQUEST_FAULTS[point.fault])]
     elif point.fault in STALLS:
         first_event = "DELETED" if point.fault == "missed-deletion" else ""
-        specs = [({**selectors, "events": first_event}, {}, {"watchStall": {"then": STALLS[point.fault]}})]
+        specs = [_FaultSpec({**selectors, "events": first_event}, {}, {"watchStall": {"then": STALLS[point.fault]}})]
     elif point.fault == "lag":
-        specs = [(selectors, {}, {"watchLag": {"duration": f"{LAG_S:g}s"}})]
+        specs = [_FaultSpec(selectors, {}, {"watchLag": {"duration": f"{LAG_S:g}s"}})]
     elif point.fault == "reconnect":
-        throttle = ({**selectors, "verbs": "watch"}, trigger, REQUEST_FAULTS["throttle"])
-        specs = [throttle, (selectors, {"nth": 1}, {"watchDrop": {}})]
+        throttle = _FaultSpec({**selectors, "verbs": "watch"}, trigger, REQUEST_FAULTS["throttle"])
+        specs = [throttle, _FaultSpec(selectors, {"nth": 1}, {"watchDrop": {}})]
     elif point.fault == "stale-restart":
-        specs = [(selectors, {}, {"staleRead": {"resourceVersion": str(revision), "duration": "60s"}})]
+        specs = [_FaultSpec(selectors, {}, {"staleRead": {"resourceVersion": str(revision), "duration": "60s"}})]
     return [
         {
             "apiVersion": "chaos.argosy.dev/v1alpha1",

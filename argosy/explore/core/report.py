@@ -76,7 +76,8 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
     """Format an operator bug for the terminal: a one-sentence description, the evidence, and how to investigate
     it.
     """
-    failure, lines = finding.failure, [describe_finding(finding, report)]
+    failure = finding.failure
+    lines = [describe_finding(finding, report)]
     if differences := failure.list_differences():
         step = (
             f"step {failure.step} ({report.steps[failure.step]})" if failure.step < len(report.steps) else "the end"

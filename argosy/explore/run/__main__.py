@@ -58,7 +58,8 @@ def main() -> None:
     parent = tempfile.gettempdir()
     parent = parent if len(parent) + len(PREFIX) + 9 <= MAX_ROOT_CHARS else "/tmp"  # noqa: S108
     _remove_abandoned(parent)
-    root, runs = tempfile.mkdtemp(prefix=PREFIX, dir=parent), set[int]()
+    root = tempfile.mkdtemp(prefix=PREFIX, dir=parent)
+    runs = set[int]()
     try:
         fcntl.flock(os.open(root, os.O_RDONLY), fcntl.LOCK_EX)
         _prepare(root)
@@ -181,7 +182,8 @@ async def _perform(job: Job, directory: str, connection: socket.socket) -> None:
         loop.remove_reader(connection.fileno())
         task.cancel()
 
-    loop, task = asyncio.get_running_loop(), asyncio.create_task(run.perform(job, directory, report_idle))
+    loop = asyncio.get_running_loop()
+    task = asyncio.create_task(run.perform(job, directory, report_idle))
     loop.add_reader(connection.fileno(), cancel)  # The explorer sends nothing more, so this means that it hung up.
     outcome = await task
     loop.remove_reader(connection.fileno())

@@ -32,8 +32,11 @@ class Activity:
     """
 
     def __init__(self, tracer: Tracer, objects: ClusterObjects, operators: Sequence[Program]) -> None:
-        self._tracer, self._objects, self._operators = tracer, objects, operators
-        self._requests = self._writes = 0
+        self._tracer = tracer
+        self._objects = objects
+        self._operators = operators
+        self._requests = 0
+        self._writes = 0
         self._ticked = asyncio.Event()
         self.elapsed_s = 0.0
         """The time that the operator has had. It is never reset."""
@@ -50,7 +53,9 @@ class Activity:
 
     def reset(self) -> None:
         """Restart the inactivity timers from zero. The total `elapsed_s` is kept."""
-        self.quiet_s = self.unchanged_s = self.unwritten_s = 0.0
+        self.quiet_s = 0.0
+        self.unchanged_s = 0.0
+        self.unwritten_s = 0.0
 
     async def next_tick(self) -> None:
         """Wait until the inactivity timers have been updated once more."""
@@ -60,9 +65,11 @@ class Activity:
         """Sleep for one short interval, then update the inactivity timers. One task calls this in a loop, and others
         wait in `next_tick`.
         """
-        interval_s, began_s = SLOW_TICK_S if self.unchanged_s > SLOW_AFTER_S else TICK_S, RealClock.monotonic()
+        interval_s = SLOW_TICK_S if self.unchanged_s > SLOW_AFTER_S else TICK_S
+        began_s = RealClock.monotonic()
         await asyncio.sleep(interval_s)
-        tracer, version = self._tracer, self._objects.version
+        tracer = self._tracer
+        version = self._objects.version
         changes = self._objects.refresh()
         is_computing = any(program.is_busy() for program in self._operators)
         is_busy = is_computing or tracer.in_flight.total() > 0
@@ -80,11 +87,13 @@ class Activity:
         self.quiet_s = 0.0 if is_active else self.quiet_s + passed_s
         self.unchanged_s = 0.0 if changes else self.unchanged_s + passed_s
         self.unwritten_s = 0.0 if tracer.writes != self._writes else self.unwritten_s + passed_s
-        self._requests, self._writes = tracer.requests, tracer.writes
+        self._requests = tracer.requests
+        self._writes = tracer.writes
 
     def _take_cpu_s(self) -> float:
         """Return the CPU time that the operators have used since the previous call. It is negative if one exited."""
-        before_s, self._cpu_s = self._cpu_s, sum(program.read_cpu_s() for program in self._operators)
+        before_s = self._cpu_s
+        self._cpu_s = sum(program.read_cpu_s() for program in self._operators)
         return self._cpu_s - before_s
 
     def wake_waiters(self) -> None:

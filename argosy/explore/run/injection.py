@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from enum import Enum, auto
 from typing import Final
 
 from msgspec.structs import replace
@@ -24,22 +25,47 @@ DRAIN_TICKS: Final = 4
 """How long a killed operator stays cut off, so that a request that it had already sent is dropped and not applied."""
 
 
+class _Phase(Enum):
+    """Where a fault is in its life. It only moves down this list, and skips the phases of other kinds of fault."""
+
+    PLANNED = auto()
+    ARMED = auto()
+    """The ApiFaults exist. A lag, and a fault that hits single requests, stay in this phase."""
+    HOLDING = auto()
+    """The operator is down, or its watch events are held back."""
+    SERVING_WEBHOOKS = auto()
+    """The operator should be down, but the scenario's writes would be rejected without its webhooks. So it stays up
+    to answer them, as another replica would, and sees nothing until it is restarted.
+    """
+    CRASHING = auto()
+    """A crash has fired, and waits for the operator's last write before it kills the operator."""
+    DRAINING = auto()
+    """The crashed operator is dead, and the requests that it had already sent are being dropped."""
+    ENDED = auto()
+
+
 class Injection:
     """Injects and ends the single fault of one scenario run. If `point` is None, the run has no fault and this does
     nothing.
     """
 
     def __init__(self, world: World, point: Point | None) -> None:
-        self._world, self._point = world, point
+        self._world = world
+        self._point = point
         self.faults: list[JsonObject] = []
         """The ApiFaults that were created."""
         self.fired_s = 0.0
         """When the fault first fired, in Unix seconds, or 0."""
-        self.is_holding = False
-        """Whether the operator is being kept from seeing the scenario's steps."""
-        self._is_armed = self._has_crashed = self._owes_restart = False
+        self._phase = _Phase.PLANNED
         self._disturbed_step = -1
-        self._stale_revision = self._crash_ticks = self._drain_ticks = 0
+        self._stale_revision = 0
+        self._crash_ticks = 0
+        self._drain_ticks = 0
+
+    @property
+    def is_holding(self) -> bool:
+        """Whether the operator is being kept from seeing the scenario's steps."""
+        return self._phase in (_Phase.HOLDING, _Phase.SERVING_WEBHOOKS)
 
     @property
     def is_disturbed(self) -> bool:
@@ -49,30 +75,28 @@ class Injection:
     @property
     def is_crashing(self) -> bool:
         """Whether a `crash` fault has fired, and the operator has not yet been killed and restarted."""
-        return self._point is not None and self._point.fault == "crash" and self.fired_s > 0 and not self._has_crashed
+        return self._phase in (_Phase.CRASHING, _Phase.DRAINING)
 
     @property
     def required_quiet_s(self) -> float:
         """How long the cluster must be quiet before the operator is assumed to have finished reacting to a scenario
         step.
         """
-        if self._point is not None and self._point.fault == "lag" and self._is_armed:
+        if self._point is not None and self._point.fault == "lag" and self._phase is _Phase.ARMED:
             return LAG_S + 3 * BRIEF_QUIET_S
         return RECOVERY_QUIET_S if self.is_disturbed else BRIEF_QUIET_S
 
     async def before_step(self, index: int) -> None:
         """Inject the fault if it is planned to begin with scenario step `index`. Call this before each step."""
         point = self._point
-        if point is None or self._is_armed or index < point.step or point.fault == "stale-restart":
+        if point is None or self._phase is not _Phase.PLANNED or index < point.step or point.fault == "stale-restart":
             return
-        self._is_armed = True
-        self.is_holding = point.fault in (*STALLS, "downtime")
+        self._phase = _Phase.HOLDING if point.fault in (*STALLS, "downtime") else _Phase.ARMED
         if point.fault == "downtime":
             self._note_firing()
             if self._has_webhooks():
-                # The scenario's writes would be rejected without the webhooks. So the operator stays up to answer
-                # them, as another replica would, but sees nothing until it is restarted.
-                self._owes_restart, point = True, replace(point, fault="stall")
+                self._phase = _Phase.SERVING_WEBHOOKS
+                point = replace(point, fault="stall")
             else:
                 await self._world.kill_operators()
         await self._create_faults(point)
@@ -106,10 +130,11 @@ class Injection:
 
     async def release(self) -> None:
         """End the injected fault: delete its ApiFaults, and restart the operator if it was killed."""
-        self.is_holding = False
+        needs_restart = self._phase is _Phase.SERVING_WEBHOOKS
+        if not self.is_crashing:  # A crash lasts until the operator runs again.
+            self._phase = _Phase.ENDED
         self._disturbed_step = self._world.tracer.step
-        if self._owes_restart:
-            self._owes_restart = False
+        if needs_restart:
             await self._world.kill_operators()
         await self._delete_faults()
         if not all(program.is_started for program in self._world.operators):
@@ -122,14 +147,20 @@ class Injection:
 
         Return whether the operator was restarted.
         """
-        point, world = self._point, self._world
-        if point is None or point.fault != "stale-restart" or index != point.until or self._is_armed:
+        point = self._point
+        world = self._world
+        if (
+            point is None
+            or point.fault != "stale-restart"
+            or index != point.until
+            or self._phase is not _Phase.PLANNED
+        ):
             return False
         revisions = world.tracer.deletion_revisions.get(point.step, [])[point.nth - 1 :]
         revision = next(iter(revisions), 0) if point.verb else self._stale_revision
         if not revision:
             return False
-        self._is_armed = True
+        self._phase = _Phase.ARMED
         watched = set(+world.tracer.watches)
         await world.kill_operators()
         await self._create_faults(point, revision)
@@ -153,18 +184,22 @@ class Injection:
             return
         if not self.fired_s and self._has_fired():
             self._note_firing()
-        if self.is_crashing:
-            self._crash_ticks += 1
-            in_flight, can_wait = self._world.tracer.in_flight, self._crash_ticks < MAX_CRASH_TICKS
-            if not self._drain_ticks:
-                if in_flight[self._point.verb] and can_wait:
-                    return
-                await self._world.kill_operators()
-            self._drain_ticks += 1
-            if self._drain_ticks <= DRAIN_TICKS or (in_flight.total() and can_wait):
+            if self._point.fault == "crash":
+                self._phase = _Phase.CRASHING
+        if not self.is_crashing:
+            return
+        self._crash_ticks += 1
+        in_flight = self._world.tracer.in_flight
+        can_wait = self._crash_ticks < MAX_CRASH_TICKS
+        if self._phase is _Phase.CRASHING:
+            if in_flight[self._point.verb] and can_wait:
                 return
+            await self._world.kill_operators()
+            self._phase = _Phase.DRAINING
+        self._drain_ticks += 1
+        if self._drain_ticks > DRAIN_TICKS and not (in_flight.total() and can_wait):
             await self.release()
-            self._has_crashed = True
+            self._phase = _Phase.ENDED
 
     def _has_fired(self) -> bool:
         return any(
@@ -172,7 +207,8 @@ class Injection:
         )
 
     def _note_firing(self) -> None:
-        self.fired_s, self._disturbed_step = RealClock.now(), self._world.tracer.step
+        self.fired_s = RealClock.now()
+        self._disturbed_step = self._world.tracer.step
 
     async def _create_faults(self, point: Point, revision: int = 0) -> None:
         self.faults = build_api_faults(point, self._world.operator_users, revision)

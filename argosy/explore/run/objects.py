@@ -35,7 +35,8 @@ class ClusterObjects:
     """The cluster's objects as of the last `refresh`, without Events, Leases and faults."""
 
     def __init__(self, pipeline: RequestPipeline, trace: Trace) -> None:
-        self._context, self._trace = pipeline.context, trace
+        self._context = pipeline.context
+        self._trace = trace
         self._by_resource: dict[str, dict[Ref, JsonObject]] = {}
         self._seen_revision = self.version = 0
         """`version` grows whenever any of the objects changes."""
@@ -46,7 +47,8 @@ class ClusterObjects:
         heartbeats.
         """
         changes: set[Change] = set()
-        since, self._seen_revision = self._seen_revision, self._context.feeder.revision
+        since = self._seen_revision
+        self._seen_revision = self._context.feeder.revision
         if since == self._seen_revision:
             return changes
         for served in {id(item.cache): item for item in self._context.resources.all()}.values():

@@ -34,7 +34,10 @@ class Program:
         self.name = name
         self.lines: deque[tuple[float, str]] = deque(maxlen=MAX_LINES)
         """The latest output of all its starts, with times."""
-        self._command, self._environment, self._cwd, self._log_file = command, environment, cwd, log_file
+        self._command = command
+        self._environment = environment
+        self._cwd = cwd
+        self._log_file = log_file
         self._process: subprocess.Popen[bytes] | None = None
         self._partial_line = b""
         self._pids: list[int] = []

@@ -89,7 +89,9 @@ class _Run:
     def __init__(
         self, world: World, job: Job, baseline: Baseline | None, report_idle: Callable[[Failure | None], None]
     ) -> None:
-        self._world, self._job, self._baseline = world, job, baseline
+        self._world = world
+        self._job = job
+        self._baseline = baseline
         self._injection = Injection(world, job.point)
         self.tasks = asyncio.TaskGroup()
         settling = Settling(world, job, self._injection, report_idle)
@@ -99,7 +101,9 @@ class _Run:
         self._startup_restarts = 0
 
     async def perform(self) -> Outcome:
-        world, job, failure = self._world, self._job, None
+        world = self._world
+        job = self._job
+        failure = None
         try:
             await self._wait_for_cluster()
         except TimeoutError:
@@ -163,7 +167,8 @@ class _Run:
 
         The method is replaced on this one pipeline object, so that other API servers need no hook.
         """
-        world, handle = self._world, self._world.pipeline.handle
+        world = self._world
+        handle = self._world.pipeline.handle
 
         async def intercept(request: ApiRequest) -> PipelineResult:
             if request.user.name in world.operator_users:
@@ -203,7 +208,8 @@ class _Run:
         return True
 
     async def _play(self) -> None:
-        settings, steps = self._job.settings, self._steps
+        settings = self._job.settings
+        steps = self._steps
         try:
             for action in settings.setup:
                 await (self._run_program(action) if action.command else self._send_objects(action, self._world.api))
@@ -249,7 +255,9 @@ class _Run:
             await steps.take(Step(f"end of {action.name}"), partial(asyncio.sleep, 0), is_last=True)
 
     async def _run_program(self, action: Action) -> None:
-        world, steps, link = self._world, self._steps, TestLink(self._world, self._steps)
+        world = self._world
+        steps = self._steps
+        link = TestLink(self._world, self._steps)
         # kubectl starts much faster with fewer garbage collections.
         environment = world.build_environment(world.scenario_kubeconfig, {"GOGC": "400", **os.environ})
         if action.verb == "test":

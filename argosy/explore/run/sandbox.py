@@ -28,8 +28,10 @@ from argosy.wire.http2.network import Http2Network
 CLUSTER_NAME: Final = "explore-run"
 OPERATOR_USER: Final = "operator"
 SCENARIO_USER: Final = "kubernetes-admin"
-_CLONE_NEWUSER, _CLONE_NEWNET = 0x10000000, 0x40000000
-_SIOCSIFFLAGS, _IFF_UP = 0x8914, 1
+_CLONE_NEWUSER = 0x10000000
+_CLONE_NEWNET = 0x40000000
+_SIOCSIFFLAGS = 0x8914
+_IFF_UP = 1
 
 
 @dataclass(frozen=True)
@@ -68,7 +70,8 @@ def issue_certificates(root: str) -> None:
 
 def isolate_network() -> None:
     """Move this process, which must have no threads, into a new network namespace. Raises OSError if it may not."""
-    user, group = os.geteuid(), os.getegid()
+    user = os.geteuid()
+    group = os.getegid()
     syscalls.check_libc_result(syscalls.libc.unshare(_CLONE_NEWNET | (_CLONE_NEWUSER if user else 0)), "unshare")
     maps = {"setgroups": "deny", "uid_map": f"{user} {user} 1", "gid_map": f"{group} {group} 1"}
     for name, text in maps.items() if user else ():
@@ -110,7 +113,8 @@ class Sandbox:
         """
         namespace, _, name = service_account.rpartition("/")
         namespace = namespace or "default"
-        user, groups = OPERATOR_USER, ["system:masters"]
+        user = OPERATOR_USER
+        groups = ["system:masters"]
         if name:
             user = f"system:serviceaccount:{namespace}:{name}"
             groups = ["system:serviceaccounts", f"system:serviceaccounts:{namespace}"]

@@ -7,7 +7,7 @@ that the fault-free runs had.
 from __future__ import annotations
 
 from collections.abc import Callable
-from typing import Final
+from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Difference, Failure
@@ -29,6 +29,14 @@ HOT_LOOP_GAP_S: Final = 0.4
 IDLE_AFTER_S: Final = 2.0
 
 
+class _Comparison(NamedTuple):
+    """How one version of the cluster's objects differs from the baseline after a step."""
+
+    objects_version: int
+    step: int
+    differences: list[Difference]
+
+
 class Settling:
     """Waits after each scenario step until the operator has finished reacting to it.
 
@@ -38,20 +46,27 @@ class Settling:
     def __init__(
         self, world: World, job: Job, injection: Injection, report_idle: Callable[[Failure | None], None]
     ) -> None:
-        self._world, self._job, self._injection, self._report_idle = world, job, injection, report_idle
+        self._world = world
+        self._job = job
+        self._injection = injection
+        self._report_idle = report_idle
         self._patience_s = job.settings.patience_s or PATIENCE_S
-        self._compared: tuple[int, int, list[Difference]] = (-1, 0, [])
-        """The version of the objects, the step, and the result of their latest comparison."""
+        self._compared = _Comparison(objects_version=-1, step=0, differences=[])
 
     async def wait_for_silence(self) -> None:
         """Wait until the operator and the cluster have been inactive for a while. Raises RunFailed if they never
         are.
         """
-        world, activity, tracer = self._world, self._world.activity, self._world.tracer
-        settle_s, began_s, requests = self._job.settings.settle_s, activity.elapsed_s, tracer.requests
+        world = self._world
+        activity = self._world.activity
+        tracer = self._world.tracer
+        settle_s = self._job.settings.settle_s
+        began_s = activity.elapsed_s
+        requests = tracer.requests
         while True:
             await activity.next_tick()
-            waited_s, window_s = activity.elapsed_s - began_s, settle_s
+            waited_s = activity.elapsed_s - began_s
+            window_s = settle_s
             if not tracer.is_connected:
                 if waited_s > CONNECT_TIMEOUT_S:
                     raise self._fail(f"the operator makes no request to the cluster within {CONNECT_TIMEOUT_S:g} s")
@@ -81,7 +96,9 @@ class Settling:
         timeout.
         """
         activity = self._world.activity
-        deadline_s, fewest, calm_at_s = activity.elapsed_s + self._patience_s, 0, 0.0
+        deadline_s = activity.elapsed_s + self._patience_s
+        fewest = 0
+        calm_at_s = 0.0
         while True:
             await activity.next_tick()
             if not self._is_calm(baseline, self._injection.required_quiet_s):
@@ -90,7 +107,8 @@ class Settling:
                     detail = f"the operator is still busy after {self._patience_s:g} s"
                     raise self._fail(detail, self._compare(baseline, index))
                 continue
-            calm_at_s, differences = activity.elapsed_s, self._compare(baseline, index)
+            calm_at_s = activity.elapsed_s
+            differences = self._compare(baseline, index)
             extra = baseline.find_extra_effects(self._world.trace, self._job.point)
             failure = Failure("differs", self._world.tracer.step, extra + differences)
             if not failure.differences and self._is_ready(baseline, index):
@@ -135,7 +153,8 @@ class Settling:
         while the operator has yet to retry a request that the fault disturbed, or to reopen a watch. Each wait ends
         once the cluster has been idle for long enough.
         """
-        world, expected = self._world, baseline.steps[index]
+        world = self._world
+        expected = baseline.steps[index]
         unchanged_s = world.activity.unchanged_s
         if world.objects.count_unfinished() > expected.unfinished and unchanged_s < SLOW_CHANGE_S:
             return False
@@ -146,9 +165,10 @@ class Settling:
 
     def _compare(self, baseline: Baseline, index: int) -> list[Difference]:
         objects = self._world.objects
-        if self._compared[:2] != (objects.version, index):
-            self._compared = objects.version, index, baseline.compare(index, objects.snapshot(), self._world.trace)
-        return self._compared[2]
+        if self._compared.objects_version != objects.version or self._compared.step != index:
+            differences = baseline.compare(index, objects.snapshot(), self._world.trace)
+            self._compared = _Comparison(objects.version, index, differences)
+        return self._compared.differences
 
     def _fail(self, detail: str, differences: list[Difference] | None = None) -> RunFailed:
         output = [line for program in self._world.operators for line in program.last_lines()]

@@ -46,8 +46,12 @@ class Steps:
         settling: Settling,
         tasks: asyncio.TaskGroup,
     ) -> None:
-        self._world, self._job, self._baseline = world, job, baseline
-        self._injection, self._settling, self.tasks = injection, settling, tasks
+        self._world = world
+        self._job = job
+        self._baseline = baseline
+        self._injection = injection
+        self._settling = settling
+        self.tasks = tasks
         self._one_write = asyncio.Lock()
         self._pending: asyncio.Task[None] | None = None
         self._written: list[Ref] = []
@@ -111,7 +115,8 @@ class Steps:
         installs = request.resource.kind.kind in SETUP_KINDS and request.verb != "delete"
         is_step = request.verb not in READS and not installs and not is_bookkeeping(resource_name(request.resource))
         if is_step and self.before_first_write is not None:
-            start, self.before_first_write = self.before_first_write, None
+            start = self.before_first_write
+            self.before_first_write = None
             await start()
         if not self.splits_writes or not self._world.operators:
             return await self._pass_on(request)
@@ -157,7 +162,8 @@ class Steps:
         await self.wait()
         world = self._world
         world.tracer.step = len(world.trace.steps)
-        self._written, self._first_read_s = [], None
+        self._written = []
+        self._first_read_s = None
         self.times[world.tracer.step :] = [RealClock.now()]
         await self._injection.before_step(world.tracer.step)
         world.objects.begin_step()
@@ -185,8 +191,10 @@ class Steps:
         await self._check(is_last=False)
 
     async def _check(self, *, is_last: bool) -> None:
-        world, baseline = self._world, self._baseline
-        index, step = len(world.trace.steps) - 1, world.trace.steps[-1]
+        world = self._world
+        baseline = self._baseline
+        index = len(world.trace.steps) - 1
+        step = world.trace.steps[-1]
         expected = baseline.match_step(index, step, world.trace, is_last=is_last) if baseline else None
         if baseline is not None and expected is not None:
             await self._settling.wait_for_state(baseline, expected)
@@ -195,5 +203,6 @@ class Steps:
             return
         await self._settling.wait_for_silence()
         step.objects = [(ref, meta.without_managed_fields(obj)) for ref, obj in world.objects.snapshot()]
-        step.watches, step.unfinished = set(+world.tracer.watches), world.objects.count_unfinished()
+        step.watches = set(+world.tracer.watches)
+        step.unfinished = world.objects.count_unfinished()
         world.trace.ports |= {port for program in world.operators for port in program.find_fixed_ports()}

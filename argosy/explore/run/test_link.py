@@ -30,7 +30,8 @@ class TestLink:
     __test__ = False
 
     def __init__(self, world: World, steps: Steps) -> None:
-        self._world, self._steps = world, steps
+        self._world = world
+        self._steps = steps
         self._spawned: dict[str, Program] = {}
         self.failure = ""
         """The test's failure message, if it has failed."""
@@ -49,7 +50,8 @@ class TestLink:
                 writer.write(orjson.dumps({"error": describe_error(error)}) + b"\n")
 
     async def _handle(self, request: JsonObject) -> None:
-        world, steps = self._world, self._steps
+        world = self._world
+        steps = self._steps
         match request["action"]:
             case "wait":
                 await steps.wait()

@@ -32,8 +32,10 @@ class Tracer:
     """
 
     def __init__(self, pipeline: RequestPipeline, trace: Trace, objects: ClusterObjects) -> None:
-        self._handle, self._feeder = pipeline.handle, pipeline.context.feeder
-        self._trace, self._objects = trace, objects
+        self._handle = pipeline.handle
+        self._feeder = pipeline.context.feeder
+        self._trace = trace
+        self._objects = objects
         self._orphans: set[str] = set()
         self.step = 0
         self.is_connected = False
@@ -71,7 +73,9 @@ class Tracer:
             if resource_name(request.resource) == LEASES and request.verb not in READS:
                 self.leases |= {(request.namespace, meta.name(obj)) for obj in _objects_of(result)}
             return result
-        before, revision, step = _cached(request), self._feeder.revision, self.step
+        before = _cached(request)
+        revision = self._feeder.revision
+        step = self.step
         code = 500
         applied: PipelineResult | None = None
         self.in_flight[request.verb] += 1
@@ -148,7 +152,8 @@ class Tracer:
                     self._orphans.add(meta.uid(obj))
                 self._trace.effects.append(Effect("created", self.step, ref, is_orphan))
             elif before is not None and ref.resource in ("secrets", "configmaps"):
-                old, new = before.get("data") or {}, obj.get("data") or {}
+                old = before.get("data") or {}
+                new = obj.get("data") or {}
                 self._trace.overwritten |= {(ref, f"data.{key}") for key in old if new.get(key, old[key]) != old[key]}
 
 
@@ -175,7 +180,8 @@ def _objects_of(result: PipelineResult) -> list[JsonObject]:
 
 
 def _describe_call(request: ApiRequest, step: int, code: int, changed: list[JsonObject]) -> Call:
-    served, name = request.resource, request.name
+    served = request.resource
+    name = request.name
     if request.verb == "create" and not name:
         with contextlib.suppress(ValueError, AttributeError):
             name = meta.name(changed[0] if changed else orjson.loads(request.body))

@@ -36,7 +36,9 @@ class World:
     """
 
     def __init__(self, sandbox: Sandbox, pipeline: RequestPipeline, trace: Trace) -> None:
-        self.sandbox, self.pipeline, self.trace = sandbox, pipeline, trace
+        self.sandbox = sandbox
+        self.pipeline = pipeline
+        self.trace = trace
         self.scenario_kubeconfig = sandbox.write_scenario_kubeconfig()
         self.api = Api(pipeline)
         self.objects = ClusterObjects(pipeline, trace)
