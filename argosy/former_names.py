@@ -154,6 +154,7 @@ MOVED = {
     "argosy.why.rules.policies": "argosy.why.rules.networking.policies",
     "argosy.why.rules.service": "argosy.why.rules.networking.service",
     "argosy.wire.floating": "argosy.wire.floating_ip",
+    "argosy.objects.booleans": "argosy.base.booleans",
 }
 """The successors of internal modules. Both names give the same module object, whose contents may have changed."""
 PROGRAMS = ("control_plane", "deploy", "etcd", "node_agent")

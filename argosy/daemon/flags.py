@@ -17,8 +17,9 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NoReturn, TypeVar, cast, get_type_hints
 
+from argosy.base import booleans
 from argosy.daemon import fault_controls
-from argosy.objects import booleans, durations
+from argosy.objects import durations
 
 ConfigT = TypeVar("ConfigT")
 FAULT_CONTROLS_FLAG: Final = "--fault-controls"

@@ -13,7 +13,7 @@ from urllib.parse import urlencode
 
 import orjson
 
-from argosy.objects.booleans import FALSE_STRINGS, TRUE_STRINGS
+from argosy.base.booleans import FALSE_STRINGS, TRUE_STRINGS
 from argosy.objects.types import JsonObject
 
 STDIN, STDOUT, STDERR, ERROR_CHANNEL, RESIZE_CHANNEL, CLOSE_CHANNEL = 0, 1, 2, 3, 4, 255

@@ -9,9 +9,9 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
 
+from argosy.base.booleans import FALSE_STRINGS, TRUE_STRINGS
 from argosy.base.errors import UserError
 from argosy.objects import durations
-from argosy.objects.booleans import FALSE_STRINGS, TRUE_STRINGS
 
 
 class UsageError(UserError, ValueError):

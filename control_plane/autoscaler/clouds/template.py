@@ -10,9 +10,10 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass, field
 from typing import Any, Final
 
+from argosy.base import booleans
 from argosy.control_plane.autoscaler.nodes.provider import GroupOptions
 from argosy.lookup.instance_metadata import InstancePlacement
-from argosy.objects import booleans, durations, quantity
+from argosy.objects import durations, quantity
 from argosy.objects.types import JsonObject
 
 TAG_PREFIX: Final = "k8s.io/cluster-autoscaler/node-template/"

@@ -16,11 +16,12 @@ import hashlib
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base import booleans
 from argosy.base.ip_families import canonical_host, first_in_family, ip_family
 from argosy.control_plane.controllers.base import Context, Controller
 from argosy.control_plane.controllers.service import pods
 from argosy.lookup.resource_names import ENDPOINT_SLICES, LEASES, NODES, SERVICES
-from argosy.objects import booleans, conditions, load_balancer, meta
+from argosy.objects import conditions, load_balancer, meta
 from argosy.objects.endpoint_slice import index_by_service
 from argosy.objects.errors import ApiError
 from argosy.objects.load_balancer import (

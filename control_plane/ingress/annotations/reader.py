@@ -10,8 +10,8 @@ import re
 from collections.abc import Callable, Collection, Mapping
 from typing import Final
 
+from argosy.base.booleans import FALSE_STRINGS, TRUE_STRINGS
 from argosy.control_plane.ingress.secret_files import SecretFile
-from argosy.objects.booleans import FALSE_STRINGS, TRUE_STRINGS
 
 ANNOTATION_PREFIX: Final = "nginx.ingress.kubernetes.io/"
 REWRITE_ANNOTATION: Final = ANNOTATION_PREFIX + "rewrite-target"

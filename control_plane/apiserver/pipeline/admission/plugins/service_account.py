@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections.abc import Container, Iterator, Sequence
 from typing import Final
 
+from argosy.base.booleans import TRUE_STRINGS
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
@@ -21,7 +22,6 @@ from argosy.control_plane.apiserver.types import offload
 from argosy.host import Rng
 from argosy.kinds.pod.api_references import get_referenced_names
 from argosy.objects import generate, meta
-from argosy.objects.booleans import TRUE_STRINGS
 from argosy.objects.types import JsonObject
 
 TOKEN_MOUNT_PATH: Final = "/var/run/secrets/kubernetes.io/serviceaccount"  # noqa: S105
