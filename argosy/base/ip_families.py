@@ -46,3 +46,12 @@ def canonical_host(host: str) -> str:
         with contextlib.suppress(ValueError):
             return str(ipaddress.IPv6Address(host))
     return host
+
+
+def is_ip_address(text: str) -> bool:
+    """Return whether unvalidated text is an IPv4 or IPv6 address."""
+    try:
+        ipaddress.ip_address(text)
+    except ValueError:
+        return False
+    return True

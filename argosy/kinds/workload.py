@@ -192,3 +192,11 @@ def make_status_validator(*parts: str) -> ValidateUpdateHook:
 
 validate_status_update = make_status_validator("fullyLabeledReplicas", "readyReplicas", "availableReplicas")
 """The status validator for ReplicaSets and ReplicationControllers."""
+
+
+def validate_selector_unchanged(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate that an update does not change a workload's selector."""
+    selector = (new.get("spec") or {}).get("selector")
+    if selector != (old.get("spec") or {}).get("selector"):
+        return [invalid_value("spec.selector", selector, "field is immutable")]
+    return []

@@ -10,11 +10,11 @@ address.
 
 from __future__ import annotations
 
-import ipaddress
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Literal
 
+from argosy.base.ip_families import is_ip_address
 from argosy.control_plane.dns import names
 from argosy.objects.endpoint_slice import is_ready
 from argosy.objects.types import JsonObject
@@ -57,7 +57,7 @@ def service_records(service: JsonObject, slices: Iterable[JsonObject], domain: s
     if spec.get("type") == "ExternalName":
         target = names.normalize_name(str(spec.get("externalName") or ""))
         # CoreDNS serves no record for an external name that is an IP address.
-        is_name = target and not _is_address(str(spec["externalName"]))
+        is_name = target and not is_ip_address(str(spec["externalName"]))
         return (Record(base, "CNAME", target),) if is_name else ()
     found = (*_cluster_ip(service, base), *_endpoints(service, slices, base))
     return tuple(dict.fromkeys(found))
@@ -65,7 +65,7 @@ def service_records(service: JsonObject, slices: Iterable[JsonObject], domain: s
 
 def _cluster_ip(service: JsonObject, base: str) -> Iterator[Record]:
     spec = service.get("spec") or {}
-    ips = [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and _is_address(str(ip))]
+    ips = [ip for ip in spec.get("clusterIPs") or [spec.get("clusterIP")] if ip and is_ip_address(str(ip))]
     for ip in ips:
         yield address_record(base, str(ip))
         yield Record(names.ptr_name(str(ip)), "PTR", base)
@@ -83,7 +83,7 @@ def _endpoints(service: JsonObject, slices: Iterable[JsonObject], base: str) -> 
             if not unready and not is_ready(endpoint):
                 continue
             for address in endpoint.get("addresses") or ():
-                if _is_address(str(address)):
+                if is_ip_address(str(address)):
                     yield from _endpoint(
                         str(address), endpoint, slice_.get("ports") or (), base, is_headless(service)
                     )
@@ -116,11 +116,3 @@ def _srv(port: JsonObject, base: str, target: str) -> Iterator[Record]:
     if port.get("name"):
         protocol = str(port.get("protocol") or "TCP").lower()
         yield Record(f"_{str(port['name']).lower()}._{protocol}.{base}", "SRV", target, port["port"])
-
-
-def _is_address(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True

@@ -6,13 +6,12 @@ The supervisor starts what `control_plane_processes` lists. The processes inside
 
 from __future__ import annotations
 
-import ipaddress
 import sys
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
-from argosy.base.ip_families import IPV6, join_host_port
+from argosy.base.ip_families import IPV6, is_ip_address, join_host_port
 from argosy.deploy.spec import external_etcd
 from argosy.deploy.spec.addon_objects import METRICS_PORT, WEBHOOK_PORT
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -284,19 +283,11 @@ def _unproven_address_flags(config: ClusterConfig) -> tuple[str, ...]:
     With a certificate for one of the API's addresses, a node could impersonate the API server. Behind a load balancer
     those addresses are unknown, so the flag covers all addresses.
     """
-    found = [name for name in config.api_names if _is_address(name)]
+    found = [name for name in config.api_names if is_ip_address(name)]
     if config.endpoint is not None:
         everything = ["0.0.0.0/0", "::/0"] if IPV6 in config.ip_families else ["0.0.0.0/0"]
         found += [config.endpoint.host] if config.endpoint.is_virtual else everything
     return ("--unproven-addresses", ",".join(found)) if found else ()
-
-
-def _is_address(host: str) -> bool:
-    try:
-        ipaddress.ip_address(host)
-    except ValueError:
-        return False
-    return True
 
 
 def _scheduler(

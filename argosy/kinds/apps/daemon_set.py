@@ -29,18 +29,12 @@ STATUS_COUNT_FIELDS = (
 
 def default(obj: JsonObject) -> None:
     """Default a DaemonSet's update strategy, history limit, pod template and template generation, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
-    strategy = spec.get("updateStrategy")
-    if not isinstance(strategy, dict):
-        strategy = spec["updateStrategy"] = {}
+    spec = meta.ensure_map(obj, "spec")
+    strategy = meta.ensure_map(spec, "updateStrategy")
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
     if strategy["type"] == "RollingUpdate":
-        rolling = strategy.get("rollingUpdate")
-        if not isinstance(rolling, dict):
-            rolling = strategy["rollingUpdate"] = {}
+        rolling = meta.ensure_map(strategy, "rollingUpdate")
         for field, value in (("maxUnavailable", 1), ("maxSurge", 0)):
             if rolling.get(field) is None:
                 rolling[field] = value
@@ -127,14 +121,6 @@ def validate(obj: JsonObject) -> list[FieldError]:
     return errors + workload.validate_non_negative(spec, "revisionHistoryLimit")
 
 
-def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Reject any change to a DaemonSet's selector."""
-    selector = (new.get("spec") or {}).get("selector")
-    if selector != (old.get("spec") or {}).get("selector"):
-        return [invalid_value("spec.selector", selector, "field is immutable")]
-    return []
-
-
 def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate that a DaemonSet's status counts are not negative and that collisionCount does not decrease."""
     status = new.get("status") or {}
@@ -163,7 +149,7 @@ DAEMON_SET = Kind(
     default=default,
     validate=validate,
     warnings=workload.get_pod_template_warnings,
-    validate_update=validate_update,
+    validate_update=workload.validate_selector_unchanged,
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
     prepare_update=prepare_update,

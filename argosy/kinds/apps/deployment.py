@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.kinds import columns, workload
 from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, scale_subresource, status_subresource
 from argosy.kinds.pod.defaults import default_template
-from argosy.objects import intstr
+from argosy.objects import intstr, meta
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
@@ -16,9 +16,7 @@ DEFAULT_SURGE_AND_UNAVAILABLE = "25%"
 
 def default(obj: JsonObject) -> None:
     """Default a Deployment's replicas, history limit, progress deadline, strategy and pod template, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     for field, value in (
         ("replicas", 1),
         ("revisionHistoryLimit", DEFAULT_HISTORY_LIMIT),
@@ -26,15 +24,11 @@ def default(obj: JsonObject) -> None:
     ):
         if spec.get(field) is None:
             spec[field] = value
-    strategy = spec.get("strategy")
-    if not isinstance(strategy, dict):
-        strategy = spec["strategy"] = {}
+    strategy = meta.ensure_map(spec, "strategy")
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
     if strategy["type"] == "RollingUpdate":
-        rolling = strategy.get("rollingUpdate")
-        if not isinstance(rolling, dict):
-            rolling = strategy["rollingUpdate"] = {}
+        rolling = meta.ensure_map(strategy, "rollingUpdate")
         for field in ("maxUnavailable", "maxSurge"):
             if rolling.get(field) is None:
                 rolling[field] = DEFAULT_SURGE_AND_UNAVAILABLE
@@ -82,14 +76,6 @@ def validate(obj: JsonObject) -> list[FieldError]:
     return errors
 
 
-def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Reject any change to a Deployment's selector."""
-    selector = (new.get("spec") or {}).get("selector")
-    if selector != (old.get("spec") or {}).get("selector"):
-        return [invalid_value("spec.selector", selector, "field is immutable")]
-    return []
-
-
 def _ready(obj: JsonObject) -> str:
     return f"{columns.get_int(obj, 'status', 'readyReplicas')}/{columns.get_int(obj, 'spec', 'replicas')}"
 
@@ -107,7 +93,7 @@ DEPLOYMENT = Kind(
     default=default,
     validate=validate,
     warnings=workload.get_warnings,
-    validate_update=validate_update,
+    validate_update=workload.validate_selector_unchanged,
     validate_status_update=workload.make_status_validator("updatedReplicas", "readyReplicas", "availableReplicas"),
     prepare_create=prepare_create,
     prepare_update=preserve_status,

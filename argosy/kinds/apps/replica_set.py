@@ -11,15 +11,14 @@ from argosy.kinds.kind import (
     status_subresource,
 )
 from argosy.kinds.pod.defaults import default_template
-from argosy.objects.errors import FieldError, invalid_value
+from argosy.objects import meta
+from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
     """Default a ReplicaSet's replicas to 1 and apply the pod template defaults, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     if spec.get("replicas") is None:
         spec["replicas"] = 1
     default_template(spec)
@@ -38,14 +37,6 @@ def validate(obj: JsonObject) -> list[FieldError]:
     ) + workload.validate_selector_and_template(spec)
 
 
-def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
-    """Reject any change to a ReplicaSet's selector."""
-    selector = (new.get("spec") or {}).get("selector")
-    if selector != (old.get("spec") or {}).get("selector"):
-        return [invalid_value("spec.selector", selector, "field is immutable")]
-    return []
-
-
 REPLICA_SET = Kind(
     group="apps",
     version="v1",
@@ -59,7 +50,7 @@ REPLICA_SET = Kind(
     default=default,
     validate=validate,
     warnings=workload.get_warnings,
-    validate_update=validate_update,
+    validate_update=workload.validate_selector_unchanged,
     validate_status_update=workload.validate_status_update,
     prepare_create=prepare_create,
     prepare_update=preserve_status,

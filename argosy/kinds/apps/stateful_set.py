@@ -34,9 +34,7 @@ OTHER_COUNTER_FIELDS = ("observedGeneration", "collisionCount")
 
 def default(obj: JsonObject) -> None:
     """Default a StatefulSet's replicas, policies, history limit, update strategy and PVC templates, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     for field, value in (
         ("podManagementPolicy", "OrderedReady"),
         ("replicas", 1),
@@ -44,9 +42,7 @@ def default(obj: JsonObject) -> None:
     ):
         if spec.get(field) in (None, ""):
             spec[field] = value
-    strategy = spec.get("updateStrategy")
-    if not isinstance(strategy, dict):
-        strategy = spec["updateStrategy"] = {}
+    strategy = meta.ensure_map(spec, "updateStrategy")
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
         # As upstream, create a missing rollingUpdate only if the type was defaulted too.
@@ -55,9 +51,7 @@ def default(obj: JsonObject) -> None:
     rolling = strategy.get("rollingUpdate")
     if strategy["type"] == "RollingUpdate" and isinstance(rolling, dict) and rolling.get("partition") is None:
         rolling["partition"] = 0
-    policy = spec.get("persistentVolumeClaimRetentionPolicy")
-    if not isinstance(policy, dict):
-        policy = spec["persistentVolumeClaimRetentionPolicy"] = {}
+    policy = meta.ensure_map(spec, "persistentVolumeClaimRetentionPolicy")
     for field in ("whenDeleted", "whenScaled"):
         if not policy.get(field):
             policy[field] = "Retain"

@@ -23,17 +23,13 @@ _ZONE_PART = re.compile(r"[A-Za-z._0-9+-]{1,14}", re.ASCII)
 
 def default(obj: JsonObject) -> None:
     """Default a CronJob's concurrency policy, suspend flag, history limits and Job template, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     if not spec.get("concurrencyPolicy"):
         spec["concurrencyPolicy"] = "Allow"
     for field, value in (("suspend", False), ("successfulJobsHistoryLimit", 3), ("failedJobsHistoryLimit", 1)):
         if spec.get(field) is None:
             spec[field] = value
-    template = spec.get("jobTemplate")
-    if not isinstance(template, dict):
-        template = spec["jobTemplate"] = {}
+    template = meta.ensure_map(spec, "jobTemplate")
     template.setdefault("metadata", {})
     if not isinstance(template.get("spec"), dict):
         template["spec"] = {}

@@ -42,9 +42,7 @@ SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "schedulingGates")
 
 def default(obj: JsonObject) -> None:
     """Apply the defaults to a Job's spec in place. A Job without labels gets those of its pod template."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     if spec.get("completions") is None and spec.get("parallelism") is None:
         spec["completions"] = 1
     policy = spec.get("podFailurePolicy")

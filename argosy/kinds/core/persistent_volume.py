@@ -26,9 +26,7 @@ _INTERNAL = {"cephfs": "cephFS"}
 
 def default(obj: JsonObject) -> None:
     """Default a PV's reclaim policy, volume mode, source and phase, and canonicalize its capacity, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     spec.setdefault("persistentVolumeReclaimPolicy", "Retain")
     if spec.get("volumeMode") is None:
         spec["volumeMode"] = "Filesystem"

@@ -28,9 +28,7 @@ _SIZE = "spec.resources.requests.storage"
 
 def default(obj: JsonObject) -> None:
     """Default a PVC's spec and phase, and canonicalize the capacity in its status, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     default_spec(spec)
     status = obj.get("status")
     if isinstance(status, dict):

@@ -22,9 +22,7 @@ def default(obj: JsonObject) -> None:
 
     A missing selector and missing labels are copied from the template's labels.
     """
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     if spec.get("replicas") is None:
         spec["replicas"] = 1
     labels = meta.labels(spec.get("template") or {})

@@ -6,6 +6,7 @@ import re
 
 from argosy.kinds import resource_lists, volume_claim_spec
 from argosy.kinds.pod import pod_resources
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 DEFAULT_TERMINATION_GRACE_S = 30
@@ -181,9 +182,7 @@ def default_template(holder: JsonObject) -> None:
 
     A missing template is created, because upstream's Go type always has one.
     """
-    template = holder.get("template")
-    if not isinstance(template, dict):
-        template = holder["template"] = {}
+    template = meta.ensure_map(holder, "template")
     template.setdefault("metadata", {})
     if not isinstance(template.get("spec"), dict):
         template["spec"] = {}
@@ -235,9 +234,7 @@ def default(pod: JsonObject) -> None:
     limits.
     """
     default_status(pod)
-    spec = pod.get("spec")
-    if not isinstance(spec, dict):
-        spec = pod["spec"] = {}
+    spec = meta.ensure_map(pod, "spec")
     if spec.get("enableServiceLinks") is None:
         spec["enableServiceLinks"] = True
     default_pod_spec(spec)

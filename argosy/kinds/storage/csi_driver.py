@@ -28,9 +28,7 @@ MIN_UPDATE_PERIOD_S: Final = 10
 
 def default(obj: JsonObject) -> None:
     """Fill in the unset fields of a CSIDriver's spec with their defaults, in place."""
-    spec = obj.get("spec")
-    if not isinstance(spec, dict):
-        spec = obj["spec"] = {}
+    spec = meta.ensure_map(obj, "spec")
     for key, value in SPEC_DEFAULTS.items():
         if spec.get(key) is None:
             spec[key] = value

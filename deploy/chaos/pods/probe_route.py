@@ -10,6 +10,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from urllib.parse import SplitResult, urlsplit
 
+from argosy.base.ip_families import is_ip_address
 from argosy.client import Client, Resource
 from argosy.deploy.chaos.fault import FaultError
 from argosy.deploy.chaos.pods.selectors import POD_TYPES, SERVICE_TYPES
@@ -42,7 +43,7 @@ async def find_route(client: Client, layout: Layout, target: str, source: str, n
         pod = await _get(client.pods, host, namespace)
         address = meta.status(pod).get("podIP")
         ports = [port["containerPort"] for item in meta.spec(pod)["containers"] for port in item.get("ports") or ()]
-    elif _is_ip(host) or host == "localhost":
+    elif is_ip_address(host) or host == "localhost":
         address, ports = host, []
         if host == "localhost" or ipaddress.ip_address(host).is_loopback:
             source = source or "host"
@@ -69,14 +70,6 @@ def _parse(target: str) -> tuple[str, SplitResult]:
         if is_known and url.hostname and url.port != 0:
             return kind.lower(), url
     raise FaultError(f"cannot probe {target!r}: expected {FORMS}")
-
-
-def _is_ip(text: str) -> bool:
-    try:
-        ipaddress.ip_address(text)
-    except ValueError:
-        return False
-    return True
 
 
 async def _get(resource: Resource, name: str, namespace: str) -> JsonObject:
