@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.testing.commands import COMMAND_TIMEOUT_S
-from argosy.testing.failures import CommandFailed, NotSo, should_hide_traceback
+from argosy.testing.failures import CommandFailed, WaitTimeout, should_hide_traceback
 from argosy.testing.steps import record_as_step
 
 if TYPE_CHECKING:
@@ -139,7 +139,7 @@ class BaseCluster(ABC):
         are `condition=TYPE[=STATUS]`, `jsonpath={PATH}[=VALUE]`, `create` and `delete`. Flags other
         than those of `get`, `--all` and `--timeout` make kubectl do the waiting.
 
-        Raises `NotSo` with a diagnosis on timeout, and ValueError for an invalid condition or duration.
+        Raises `WaitTimeout` with a diagnosis on timeout, and ValueError for an invalid condition or duration.
         """
         from argosy.testing import kubectl_wait
 
@@ -168,7 +168,7 @@ class BaseCluster(ABC):
         default the interval grows from 0.1 to 1 second, and `check` is also called as soon as an object that it read
         with `get` changes.
 
-        After `timeout_s`, raises `NotSo` with the description `what`, the last result, and a diagnosis like that of
+        After `timeout_s`, raises `WaitTimeout` with the description `what`, the last result, and a diagnosis like that of
         `argosy why`.
         """
         began = self._clock.monotonic()
@@ -186,7 +186,7 @@ class BaseCluster(ABC):
             now = self._clock.monotonic()
             if now - began >= timeout_s:
                 message = f"{what or getattr(check, '__name__', 'check')}: timed out after {timeout_s:g} s: {problem}"
-                raise NotSo("\n\n".join((message, *self._diagnose_queried_objects())))
+                raise WaitTimeout("\n\n".join((message, *self._diagnose_queried_objects())))
             if poll_s is None:
                 self._wait_for_change(self._poll_interval_s(now - began), now - attempt_started_s)
             else:

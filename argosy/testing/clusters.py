@@ -27,7 +27,7 @@ from argosy.objects.errors import ApiError
 from argosy.testing import leftovers, service_accounts
 from argosy.testing.base_cluster import BaseCluster, format_like_kubectl
 from argosy.testing.blocking import BlockingClient
-from argosy.testing.commands import BRIEF, COMMAND_TIMEOUT_S, Spawned, run
+from argosy.testing.commands import COMMAND_TIMEOUT_S, FAST_GO_ENV, Spawned, run
 from argosy.testing.failures import CommandFailed, NoContainers, should_hide_traceback
 from argosy.testing.steps import record_as_step
 
@@ -230,7 +230,9 @@ class Cluster(BaseCluster):
         used[self.name] = self
         words = _texts(arguments)
         line = [binary or self.kubectl_binary, "--kubeconfig", str(self.kubeconfig), *words]
-        return run(line, stdin=stdin, environment=BRIEF, timeout_s=timeout_s, check=check, typed=["kubectl", *words])
+        return run(
+            line, stdin=stdin, environment=FAST_GO_ENV, timeout_s=timeout_s, check=check, typed=["kubectl", *words]
+        )
 
     @record_as_step("load image")
     def load_image(self, *images: Word) -> None:

@@ -15,8 +15,12 @@ class NoContainers(AssertionError):
     """A test needs real containers or processes, but the cluster is API-only."""
 
 
-class NotSo(AssertionError):
+class WaitTimeout(AssertionError):
     """A wait timed out. The message includes the last state seen and a diagnosis."""
+
+
+NotSo = WaitTimeout
+"""The former name of `WaitTimeout`."""
 
 
 class SimulationFailed(Exception):

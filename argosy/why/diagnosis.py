@@ -259,8 +259,10 @@ def _explanation(obj: JsonObject, verdict: RuleResult) -> Explanation:
         summary += f", but it has {pluralize(len(findings), 'problem')}"
     if more > 0:
         summary += f" ({pluralize(more, 'more cause')} not shown)"
-    is_well = verdict.is_checked and not findings
-    return Explanation(format_object_name(obj), meta.namespace(obj), is_well, summary, tuple(findings[:MAX_FINDINGS]))
+    is_healthy = verdict.is_checked and not findings
+    return Explanation(
+        format_object_name(obj), meta.namespace(obj), is_healthy, summary, tuple(findings[:MAX_FINDINGS])
+    )
 
 
 def _last_events(snapshot: Snapshot, obj: JsonObject, findings: Sequence[Finding]) -> tuple[str, ...]:

@@ -104,13 +104,13 @@ class Finding:
 class Explanation:
     """The result of `argosy why` for one object: whether it is healthy, and the problems found.
 
-    If `is_well` is false and there are no findings, the object was not checked.
+    If `is_healthy` is false and there are no findings, the object was not checked.
     """
 
     subject: str
     """The object as kubectl names it, such as `deployment/web`."""
     namespace: str
-    is_well: bool
+    is_healthy: bool
     summary: str
     """The object's state in a few words, such as `0 of 3 pods are ready`."""
     findings: tuple[Finding, ...] = ()
@@ -123,9 +123,14 @@ class Explanation:
     def __post_init__(self) -> None:
         _sanitize_fields(self, "subject", "namespace", "summary", "events", "gaps")
 
+    @property
+    def is_well(self) -> bool:
+        """The former name of `is_healthy`."""
+        return self.is_healthy
+
     def __str__(self) -> str:
         where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""
-        verdict = "is healthy" if self.is_well else "is unhealthy" if self.findings else "was not checked"
+        verdict = "is healthy" if self.is_healthy else "is unhealthy" if self.findings else "was not checked"
         lines = [line for finding in self.findings for line in finding.format_lines(self.subject)]
         if lines[:1] == [f"Cause: {self.summary}"]:
             del lines[0]

@@ -73,7 +73,7 @@ async def why(
 
     fetcher = _SnapshotFetcher(client, timeout_s, clock, cluster, context, kubeconfig)
     explanation = await fetcher.run(diagnose)
-    return replace(explanation, is_well=explanation.is_well and not fetcher.gaps, gaps=fetcher.gap_lines())
+    return replace(explanation, is_healthy=explanation.is_healthy and not fetcher.gaps, gaps=fetcher.gap_lines())
 
 
 async def unwell(

@@ -1,4 +1,4 @@
-# Two ways to the Deployment in api-server.yaml: from inside the cluster by name or clusterIP, from outside by any node.
+# Exposes the Deployment in api-server.yaml inside the cluster (ClusterIP) and on every node (NodePort).
 apiVersion: v1
 kind: Service
 metadata:

@@ -1,4 +1,4 @@
-# An API group that the Service `flavours` in namespace `default` is to serve.
+# Registers an API group that is served by the Service `flavours` in namespace `default`.
 apiVersion: apiregistration.k8s.io/v1
 kind: APIService
 metadata:

@@ -1,13 +1,13 @@
-# What an audit log is to hold. The first rule that is about a request decides.
+# An audit policy. The first rule that matches a request sets its level.
 apiVersion: audit.k8s.io/v1
 kind: Policy
 omitStages: [RequestReceived]
 omitManagedFields: true
 rules:
-  # Asked all the time, by everybody.
+  # Skip frequent requests that every client makes.
   - level: None
     nonResourceURLs: ["/healthz*", "/livez*", "/readyz*", "/version", "/metrics", "/api*", "/openapi*"]
-  # What the cluster tells itself: who leads, which nodes live, Events.
+  # Skip leader election, node heartbeats and Events.
   - level: None
     resources:
       - group: coordination.k8s.io
@@ -15,18 +15,18 @@ rules:
       - resources: [events]
       - group: events.k8s.io
         resources: [events]
-  # Who reads and writes these, and never what is in them.
+  # Log who reads and writes these, but never their contents.
   - level: Metadata
     resources:
       - resources: [secrets, configmaps, serviceaccounts/token]
       - group: authentication.k8s.io
         resources: [tokenreviews]
-  # Who runs what in containers, and who goes round the API to a pod, a Service or a node.
+  # Log commands in containers, and connections to pods, Services and nodes.
   - level: Metadata
     resources:
       - resources: [pods/exec, pods/attach, pods/portforward, "*/proxy"]
-  # Every other change, with what was asked for.
+  # Log every other write with its request body.
   - level: Request
     verbs: [create, update, patch, delete, deletecollection]
-  # Nothing of what is only read.
+  # Skip all other reads.
   - level: None

@@ -1,4 +1,4 @@
-# A Deployment that is busy, and an autoscaler of each kind for it to be tried with.
+# A busy Deployment for trying out each kind of autoscaler.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

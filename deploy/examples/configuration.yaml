@@ -1,4 +1,4 @@
-# Configuration as environment variables and as files; the files follow what is changed.
+# Configuration as environment variables and as files. The files are updated when it changes.
 apiVersion: v1
 kind: ConfigMap
 metadata:

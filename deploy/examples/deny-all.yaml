@@ -1,4 +1,4 @@
-# No pod of the namespace may be dialled, except by its own node.
+# Denies all traffic to the namespace's pods, except from each pod's own node.
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:

@@ -1,4 +1,4 @@
-# With these a user `crawler` never has more than a few requests under way.
+# Limits the user `crawler` to a few concurrent requests.
 apiVersion: flowcontrol.apiserver.k8s.io/v1
 kind: PriorityLevelConfiguration
 metadata: {name: slow}

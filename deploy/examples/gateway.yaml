@@ -1,4 +1,4 @@
-# Two versions of a shop behind one Gateway: the new one gets a tenth of the requests, and all of those who ask for it.
+# Two versions of a shop behind one Gateway. The new one gets 10% of the requests, and all that opt in.
 # Needs `argosy addons add gateway`.
 apiVersion: gateway.networking.k8s.io/v1
 kind: Gateway

@@ -1,4 +1,4 @@
-# Three pods that want half a GPU each, of the driver in sdk/gpu_driver.py.
+# Three pods that each request half a GPU from the driver in sdk/gpu_driver.py.
 apiVersion: resource.k8s.io/v1
 kind: ResourceClaimTemplate
 metadata:

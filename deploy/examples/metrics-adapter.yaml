@@ -1,4 +1,4 @@
-# Which Prometheus the metrics server asks, and which of its series become which metrics.
+# Sets the Prometheus that the metrics server queries, and maps its series to metrics.
 apiVersion: v1
 kind: ConfigMap
 metadata: {name: metrics-adapter, namespace: kube-system}

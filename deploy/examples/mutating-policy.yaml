@@ -1,4 +1,4 @@
-# New Deployments in namespaces with the label `team` get it too, and so do their pods.
+# Copies a namespace's `team` label to its new Deployments and their pods.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingAdmissionPolicy
 metadata:

@@ -1,5 +1,5 @@
-# In namespaces labelled limited=yes Deployments have at most as many replicas as the ConfigMap `limits` of the
-# namespace says: the policy has the rule, the binding puts it into force and says where its parameters are.
+# Limits the replicas of Deployments in namespaces labelled limited=yes to the value in the namespace's ConfigMap
+# `limits`. The policy defines the rule, and the binding enforces it and selects its parameters.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicy
 metadata:

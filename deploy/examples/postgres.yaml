@@ -26,7 +26,7 @@ spec:
       containers:
         - name: postgres
           image: debian-postgres:1
-          # What the package's installation script would do. The folder gets its name once it is complete.
+          # Initialize the database as the package's script would. The directory is renamed once it is complete.
           command:
             - sh
             - -ec

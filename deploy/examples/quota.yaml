@@ -1,4 +1,4 @@
-# What namespace `team` may use in all, what one container may, and what it gets that says nothing.
+# A quota for namespace `team`, with limits and defaults for each container.
 apiVersion: v1
 kind: ResourceQuota
 metadata: {name: team, namespace: team}

@@ -1,4 +1,4 @@
-# A pod whose CPU changes while it runs, and whose container is restarted for another memory limit.
+# A pod whose CPU is resized in place, and whose container restarts when its memory limit changes.
 apiVersion: v1
 kind: Pod
 metadata: {name: resize}

@@ -1,4 +1,4 @@
-# Workers for a queue in Redis, and on weekdays some of them before there is anything in it.
+# Scales workers by the length of a Redis queue, and starts some in advance on weekdays.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -23,7 +23,7 @@ spec:
   minReplicaCount: 0
   maxReplicaCount: 20
   pollingInterval: 30                 # seconds
-  cooldownPeriod: 300                 # seconds after the last work until it goes to the least number
+  cooldownPeriod: 300                 # idle seconds before scaling down to the minimum
   advanced: {horizontalPodAutoscalerConfig: {behavior: {scaleDown: {stabilizationWindowSeconds: 300}}}}
   triggers:
   - type: redis

@@ -1,4 +1,4 @@
-# A snapshot of the claim `notes` of storage.yaml, a claim that is filled from it, and a pod that reads that.
+# A snapshot of the PVC `notes` in storage.yaml, a PVC restored from it, and a pod that reads that PVC.
 apiVersion: snapshot.storage.k8s.io/v1
 kind: VolumeSnapshot
 metadata: {name: monday}

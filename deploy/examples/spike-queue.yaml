@@ -1,4 +1,4 @@
-# A queue in Redis, workers for it, and the scaler that starts as many as the queue is long: none when it is empty.
+# A Redis queue, its workers, and a scaler that scales them with the queue's length, down to zero.
 # The image is made of Debian's package:
 #   argosy image from-packages redis:spike redis-server --load
 apiVersion: apps/v1
@@ -44,8 +44,8 @@ spec:
       containers:
       - name: worker
         image: busybox:1.35
-        # Each item takes half a second. It is moved to the list `doing`, not taken, so that what a worker had in hand
-        # when it died can be found; a worker that is told to end finishes its item first.
+        # Each item takes half a second. It is moved to the list `doing`, so that it can be recovered if its worker
+        # dies. On SIGTERM, a worker finishes its item first.
         command:
         - sh
         - -c

@@ -1,4 +1,4 @@
-# A small web application whose every answer costs some processor time, its Service and its autoscaler.
+# A small web application that uses CPU time for each request, with its Service and autoscaler.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -13,7 +13,7 @@ spec:
       containers:
       - name: shop
         image: busybox:1.35
-        # When it is told to end it serves on while rules still send it requests, then finishes those it has.
+        # On shutdown, it keeps serving until the Service stops routing to it, and then finishes open requests.
         command:
         - sh
         - -c

@@ -1,4 +1,4 @@
-# A claim of the default class, and a pod that adds a line to a file on it each time it starts.
+# A PVC of the default StorageClass, and a pod that appends a line to a file on it at each start.
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -27,7 +27,7 @@ spec:
       persistentVolumeClaim:
         claimName: notes
 ---
-# A volume for this pod alone: it is made with the pod and goes with it.
+# An ephemeral volume, which is created and deleted with its pod.
 apiVersion: v1
 kind: Pod
 metadata:

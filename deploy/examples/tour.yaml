@@ -13,7 +13,7 @@ spec:
         app: tour
     spec:
       nodeSelector:
-        kubernetes.io/hostname: node-1  # so that it is known whose agent to pause
+        kubernetes.io/hostname: node-1  # the tour pauses this node's kubelet
       tolerations:
         - operator: Exists  # also when that pause makes the node NotReady
       terminationGracePeriodSeconds: 1

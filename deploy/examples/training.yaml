@@ -1,4 +1,4 @@
-# A pod that wants a whole GPU of the driver in sdk/gpu_driver.py, and writes no claim for it.
+# A pod that requests a whole GPU from the driver in sdk/gpu_driver.py, without a ResourceClaim.
 apiVersion: v1
 kind: Pod
 metadata:

@@ -1,4 +1,4 @@
-# A Deployment that asks for too little, and an autoscaler that gives it what it needs, where it runs if that can be.
+# A Deployment whose requests are too low, and a VPA that raises them, in place if possible.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,4 +1,4 @@
-# A web server with two ways in from outside of the cluster: a load balancer's address, and a host name by Ingress.
+# A web server that is exposed through a LoadBalancer Service and an Ingress.
 apiVersion: apps/v1
 kind: Deployment
 metadata:

@@ -1,5 +1,5 @@
-# A webhook that is asked about new ConfigMaps in namespaces labelled guarded=yes. Nobody serves it yet: the Service
-# `guard` in namespace `guards` would, at the path /check, with a certificate for guard.guards.svc.
+# A webhook that validates new ConfigMaps in namespaces labelled guarded=yes. Its server is not included: the Service
+# `guard` in namespace `guards` must serve the path /check, with a certificate for guard.guards.svc.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:

@@ -186,7 +186,7 @@ async def _is_served(api: Client, kind: str) -> bool | None:
     return conditions.is_true(await api.customresourcedefinitions.get(kind), "Established") or None
 
 
-# ---- what is left when one goes
+# ---- cleanup after an add-on is removed
 
 
 async def _clean_up(layout: Layout, before: ClusterConfig, gone: Sequence[Addon]) -> list[str]:

@@ -347,7 +347,7 @@ class Layout:
         """Return the file that captures a process's stdout and stderr."""
         return f"{self.log_dir}/{process}.err"
 
-    # ---- namespaces and control groups
+    # ---- namespaces and cgroups
 
     @property
     def netns_prefix(self) -> str:

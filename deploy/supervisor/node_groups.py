@@ -70,7 +70,7 @@ class LocalNodeGroups:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
-    # ---- what is asked
+    # ---- requests
 
     async def list_groups(self) -> Sequence[tuple[str, int, int, int, dict[str, Any]]]:
         """Return (name, minimum size, maximum size, current size, Node template) for each autoscaled node group."""
@@ -150,7 +150,7 @@ class LocalNodeGroups:
             f"cannot decrease the target size of group {group} by {count}: all requested nodes already exist"
         )
 
-    # ---- how it is done
+    # ---- adding and removing nodes
 
     def _config(self) -> ClusterConfig:
         with _reported_errors():

@@ -249,7 +249,7 @@ class Supervisor:
         self._stopping.set()
         return {"pid": os.getpid()}
 
-    # ---- what there is to be
+    # ---- desired state
 
     def _specs(self) -> dict[str, ProcessSpec]:
         return {
@@ -361,7 +361,7 @@ class Supervisor:
         await unit.stop(signal.SIGKILL if crashed else gentle, STOP_TIMEOUT_S)
         self._save_children()
 
-    # ---- how things start and end
+    # ---- starting and stopping processes
 
     def _process_hooks(self, first: ProcessSpec) -> UnitHooks:
         async def start() -> RunningProcess:
@@ -431,7 +431,7 @@ class Supervisor:
         children.reap_orphans(left)
         self.network.remove_member(name)
 
-    # ---- living on
+    # ---- monitoring and restarts
 
     def _lock(self) -> int:
         os.makedirs(self.layout.run_dir, mode=0o700, exist_ok=True)

@@ -31,9 +31,9 @@ class Healthz:
         200 otherwise, and also before the first successful list.
         """
         seen_at = self._relister.last_success_at
-        is_well = seen_at is None or self._clock.monotonic() - seen_at < MAX_RELIST_AGE_S
+        is_healthy = seen_at is None or self._clock.monotonic() - seen_at < MAX_RELIST_AGE_S
         self.metrics.observe("ping", "healthz", is_healthy=True)
-        if self.metrics.observe("syncloop", "healthz", is_well):
+        if self.metrics.observe("syncloop", "healthz", is_healthy):
             return 200, "ok"
         return 500, "[+]ping ok\n[-]syncloop failed: reason withheld\nhealthz check failed"
 

@@ -32,14 +32,14 @@ def main() -> int:
             outcome = run_seed(seed, folder, options.rounds)
         except Exception:
             traceback.print_exc()
-            said, is_well = "failed", False
+            said, is_healthy = "failed", False
         else:
             print(*outcome.played, sep="\n")
-            said, is_well = str(outcome), not outcome.problems
+            said, is_healthy = str(outcome), not outcome.problems
         print(f"seed {seed}: {said}; {time.monotonic() - begun_s:.0f} s", flush=True)
-        if not is_well:
+        if not is_healthy:
             failed.append(seed)
-        if is_well and not options.keep:
+        if is_healthy and not options.keep:
             shutil.rmtree(folder)
         else:
             print(f"see {folder}", flush=True)

@@ -9,7 +9,7 @@ import sys
 import sysconfig
 from pathlib import Path
 
-from argosy.testing import BRIEF, Cluster, run
+from argosy.testing import FAST_GO_ENV, Cluster, run
 from tests.e2e import clients
 from tests.pages import blocks, outputs
 from tests.pages.leeway import VARYING_BY_PAGE
@@ -36,7 +36,7 @@ def reader_environment(cluster: Cluster, folder: Path) -> dict[str, str]:
     run([str(tools / "argosy"), "examples", str(home / "examples")])
     (home / "deploy").symlink_to(ROOT / "deploy")
     own = {"KUBECONFIG": str(cluster.kubeconfig), "ARGOSY_CLUSTER": cluster.name, "PWD": str(home)}
-    return {**os.environ, **BRIEF, **own, "PATH": f"{tools}:{os.environ['PATH']}"}
+    return {**os.environ, **FAST_GO_ENV, **own, "PATH": f"{tools}:{os.environ['PATH']}"}
 
 
 def run_page(cluster: Cluster, typed: dict[str, str], page: Path) -> None:

@@ -110,17 +110,17 @@ def why(flags: WhyOptions) -> None:
             f"argosy: {sanitize_line(error.message if isinstance(error, ApiError) else str(error))}", file=sys.stderr
         )
         raise typer.Exit(EXIT_CHECK_FAILED) from None
-    is_well = all(each.is_well for each in report.found) and not report.is_incomplete
+    is_healthy = all(each.is_healthy for each in report.found) and not report.is_incomplete
     if as_json:
-        explanations = [dataclasses.asdict(each) for each in report.found]
-        result = {"is_well": is_well, "explanations": explanations, "not_checked": report.unchecked}
-        print(json.dumps(result, indent=1))
+        explanations = [{**dataclasses.asdict(each), "is_well": each.is_well} for each in report.found]
+        result = {"is_healthy": is_healthy, "explanations": explanations, "not_checked": report.unchecked}
+        print(json.dumps({**result, "is_well": is_healthy}, indent=1))
     else:
         text = "\n\n".join(map(str, report.found)) or sanitize_line(report.healthy_message)
         if report.unchecked:
             text += f"\n\nNot checked, because no rule applies: {sanitize_line(format_list(report.unchecked))}"
         print(text.encode(sys.stdout.encoding, "backslashreplace").decode(sys.stdout.encoding))
-    if not is_well:
+    if not is_healthy:
         raise typer.Exit(EXIT_UNHEALTHY if any(each.findings for each in report.found) else EXIT_CHECK_FAILED)
 
 

@@ -118,7 +118,7 @@ class ChangeRecorder:
                 key = orjson.dumps(cache.prefix + entry.key)
                 yield b'{"type":"object","key":%b,"rev":%d,"object":%b}\n' % (key, entry.revision, _one_line(raw))
 
-    # ---- what the feeder tells
+    # ---- watch cache events
 
     def on_reload(self) -> None:
         """Restart the recording from the current state of all objects, after the watch caches were reloaded from
@@ -167,7 +167,7 @@ class ChangeRecorder:
         self._changes, self._authors = [], []
         return b"".join(lines)
 
-    # ---- what pipeline and store tell
+    # ---- request and storage events
 
     async def _observe_request(
         self, request: ApiRequest, pending_result: Awaitable[PipelineResult]

@@ -114,7 +114,7 @@ class CloudProvider:
             has_threads = getattr(asyncio.get_running_loop(), "has_threads", True)
             return await asyncio.to_thread(work) if has_threads else work()
 
-    # ---- in the thread
+    # ---- blocking cloud calls
 
     def _look_up(self, lookup: Callable[[str], bool], provider_id: str) -> bool:
         with self._lookup_throttle.requests():

@@ -295,7 +295,7 @@ class NodeAutoscaler(Controller[Config]):
         ]
         return [at_s for at_s in times_s if at_s > now_s]
 
-    # ---- what is wrong
+    # ---- unhealthy nodes
 
     def _suspend_scaling(self, report: ScanReport, problem: str) -> None:
         report.healthy, report.problem = False, problem
@@ -383,7 +383,7 @@ class NodeAutoscaler(Controller[Config]):
         spaces = {meta.name(space): meta.labels(space) for space in self.informer(NAMESPACES).list()}
         return ClusterSimulation(filter(is_node_ready, nodes), placed, spaces, self._profile)
 
-    # ---- telling
+    # ---- status reporting
 
     async def _publish(self, report: ScanReport, now_s: float) -> None:
         self._report_problems(report)

@@ -155,7 +155,7 @@ def explain_object(cluster: Cluster, about: str) -> Explanation:
 def wait_for_finding(cluster: Cluster, case: Case) -> Finding:
     def found() -> Finding:
         explanation = explain_object(cluster, case.about)
-        assert len(explanation.findings) == 1 and not explanation.is_well, str(explanation)
+        assert len(explanation.findings) == 1 and not explanation.is_healthy, str(explanation)
         (finding,) = explanation.findings
         assert case.cause in finding.cause and case.command in finding.command, str(explanation)
         assert case.evidence in "\n".join(finding.evidence), str(explanation)
@@ -193,7 +193,7 @@ def test_namespace_report_lists_the_root_cause_first(broken: Cluster) -> None:
 
 
 def test_healthy_service_is_reported_healthy(broken: Cluster) -> None:
-    broken.eventually(lambda: explain_object(broken, "network svc/private").is_well)
+    broken.eventually(lambda: explain_object(broken, "network svc/private").is_healthy)
     done = run_why(broken, "SVC", "Private", "-n", "broken-network")
     assert done.returncode == 0
     assert (
@@ -225,6 +225,6 @@ def test_every_suggested_command_works(broken: Cluster, tmp_path_factory: pytest
     for case in CASES:
         if case.command_fixes_it:
             broken.eventually(
-                lambda case=case: explain_object(broken, case.about).is_well, what=case.about, poll_s=0.5
+                lambda case=case: explain_object(broken, case.about).is_healthy, what=case.about, poll_s=0.5
             )
     broken.wait("namespace/broken-deletion", "delete")

@@ -72,7 +72,7 @@ class AuditRecord:
         self._annotations: dict[str, str] = {}
         self._started = self._panicked = False
 
-    # ---- what becomes known on the way
+    # ---- request details
 
     def set_impersonated_user(self, user: User, constraint: str = "") -> None:
         """Record the impersonated user and the constrained impersonation verb that allowed it, if any."""

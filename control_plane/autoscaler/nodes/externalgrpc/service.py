@@ -169,7 +169,7 @@ class _Service:
             self._read_task = None
         return pb.Nothing()
 
-    # ---- questions
+    # ---- queries
 
     async def refresh(self, _request: pb.Nothing) -> Message:
         if self._read_task is not None and self._read_task.done():

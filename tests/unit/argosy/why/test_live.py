@@ -131,7 +131,7 @@ async def test_given_object_is_explained_when_the_api_is_unavailable() -> None:
         assert asyncio.get_running_loop().time() - began_s <= live.TIMEOUT_S + 0.01
         assert "exit code 1" in told.findings[0].cause and told.gaps
         (whole,) = await live.unwell(api, "shop")
-        assert str(whole).startswith("namespace/shop was not checked") and not whole.is_well
+        assert str(whole).startswith("namespace/shop was not checked") and not whole.is_healthy
 
 
 @scene(virtual_time)
@@ -146,7 +146,7 @@ async def test_forbidden_object_is_reported_as_neither_missing_nor_healthy() -> 
     objects.append(build_object("Service", "web", spec={"selector": {"app": "web", "a": "b"}}))
     for each in (objects[0], objects[-1]):
         told = await live.why(FakeClient(objects, {"Pod": forbidden}), each)
-        assert not told.is_well and not told.findings, str(told)
+        assert not told.is_healthy and not told.findings, str(told)
 
 
 @scene(virtual_time)

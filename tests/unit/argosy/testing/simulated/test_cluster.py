@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 
 from argosy import Controller, CustomResource, Denied, JsonObject, Model, Operator, Reconciler, ResourceName
-from argosy.testing import CommandFailed, NotSo, SimulatedCluster, SimulationFailed
+from argosy.testing import CommandFailed, SimulatedCluster, SimulationFailed, WaitTimeout
 
 CONFIG_MAPS = ResourceName("", "v1", "configmaps")
 
@@ -130,7 +130,7 @@ def test_pods_and_nodes_behave_as_the_test_says(simulated_cluster: SimulatedClus
     simulated_cluster.set_pod_behavior("app=bad", crash_after_s=0)
     simulated_cluster.apply(tmp_path / "workloads.yaml")
     simulated_cluster.wait("job/migrate", "condition=Complete", "-n", "shop")
-    with pytest.raises(NotSo, match=r"(?s)timed out after 60 s.*exit\w* (with )?code 1") as caught:
+    with pytest.raises(WaitTimeout, match=r"(?s)timed out after 60 s.*exit\w* (with )?code 1") as caught:
         simulated_cluster.wait("pod/bad", "jsonpath={.status.phase}=Succeeded")
     assert "kubectl" not in str(caught.value) and "--kubelet" not in str(caught.value)
     simulated_cluster.crash_node("node-2")

@@ -19,7 +19,7 @@ from tests.unit.argosy.why.objects import (
 
 
 @pytest.mark.parametrize(
-    ("type_", "status", "is_well"),
+    ("type_", "status", "is_healthy"),
     [
         *(("Ready", "True", True), ("Ready", "Unknown", False), ("DatabaseReady", "False", False)),
         *(
@@ -29,10 +29,10 @@ from tests.unit.argosy.why.objects import (
         ),
     ],
 )
-def test_conditions(type_: str, status: str, is_well: bool) -> None:
+def test_conditions(type_: str, status: str, is_healthy: bool) -> None:
     assert (
-        explain_first(build_object("Database", "db", status={"conditions": [condition(type_, status)]})).is_well
-        == is_well
+        explain_first(build_object("Database", "db", status={"conditions": [condition(type_, status)]})).is_healthy
+        == is_healthy
     )
 
 
@@ -64,7 +64,7 @@ def test_no_status_is_a_fault_only_where_the_kind_has_one() -> None:
 def test_status_of_any_shape_is_tolerated(status: object, is_deleted: bool) -> None:
     metadata = {"deletionTimestamp": timestamp_ago(9)} if is_deleted else {}
     explanation = explain_first(build_object("Database", "db", metadata=metadata, status=status, spec=status))
-    assert (explanation.is_well, bool(explanation.findings)) == (False, is_deleted)
+    assert (explanation.is_healthy, bool(explanation.findings)) == (False, is_deleted)
 
 
 def test_cause_in_a_dependent_comes_before_the_owners_condition() -> None:
@@ -103,7 +103,7 @@ def test_only_the_finalizer_that_is_named_is_removed() -> None:
 )
 def test_object_that_no_rule_can_judge_is_not_checked(obj: dict) -> None:
     explanation = explain_first(obj)
-    assert (explanation.is_well, explanation.findings) == (False, ())
+    assert (explanation.is_healthy, explanation.findings) == (False, ())
     assert " was not checked: " in str(explanation)
     snapshot = Snapshot([obj], now=NOW)
     assert unwell(snapshot) == []

@@ -129,7 +129,7 @@ def test_pending_pvc_expansion_is_explained(state: str, type_: str, cause: str) 
 
 def test_pending_volume_attributes_class_change_is_explained() -> None:
     wish, gold = {"volumeAttributesClassName": "gold"}, build_object("VolumeAttributesClass", "gold")
-    assert explain_first(bound_pvc(spec=wish, currentVolumeAttributesClassName="gold"), gold).is_well
+    assert explain_first(bound_pvc(spec=wish, currentVolumeAttributesClassName="gold"), gold).is_healthy
     assert (
         explain_first(bound_pvc(spec=wish), build_object("VolumeAttributesClass", "golf")).findings[0].reason
         is FindingReason.MISSING

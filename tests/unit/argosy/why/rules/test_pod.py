@@ -39,7 +39,7 @@ def test_crash_loop_is_detected_in_each_container_state(state: dict, flag: str) 
 
 def test_recovered_container_is_healthy_and_its_restart_is_reported() -> None:
     explanation = explain_first(pod(state=running_status(since_s=300, lastState=terminated_state(1), restartCount=7)))
-    assert explanation.is_well
+    assert explanation.is_healthy
     assert "container app was restarted 8s ago after exit code 1" in explanation.summary
 
 

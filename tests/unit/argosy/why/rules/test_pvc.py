@@ -14,7 +14,7 @@ def claim(class_: str, **more) -> dict:
 
 def test_pvc_waiting_for_first_consumer_is_healthy() -> None:
     late = build_object("StorageClass", "late", provisioner="disk.test", volumeBindingMode="WaitForFirstConsumer")
-    assert explain_first(claim("late"), late).is_well
+    assert explain_first(claim("late"), late).is_healthy
 
 
 def test_a_provisioner_that_does_nothing_is_named() -> None:

@@ -18,7 +18,7 @@ def binding(role: str = "reader", account_namespace: str = "shop", **more: dict)
 
 
 def test_binding_needs_its_role() -> None:
-    assert explain_first(binding(), *EXISTING).is_well
+    assert explain_first(binding(), *EXISTING).is_healthy
     (mistyped,) = explain_first(binding("raeder"), *EXISTING).findings
     assert (mistyped.cause, mistyped.evidence) == ("its Role raeder does not exist", ("did you mean reader?",))
     (wrong_kind,) = explain_first(binding("view"), *EXISTING).findings
@@ -30,7 +30,7 @@ def test_binding_needs_its_service_account_unless_it_is_a_default_one() -> None:
     assert finding.cause == "its ServiceAccount operator does not exist in namespace system"
     assert finding.evidence == ("one with this name exists in namespace shop",)
     default = {"labels": {"kubernetes.io/bootstrapping": "rbac-defaults"}}
-    assert explain_first(binding(account_namespace="system", metadata=default), *EXISTING).is_well
+    assert explain_first(binding(account_namespace="system", metadata=default), *EXISTING).is_healthy
 
 
 def test_forbidden_request_in_a_log_comes_before_the_crash() -> None:

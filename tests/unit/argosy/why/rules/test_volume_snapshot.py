@@ -33,7 +33,7 @@ def first_cause(*objects: dict) -> str:
 
 
 def test_each_way_of_not_being_ready_has_its_cause() -> None:
-    assert explain_first(build_snapshot(status={"readyToUse": True})).is_well
+    assert explain_first(build_snapshot(status={"readyToUse": True})).is_healthy
     assert first_cause(build_snapshot("dta"), DATA) == "its PVC dta does not exist"
     assert first_cause(build_snapshot(), DATA) == "no snapshot controller has processed it"
     assert (

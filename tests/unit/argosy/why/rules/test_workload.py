@@ -37,7 +37,7 @@ def test_replaced_or_terminating_pods_are_not_problems() -> None:
         "old", {"state": terminated_state(137)}, owner=objects[1], status={"phase": "Failed", "reason": "Evicted"}
     )
     stopping = pod("going", owner=objects[1], metadata={"deletionTimestamp": timestamp_ago(-20)})
-    assert explain_first(*objects, evicted, stopping).is_well
+    assert explain_first(*objects, evicted, stopping).is_healthy
 
 
 def test_distinct_problems_are_listed_and_starting_pods_are_omitted() -> None:
@@ -98,7 +98,7 @@ def failed_pod(job: dict) -> dict:
 
 def test_job_health_depends_on_its_outcome_not_on_failed_attempts() -> None:
     job = build_object("Job", "sum", spec=SELECTOR, status={"conditions": [condition("Complete")]})
-    assert explain_first(job, failed_pod(job)).is_well
+    assert explain_first(job, failed_pod(job)).is_healthy
     assert unwell(Snapshot([job, failed_pod(job)], now=NOW)) == []
     job["status"]["conditions"] = [condition("Failed", reason="DeadlineExceeded")]
     assert explain_first(job).findings[0].cause == "it has given up: DeadlineExceeded"
@@ -111,11 +111,11 @@ def test_cron_job_health_depends_on_its_last_job() -> None:
         status, born = {"conditions": [condition(end)]}, {"creationTimestamp": timestamp_ago(age_s)}
         return build_object("Job", name, owner=cron, spec=SELECTOR, status=status, metadata=born)
 
-    assert explain_first(cron, job("a", "Complete", 10), job("b", "Failed", 99)).is_well
-    assert not explain_first(cron, job("a", "Complete", 99), job("b", "Failed", 10)).is_well
+    assert explain_first(cron, job("a", "Complete", 10), job("b", "Failed", 99)).is_healthy
+    assert not explain_first(cron, job("a", "Complete", 99), job("b", "Failed", 10)).is_healthy
 
 
 def test_suspended_cron_job_is_reported_only_when_asked_about() -> None:
     cron = build_object("CronJob", "nightly", spec={"suspend": True})
-    assert not explain_first(cron).is_well
+    assert not explain_first(cron).is_healthy
     assert unwell(Snapshot([cron], now=NOW)) == []

@@ -28,20 +28,20 @@ def lease(age_s: float, name: str = "argosy-dns") -> dict:
 
 
 def test_dns_service_is_healthy_only_while_its_server_renews_its_lease() -> None:
-    assert explain_first(SERVICE, SLICE, lease(3)).is_well
+    assert explain_first(SERVICE, SLICE, lease(3)).is_healthy
     assert causes_of(explain_first(SERVICE, SLICE, lease(11))) == ["the DNS server is down"]
     assert "was not checked" in str(explain_first(SERVICE, SLICE))
 
 
 def test_clock_that_is_ahead_of_the_clusters_is_no_outage() -> None:
-    assert explain_first(SERVICE, SLICE, lease(303), lease(300, "kube-controller-manager")).is_well
+    assert explain_first(SERVICE, SLICE, lease(303), lease(300, "kube-controller-manager")).is_healthy
 
 
 def test_rejected_corefile_is_reported_until_it_is_reloaded() -> None:
     cause = ["the DNS server rejected the Corefile"]
     assert causes_of(explain_first(COREFILE, REJECTED)) == cause
     assert causes_of(explain_first(SERVICE, SLICE, COREFILE, REJECTED, lease(3))) == cause
-    assert explain_first(COREFILE, REJECTED, event(COREFILE, "Reloaded", "", age_s=1)).is_well
+    assert explain_first(COREFILE, REJECTED, event(COREFILE, "Reloaded", "", age_s=1)).is_healthy
 
 
 def test_dns_outage_is_the_cause_only_for_pods_that_fail_to_resolve_names() -> None:

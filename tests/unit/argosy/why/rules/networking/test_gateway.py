@@ -83,7 +83,7 @@ def test_broken_listener_affects_its_gateway_but_not_routes_of_other_listeners()
     conditions = [condition("Programmed", "False"), condition("ResolvedRefs", "False", reason="NoCertificate")]
     broken = gateway(listeners=[{"name": "https", "conditions": conditions}])
     assert causes_of(explain_first(broken, CLASS)) == ["for listener https, ResolvedRefs is False: NoCertificate"]
-    assert explain_first(route(condition("Accepted")), broken, CLASS, web_service(), pod()).is_well
+    assert explain_first(route(condition("Accepted")), broken, CLASS, web_service(), pod()).is_healthy
 
 
 @pytest.mark.parametrize("parent", [{"group": "example.com", "kind": "Gateway"}, {"group": "", "kind": "Service"}])
@@ -91,7 +91,7 @@ def test_unreported_parent_of_another_api_group_is_not_checked(parent: dict) -> 
     meshed = route(parent="web")
     meshed["spec"]["parentRefs"][0] |= parent
     explanation = explain_first(meshed, gateway(), CLASS, web_service(), pod())
-    assert not explanation.is_well and not explanation.findings
+    assert not explanation.is_healthy and not explanation.findings
 
 
 def test_entry_of_a_second_controller_does_not_hide_a_rejection() -> None:

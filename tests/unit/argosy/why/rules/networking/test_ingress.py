@@ -52,7 +52,7 @@ def forward(name: str, port: object) -> str:
     ],
 )
 def test_valid_ingress_of_another_controller_is_healthy(valid: dict) -> None:
-    assert explain(valid).is_well
+    assert explain(valid).is_healthy
 
 
 @pytest.mark.parametrize(
@@ -85,23 +85,23 @@ def test_real_problem_is_reported_for_any_controller(broken: dict, cause: str) -
 )
 def test_what_depends_on_the_controller_is_reported_as_not_checked(unclear: dict) -> None:
     explanation = explain(unclear)
-    assert not explanation.is_well and not explanation.findings
+    assert not explanation.is_healthy and not explanation.findings
     snapshot = Snapshot([unclear, *CLASSES, build_object("Secret", "unrelated")], now=NOW)
     assert list_unchecked(snapshot, "shop") == ["ingress/web"]
 
 
-@pytest.mark.parametrize(("manager", "is_well"), [("traefik", True), ("argosy-ingress", False)])
-def test_classless_ingress_belongs_to_the_writer_of_its_address(manager: str, is_well: bool) -> None:
+@pytest.mark.parametrize(("manager", "is_healthy"), [("traefik", True), ("argosy-ingress", False)])
+def test_classless_ingress_belongs_to_the_writer_of_its_address(manager: str, is_healthy: bool) -> None:
     classless = ingress(None)
     fields = {"f:status": {"f:loadBalancer": {"f:ingress": {}}}}
     classless["metadata"]["managedFields"] = [{"manager": manager, "fieldsV1": fields}]
     peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": "traefik"}}}
     spec = {"podSelector": {}, "policyTypes": ["Ingress"], "ingress": [{"from": [peer]}]}
-    assert explain(classless, build_object("NetworkPolicy", "edge", spec=spec)).is_well == is_well
+    assert explain(classless, build_object("NetworkPolicy", "edge", spec=spec)).is_healthy == is_healthy
 
 
 def test_another_controllers_warning_counts_until_its_next_event() -> None:
     served = ingress("aws")
     failed = event(served, "FailedBuildModel", "service type is wrong")
     assert explain(served, failed).findings[0].evidence == ("service type is wrong",)
-    assert explain(served, failed, event(served, "SuccessfullyReconciled", "", age_s=1, type="Normal")).is_well
+    assert explain(served, failed, event(served, "SuccessfullyReconciled", "", age_s=1, type="Normal")).is_healthy

@@ -38,7 +38,7 @@ def test_pods_of_another_namespace_are_named() -> None:
 
 
 def test_service_needs_one_ready_pod_or_reports_the_pods_cause() -> None:
-    assert explain_first(service(), *deployment(running_status(), crash_loop_status(1))).is_well
+    assert explain_first(service(), *deployment(running_status(), crash_loop_status(1))).is_healthy
     assert explain_first(service(), *deployment(crash_loop_status(1))).findings[0].reason is FindingReason.CRASH
 
 
@@ -47,7 +47,7 @@ def test_service_needs_one_ready_pod_or_reports_the_pods_cause() -> None:
     [((8080, 9090), HTTP), ((9090,), {}), ((9090,), {**HTTP, "readinessProbe": {"tcpSocket": {"port": 9090}}})],
 )
 def test_a_port_need_not_be_declared(targets: tuple, container: dict) -> None:
-    assert explain_first(service(*targets), pod(container=container)).is_well
+    assert explain_first(service(*targets), pod(container=container)).is_healthy
 
 
 def test_endpoints_by_hand() -> None:
@@ -109,16 +109,19 @@ def test_an_ingress_in_a_cluster_without_a_controller() -> None:
 def test_a_policy_may_let_the_ingress_in_by_its_namespace() -> None:
     default = {"annotations": {"ingressclass.kubernetes.io/is-default-class": "true"}}
     ours = build_object("IngressClass", "nginx", metadata=default, spec={"controller": "argosy.dev/ingress-nginx"})
-    for namespace, is_well in (("ingress-nginx", True), ("other", False)):
+    for namespace, is_healthy in (("ingress-nginx", True), ("other", False)):
         peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": namespace}}}
-        assert explain_first(ingress(), ours, service(), pod(), policy("some", {"from": [peer]})).is_well == is_well
+        assert (
+            explain_first(ingress(), ours, service(), pod(), policy("some", {"from": [peer]})).is_healthy
+            == is_healthy
+        )
 
 
 def test_ingress_warning_counts_until_the_ingress_is_changed() -> None:
     changed = ingress(
         metadata={"managedFields": [{"time": timestamp_ago(20)}, {"time": timestamp_ago(1), "subresource": "status"}]}
     )
-    assert explain_first(changed, event(changed, "Rejected", "bad annotation", age_s=30)).is_well
+    assert explain_first(changed, event(changed, "Rejected", "bad annotation", age_s=30)).is_healthy
     assert explain_first(changed, event(changed, "Rejected", "bad annotation")).findings[0].evidence == (
         "bad annotation",
     )
