@@ -356,3 +356,11 @@ class KindRegistry:
 
     def get_by_kind(self, group: str, kind: str) -> Kind | None:
         return self._by_kind.get((group, kind))
+
+
+def ensure_map(holder: JsonObject, field: str) -> JsonObject:
+    """Return the map in a field, first setting the field to an empty one if it holds none."""
+    found = holder.get(field)
+    if not isinstance(found, dict):
+        found = holder[field] = {}
+    return found

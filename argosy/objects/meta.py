@@ -24,14 +24,6 @@ def copy(value: Any) -> Any:
     return list(map(copy, value)) if isinstance(value, list) else value
 
 
-def ensure_map(holder: JsonObject, field: str) -> JsonObject:
-    """Return the map in a field, first setting the field to an empty one if it holds none."""
-    found = holder.get(field)
-    if not isinstance(found, dict):
-        found = holder[field] = {}
-    return found
-
-
 def copy_object(obj: Mapping[str, Any]) -> JsonObject:
     """Return a deep copy of an object, which the caller may modify."""
     return {key: copy(item) for key, item in obj.items()}

@@ -168,8 +168,8 @@ class BaseCluster(ABC):
         default the interval grows from 0.1 to 1 second, and `check` is also called as soon as an object that it read
         with `get` changes.
 
-        After `timeout_s`, raises `WaitTimeout` with the description `what`, the last result, and a diagnosis like that of
-        `argosy why`.
+        After `timeout_s`, raises `WaitTimeout` with the description `what`, the last result, and a diagnosis like
+        that of `argosy why`.
         """
         began = self._clock.monotonic()
         while True:

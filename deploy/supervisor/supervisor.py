@@ -431,7 +431,7 @@ class Supervisor:
         children.reap_orphans(left)
         self.network.remove_member(name)
 
-    # ---- monitoring and restarts
+    # ---- locking and housekeeping
 
     def _lock(self) -> int:
         os.makedirs(self.layout.run_dir, mode=0o700, exist_ok=True)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns, workload
-from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, ensure_map, preserve_status, status_subresource
 from argosy.kinds.label_rules import validate_selector
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import meta, selectors
@@ -29,12 +29,12 @@ STATUS_COUNT_FIELDS = (
 
 def default(obj: JsonObject) -> None:
     """Default a DaemonSet's update strategy, history limit, pod template and template generation, in place."""
-    spec = meta.ensure_map(obj, "spec")
-    strategy = meta.ensure_map(spec, "updateStrategy")
+    spec = ensure_map(obj, "spec")
+    strategy = ensure_map(spec, "updateStrategy")
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
     if strategy["type"] == "RollingUpdate":
-        rolling = meta.ensure_map(strategy, "rollingUpdate")
+        rolling = ensure_map(strategy, "rollingUpdate")
         for field, value in (("maxUnavailable", 1), ("maxSurge", 0)):
             if rolling.get(field) is None:
                 rolling[field] = value

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from argosy.kinds import columns, workload
-from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, scale_subresource, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, ensure_map, preserve_status, scale_subresource, status_subresource
 from argosy.kinds.pod.defaults import default_template
-from argosy.objects import intstr, meta
+from argosy.objects import intstr
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
@@ -16,7 +16,7 @@ DEFAULT_SURGE_AND_UNAVAILABLE = "25%"
 
 def default(obj: JsonObject) -> None:
     """Default a Deployment's replicas, history limit, progress deadline, strategy and pod template, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     for field, value in (
         ("replicas", 1),
         ("revisionHistoryLimit", DEFAULT_HISTORY_LIMIT),
@@ -24,11 +24,11 @@ def default(obj: JsonObject) -> None:
     ):
         if spec.get(field) is None:
             spec[field] = value
-    strategy = meta.ensure_map(spec, "strategy")
+    strategy = ensure_map(spec, "strategy")
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
     if strategy["type"] == "RollingUpdate":
-        rolling = meta.ensure_map(strategy, "rollingUpdate")
+        rolling = ensure_map(strategy, "rollingUpdate")
         for field in ("maxUnavailable", "maxSurge"):
             if rolling.get(field) is None:
                 rolling[field] = DEFAULT_SURGE_AND_UNAVAILABLE

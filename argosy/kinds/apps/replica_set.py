@@ -6,19 +6,19 @@ from argosy.kinds import columns, workload
 from argosy.kinds.kind import (
     AGE_COLUMN,
     Kind,
+    ensure_map,
     preserve_status,
     scale_subresource,
     status_subresource,
 )
 from argosy.kinds.pod.defaults import default_template
-from argosy.objects import meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
 
 
 def default(obj: JsonObject) -> None:
     """Default a ReplicaSet's replicas to 1 and apply the pod template defaults, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     if spec.get("replicas") is None:
         spec["replicas"] = 1
     default_template(spec)

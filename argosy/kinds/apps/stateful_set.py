@@ -7,6 +7,7 @@ from argosy.kinds import columns, volume_claim_spec, workload
 from argosy.kinds.kind import (
     AGE_COLUMN,
     Kind,
+    ensure_map,
     make_backfill_hook,
     preserve_status,
     scale_subresource,
@@ -34,7 +35,7 @@ OTHER_COUNTER_FIELDS = ("observedGeneration", "collisionCount")
 
 def default(obj: JsonObject) -> None:
     """Default a StatefulSet's replicas, policies, history limit, update strategy and PVC templates, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     for field, value in (
         ("podManagementPolicy", "OrderedReady"),
         ("replicas", 1),
@@ -42,7 +43,7 @@ def default(obj: JsonObject) -> None:
     ):
         if spec.get(field) in (None, ""):
             spec[field] = value
-    strategy = meta.ensure_map(spec, "updateStrategy")
+    strategy = ensure_map(spec, "updateStrategy")
     if not strategy.get("type"):
         strategy["type"] = "RollingUpdate"
         # As upstream, create a missing rollingUpdate only if the type was defaulted too.
@@ -51,7 +52,7 @@ def default(obj: JsonObject) -> None:
     rolling = strategy.get("rollingUpdate")
     if strategy["type"] == "RollingUpdate" and isinstance(rolling, dict) and rolling.get("partition") is None:
         rolling["partition"] = 0
-    policy = meta.ensure_map(spec, "persistentVolumeClaimRetentionPolicy")
+    policy = ensure_map(spec, "persistentVolumeClaimRetentionPolicy")
     for field in ("whenDeleted", "whenScaled"):
         if not policy.get(field):
             policy[field] = "Retain"

@@ -7,7 +7,7 @@ import re
 from argosy.kinds import columns, warnings
 from argosy.kinds.batch.job import default_failure_policy, get_large_job_warnings
 from argosy.kinds.batch.job_validation import validate_spec
-from argosy.kinds.kind import AGE_COLUMN, Column, Kind, preserve_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Column, Kind, ensure_map, preserve_status, status_subresource
 from argosy.kinds.pod.defaults import default_template
 from argosy.kinds.pod.warnings import get_template_warnings
 from argosy.kinds.workload import NON_NEGATIVE_MESSAGE
@@ -23,13 +23,13 @@ _ZONE_PART = re.compile(r"[A-Za-z._0-9+-]{1,14}", re.ASCII)
 
 def default(obj: JsonObject) -> None:
     """Default a CronJob's concurrency policy, suspend flag, history limits and Job template, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     if not spec.get("concurrencyPolicy"):
         spec["concurrencyPolicy"] = "Allow"
     for field, value in (("suspend", False), ("successfulJobsHistoryLimit", 3), ("failedJobsHistoryLimit", 1)):
         if spec.get(field) is None:
             spec[field] = value
-    template = meta.ensure_map(spec, "jobTemplate")
+    template = ensure_map(spec, "jobTemplate")
     template.setdefault("metadata", {})
     if not isinstance(template.get("spec"), dict):
         template["spec"] = {}

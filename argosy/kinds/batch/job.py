@@ -14,7 +14,15 @@ from argosy.kinds.batch.job_validation import (
     validate_job_selector,
     validate_spec,
 )
-from argosy.kinds.kind import AGE_COLUMN, Column, DefaultGcPolicy, Kind, preserve_status, status_subresource
+from argosy.kinds.kind import (
+    AGE_COLUMN,
+    Column,
+    DefaultGcPolicy,
+    Kind,
+    ensure_map,
+    preserve_status,
+    status_subresource,
+)
 from argosy.kinds.pod.defaults import default_template
 from argosy.objects import conditions, durations, meta, names
 from argosy.objects.errors import FieldError, invalid_value
@@ -42,7 +50,7 @@ SCHEDULING_FIELDS = ("nodeSelector", "tolerations", "schedulingGates")
 
 def default(obj: JsonObject) -> None:
     """Apply the defaults to a Job's spec in place. A Job without labels gets those of its pod template."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     if spec.get("completions") is None and spec.get("parallelism") is None:
         spec["completions"] = 1
     policy = spec.get("podFailurePolicy")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import posixpath
 
 from argosy.kinds import columns, resource_lists, storage_validation, warnings
-from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, ensure_map, preserve_status, status_subresource
 from argosy.kinds.pod.affinity_validation import validate_node_selector
 from argosy.kinds.pod.defaults import default_volume_source
 from argosy.kinds.pod.remote_volumes import validate_remote_volume
@@ -26,7 +26,7 @@ _INTERNAL = {"cephfs": "cephFS"}
 
 def default(obj: JsonObject) -> None:
     """Default a PV's reclaim policy, volume mode, source and phase, and canonicalize its capacity, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     spec.setdefault("persistentVolumeReclaimPolicy", "Retain")
     if spec.get("volumeMode") is None:
         spec["volumeMode"] = "Filesystem"

@@ -5,7 +5,7 @@ from __future__ import annotations
 from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns, resource_lists, storage_validation, warnings
 from argosy.kinds.core.persistent_volume import format_phase
-from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
+from argosy.kinds.kind import AGE_COLUMN, Kind, ensure_map, preserve_status, status_subresource
 from argosy.kinds.pod.volume_warnings import get_pvc_warnings
 from argosy.kinds.volume_claim_spec import default_spec, storage_request, validate_spec
 from argosy.objects import meta, names, quantity, storage
@@ -28,7 +28,7 @@ _SIZE = "spec.resources.requests.storage"
 
 def default(obj: JsonObject) -> None:
     """Default a PVC's spec and phase, and canonicalize the capacity in its status, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     default_spec(spec)
     status = obj.get("status")
     if isinstance(status, dict):

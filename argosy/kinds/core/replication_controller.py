@@ -7,6 +7,7 @@ from argosy.kinds.kind import (
     AGE_COLUMN,
     DefaultGcPolicy,
     Kind,
+    ensure_map,
     preserve_status,
     scale_subresource,
     status_subresource,
@@ -22,7 +23,7 @@ def default(obj: JsonObject) -> None:
 
     A missing selector and missing labels are copied from the template's labels.
     """
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     if spec.get("replicas") is None:
         spec["replicas"] = 1
     labels = meta.labels(spec.get("template") or {})

@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from argosy.kinds import resource_lists, volume_claim_spec
+from argosy.kinds.kind import ensure_map
 from argosy.kinds.pod import pod_resources
-from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 DEFAULT_TERMINATION_GRACE_S = 30
@@ -182,7 +182,7 @@ def default_template(holder: JsonObject) -> None:
 
     A missing template is created, because upstream's Go type always has one.
     """
-    template = meta.ensure_map(holder, "template")
+    template = ensure_map(holder, "template")
     template.setdefault("metadata", {})
     if not isinstance(template.get("spec"), dict):
         template["spec"] = {}
@@ -234,7 +234,7 @@ def default(pod: JsonObject) -> None:
     limits.
     """
     default_status(pod)
-    spec = meta.ensure_map(pod, "spec")
+    spec = ensure_map(pod, "spec")
     if spec.get("enableServiceLinks") is None:
         spec["enableServiceLinks"] = True
     default_pod_spec(spec)

@@ -5,7 +5,7 @@ from __future__ import annotations
 from typing import Final
 
 from argosy.kinds import columns
-from argosy.kinds.kind import AGE_COLUMN, Column, Kind
+from argosy.kinds.kind import AGE_COLUMN, Column, Kind, ensure_map
 from argosy.kinds.storage_validation import GROUP
 from argosy.objects import meta
 from argosy.objects.errors import FieldError, duplicate, invalid_value, not_supported
@@ -28,7 +28,7 @@ MIN_UPDATE_PERIOD_S: Final = 10
 
 def default(obj: JsonObject) -> None:
     """Fill in the unset fields of a CSIDriver's spec with their defaults, in place."""
-    spec = meta.ensure_map(obj, "spec")
+    spec = ensure_map(obj, "spec")
     for key, value in SPEC_DEFAULTS.items():
         if spec.get(key) is None:
             spec[key] = value
