@@ -30,6 +30,7 @@ log = logs.get("argosy.election")
 JITTER: Final = 1.2
 MISSED_RENEWALS: Final = 3
 MIN_ATTEMPT_S: Final = 1.0
+MAX_ATTEMPT_S: Final = 300.0
 
 
 @dataclass(frozen=True)
@@ -75,6 +76,8 @@ class LeaderElector:
         self._observed_lease: JsonObject | None = None
         self._observed_at_s = 0.0
         self._lead_until_s = 0.0
+        self._attempt_s = max(MIN_ATTEMPT_S, config.renew_s / 2)
+        """The time limit of one attempt. As in controller-runtime, a request that hangs leaves time for another."""
         self.is_leader = False
 
     @property
@@ -127,7 +130,14 @@ class LeaderElector:
                     await self._release()
 
     async def _acquire(self) -> None:
-        while not await self._try_acquire_or_renew():  # noqa: ASYNC110  # it polls another machine
+        limit_s = self._attempt_s
+        while True:
+            begun_s = self._host.clock.monotonic()
+            if await self._try_acquire_or_renew(limit_s) and self.leads_for_s > 0:
+                return
+            # A credential plugin may need more time, for example because it waits for a login.
+            was_slow = self._host.clock.monotonic() - begun_s > limit_s / 2
+            limit_s = min(MAX_ATTEMPT_S, 2 * limit_s) if was_slow else self._attempt_s
             await asyncio.sleep(self._config.retry_s * (1 + (JITTER - 1) * self._host.rng.random()))
 
     async def _renew_until_lost(self) -> None:
@@ -138,21 +148,18 @@ class LeaderElector:
             if left_s <= 0:
                 return
             pause_s = self._config.retry_s
-            if await self._try_acquire_or_renew(left_s):
+            if await self._try_acquire_or_renew(min(left_s, self._attempt_s)):
                 continue
             if self.leader not in ("", self._config.identity):
                 return
             spent_s = left_s - self.leads_for_s
             pause_s = max(0.0, pause_s - spent_s)
 
-    async def _try_acquire_or_renew(self, left_s: float = math.inf) -> bool:
-        """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails.
-
-        An attempt gets half of the renew deadline, so that a request that hangs leaves time for another.
-        """
+    async def _try_acquire_or_renew(self, limit_s: float) -> bool:
+        """Try once to acquire or renew the Lease. Return False if another candidate holds it or the request fails."""
         begun_s = self._host.clock.monotonic()
         try:
-            async with asyncio.timeout(min(left_s, max(MIN_ATTEMPT_S, self._config.renew_s / 2))):
+            async with asyncio.timeout(limit_s):
                 written = await self._renew_without_read() or await self._take_over()
         except TimeoutError:
             log.debug("lease attempt timed out", lease=self._config.name)

@@ -205,3 +205,23 @@ async def test_the_lease_is_renewed_while_the_leaders_work_cleans_up() -> None:
     await asyncio.sleep(5)
     assert world.leading == ["b"]
     await stop(first, second)
+
+
+@scene(virtual_time)
+async def test_a_candidate_leads_although_its_credential_plugin_is_slow() -> None:
+    world = ElectionHarness()
+    await world.start()
+    client = Client(world.network.host("a"), ["api:6444"])
+    call = client.call
+
+    async def logging_in(*args: object, **named: object) -> object:
+        await asyncio.sleep(15)
+        client.call = call
+        return await call(*args, **named)
+
+    async def lead() -> None:
+        assert elector.leads_for_s > 0
+
+    client.call = logging_in
+    elector = LeaderElector(client, world.host, LeaseConfig("test", "a"))
+    await asyncio.wait_for(elector.run(lead), 60)
