@@ -1,0 +1,106 @@
+"""A reconciler's methods for the objects that it owns."""
+
+import asyncio
+
+import pytest
+
+from argosy import JsonObject, PermanentError, Reconciler, Resource, Watch, meta
+from tests.e2e.operators.widgets import Widget, config_map
+from tests.scene import scene, virtual_time
+from tests.unit.argosy.operators.harness import World
+
+
+@pytest.fixture(autouse=True)
+def apply_by_replacing(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Stand in for server-side apply, which the in-memory API lacks."""
+
+    async def apply(self: Resource, obj: JsonObject, **_options: object) -> JsonObject:
+        return await (self.update if (await self.list()).items else self.create)(obj)
+
+    monkeypatch.setattr(Resource, "apply", apply)
+
+
+class Owning(Reconciler):
+    resource, owns = Widget, ("configmaps",)
+    adopts = False
+    child = config_map("c", text="ours")
+
+    async def reconcile(self, widget: Widget) -> None:
+        await self.apply(widget, self.child, adopt=self.adopts)
+        self.config.runs = [meta.name(each) for each in self.owned(widget, "configmaps")]
+
+
+def text(world: World) -> str:
+    return world.one("configmaps", "ns/c")["data"]["text"]
+
+
+@scene(virtual_time)
+async def test_an_owned_object_is_written_only_when_it_has_drifted() -> None:
+    async with World().running(Owning) as world:
+        assert world.runs == ["c"]
+        for change, writes in (
+            ({"status": {"a": 1}}, 0),
+            ({"data": {"text": "x"}}, 1),
+            ({"metadata": {"labels": None}}, 1),
+        ):
+            world.calls.clear()
+            world.change("configmaps", "ns/c", change)
+            await asyncio.sleep(1)
+            assert (len(world.calls), text(world)) == (writes, "ours")
+
+
+@pytest.mark.parametrize("labels", ["", "app.kubernetes.io/managed-by=op"])
+@pytest.mark.parametrize(
+    ("owner", "adopts", "wanted"),
+    [("", False, "theirs"), ("", True, "ours"), ("b", True, "theirs"), ("a", False, "ours")],
+)
+@scene(virtual_time)
+async def test_an_object_of_someone_else_is_left_alone_until_it_is_gone(
+    *, labels: str, owner: str, adopts: bool, wanted: str
+) -> None:
+    world = World()
+    existing = config_map("c", "ns", text="theirs")
+    if owner:
+        existing["metadata"]["ownerReferences"] = [meta.owner_reference(world.widget) | {"name": owner, "uid": "old"}]
+    world.put("configmaps", existing)
+    async with world.running(
+        type("Taking", (Owning,), {"adopts": adopts, "owns": (Watch("configmaps", labels=labels),)})
+    ):
+        assert text(world) == wanted
+        world.remove("configmaps", "ns/c")
+        await asyncio.sleep(20)
+        assert text(world) == "ours"
+
+
+@scene(virtual_time)
+async def test_writing_an_owned_object_does_not_defeat_backoff() -> None:
+    class Failing(Owning):
+        async def reconcile(self, widget: Widget) -> None:
+            self.config.runs.append(await self.apply(widget, config_map("c", text=str(len(self.config.runs)))))
+            raise RuntimeError
+
+    async with World().running(Failing) as world:
+        await asyncio.sleep(30)
+        assert 10 < len(world.runs) < 20
+
+
+@scene(virtual_time)
+async def test_wrong_calls_are_explained() -> None:
+    class Wrong(Owning):
+        async def reconcile(self, widget: Widget) -> None:
+            for child, message in (
+                (config_map(""), "needs metadata.name"),
+                (config_map("c", "other"), "outside its namespace"),
+                ({"kind": "Pod"}, "not in `owns`"),
+            ):
+                with pytest.raises(PermanentError, match=message):
+                    await self.apply(widget, child)
+            with pytest.raises(ValueError, match="pass the namespace"):
+                self.get("configmaps", "c")
+            with pytest.raises(ValueError, match="add them to `watches`"):
+                self.list("pods")
+            self.config.runs = [self.get(Widget, "a", "ns").name, self.list(Widget, "other")]
+            self.event(widget, "Checked", "all")
+
+    async with World().running(Wrong) as world:
+        assert (world.runs, world.all("events")[0]["type"]) == (["a", []], "Normal")
