@@ -43,7 +43,8 @@ if TYPE_CHECKING:
     from argosy.sdk.port_forward import PortForward
     from argosy.sdk.process import Process
     from argosy.sdk.raw_response import RawResponse
-    from argosy.sdk.resource import Event, EventType, ObjectList, PatchType, Resource
+    from argosy.sdk.resource import PatchType, Resource
+    from argosy.sdk.results import Event, EventType, ObjectList
     from argosy.sdk.server_warnings import ApiWarning
     from argosy.sdk.sync_handles import SyncPods, SyncProcess, SyncResource
     from argosy.sync_client import SyncClient
@@ -159,9 +160,9 @@ _lazy_names.install_lazy_attributes(
         "ExecResult": "argosy.sdk.pods",
         "Pods": "argosy.sdk.pods",
         "Process": "argosy.sdk.process",
-        "Event": "argosy.sdk.resource",
-        "EventType": "argosy.sdk.resource",
-        "ObjectList": "argosy.sdk.resource",
+        "Event": "argosy.sdk.results",
+        "EventType": "argosy.sdk.results",
+        "ObjectList": "argosy.sdk.results",
         "PatchType": "argosy.sdk.resource",
         "Resource": "argosy.sdk.resource",
         "ApiWarning": "argosy.sdk.server_warnings",

@@ -93,6 +93,9 @@ class AccessWarnings:
                 "or correct its group, version and plural name"
             )
             return ("the cluster does not serve this resource (404)", resource), resource, remedy
+        if verb in ("list", "watch") and error.code != 410 and not self._client.is_closed():
+            remedy = "check the API server's load and its FlowSchemas" if error.code == 429 else "see the error"
+            return (f"cannot {verb} ({error.code})", resource), resource, remedy
         return None
 
 
@@ -135,6 +138,6 @@ class AccessTracker:
         """
         if self._problems and self._warnings is not None:
             for problem, failed in list(self._problems.items()):
-                if failed == verb or "403" not in problem[0]:
+                if failed == verb or not ("403" in problem[0] or problem[0].startswith("cannot watch")):
                     del self._problems[problem]
                     self._warnings.resolve(problem, self._resource)

@@ -18,6 +18,7 @@ import orjson
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.sdk import retries
 from argosy.sdk.builtin_resources import BuiltinResources
 from argosy.sdk.caller import CALL_TIMEOUT_S as CALL_TIMEOUT_S
 from argosy.sdk.caller import SERVICE as SERVICE
@@ -30,10 +31,12 @@ from argosy.sdk.resource import ObjectList as ObjectList
 from argosy.sdk.resource import PatchType as PatchType
 from argosy.sdk.resource import Resource as Resource
 from argosy.sdk.traffic import WriteTracker
+from argosy.wire.grpc_forks import is_grpc_usable
 from argosy.wire.grpc_network import GrpcNetwork
 from argosy.wire.rpc import Channel, Code, Network, RpcError, Tls
 
 if TYPE_CHECKING:
+    from argosy.sdk.config.search import KubeconfigSource
     from argosy.sdk.config.server import ServerConfig
     from argosy.sdk.connection import ClusterAccess
     from argosy.sdk.pods import Pods
@@ -46,8 +49,6 @@ if TYPE_CHECKING:
 WARNINGS_KEY: Final = "argosy-warnings-bin"
 PATIENCE_S: Final = 15.0
 """The default retry period. It covers a restart of the API server, which takes a few seconds."""
-RETRY_MIN_S: Final = 0.1
-RETRY_MAX_S: Final = 1.0
 
 
 def api_error(error: RpcError) -> errors.ApiError:
@@ -78,8 +79,8 @@ class Client(BuiltinResources[Resource]):
 
     A failed request raises `ApiError` with the server's Status, or with code 503 if no server was reachable and 504
     on a timeout. Reads are retried for `patience_s` seconds while no server is reachable. Writes are sent only once,
-    because a write without a response may have been applied. A request that is rejected with 429 and a retry delay
-    was not applied, so it is retried within the same period.
+    because a write without a response may have been applied. A request that is rejected with 429 or 5xx and a retry
+    delay is retried within the same period, except for a write that timed out.
 
     If `token` is given, it is sent as a bearer token. Otherwise the client certificate identifies the user.
     """
@@ -121,13 +122,14 @@ class Client(BuiltinResources[Resource]):
         self.traffic = WriteTracker()
         self.parse_json: Callable[[bytes], JsonObject] = orjson.loads
         self._closed = False
+        self._has_responded = False
         self._server_reachable = asyncio.Event()
         """Cleared when a server is unreachable, and set again by any response."""
         self._server_reachable.set()
 
     @staticmethod
     def connect(
-        kubeconfig: str | os.PathLike[str] | None = "",
+        kubeconfig: KubeconfigSource = "",
         *,
         context: str = "",
         namespace: str = "",
@@ -140,17 +142,16 @@ class Client(BuiltinResources[Resource]):
     ) -> Client:
         """Connect to the cluster that kubectl would use. Nothing is sent until the first request.
 
-        The settings come from the file `kubeconfig`, or else from the merged files in `$KUBECONFIG`, from
-        `~/.kube/config` or from the pod's service account. `context`, `namespace`, `as_user` and `as_groups` work
-        like kubectl's `--context`, `--namespace`, `--as` and `--as-group`.
+        The settings come from `kubeconfig`, which is a path, a dictionary or YAML text. By default they come from the
+        merged files in `$KUBECONFIG`, from `~/.kube/config` or from the pod's service account. `context`,
+        `namespace`, `as_user` and `as_groups` match kubectl's `--context`, `--namespace`, `--as` and `--as-group`.
 
         `transport` defaults to `$ARGOSY_TRANSPORT` or `auto`, which uses gRPC if the server is Argosy and REST
         otherwise. Raises ValueError if no cluster is configured or its settings cannot be used.
         """
         from argosy.sdk import connection as connecting
 
-        path = os.path.expanduser(kubeconfig or "")
-        config = connecting.server_config(path, context, namespace, as_user, as_groups)
+        config = connecting.server_config(kubeconfig, context, namespace, as_user, as_groups)
         return Client._for_server(config, transport, user_agent, field_manager, patience_s)
 
     @staticmethod
@@ -186,20 +187,27 @@ class Client(BuiltinResources[Resource]):
         """
         from argosy.sdk import connection as connecting
 
-        return _connect(connecting.local_cluster_access(name), field_manager, patience_s)
+        access = connecting.local_cluster_access(name)
+        if not is_grpc_usable():
+            return Client._for_server(connecting.local_server_config(name), "rest", "", field_manager, patience_s)
+        return _connect(access, field_manager, patience_s)
 
     @staticmethod
     def from_kubeconfig(
-        path: str = "", *, context: str = "", field_manager: str = "argosy", patience_s: float = PATIENCE_S
+        path: KubeconfigSource = "",
+        *,
+        context: str = "",
+        field_manager: str = "argosy",
+        patience_s: float = PATIENCE_S,
     ) -> Client:
         """Connect to the cluster of a kubeconfig context, as `connect` does, but never with a service account.
 
         An Argosy cluster on this machine is reached through its Unix sockets if this user may open them.
         """
         from argosy.sdk import connection as connecting
-        from argosy.sdk.config.search import find_server
+        from argosy.sdk.config.search import resolve_source
 
-        config = find_server(path, context, os.environ, in_cluster=False)
+        config = resolve_source(path, context, os.environ, in_cluster=False)
         client = Client._for_server(config, "", "", field_manager, patience_s)
         if client.transport != "rest" and (access := connecting.socket_access(config)) is not None:
             client._channels = [GrpcNetwork().dial(address, access.tls) for address in access.addresses]
@@ -276,8 +284,8 @@ class Client(BuiltinResources[Resource]):
     async def find(self, name: str) -> Resource:
         """Return the handle for any resource that the cluster serves, including custom resources.
 
-        `name` is a kind or a plural, singular or short name, optionally followed by `.GROUP`. Raises ApiError 404 if
-        the cluster does not serve it.
+        `name` is a kind or a plural, singular or short name, optionally followed by `.GROUP` or `.VERSION.GROUP`.
+        Raises ApiError 404 if the cluster does not serve it.
         """
         from argosy import discovery
 
@@ -386,6 +394,9 @@ class Client(BuiltinResources[Resource]):
             return
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(seconds):
+                if self.transport == "rest":
+                    # A proxy may break only watches, while other requests keep succeeding.
+                    await asyncio.sleep(retries.MAX_REQUEST_DELAY_S)
                 await self._server_reachable.wait()
 
     def is_closed(self) -> bool:
@@ -413,8 +424,8 @@ class Client(BuiltinResources[Resource]):
         finally:
             self.traffic.record_write_end()
 
-    def try_blocking_call(self, method: str, request: bytes) -> bytes | None:
-        """Make a unary API call by blocking this thread, and return the encoded response.
+    def try_blocking_call(self, method: str, request: bytes) -> Response | None:
+        """Make a unary API call by blocking this thread, and return the response.
 
         Return None if the call cannot be made without the event loop. Raises RpcError if it fails.
         """
@@ -424,38 +435,43 @@ class Client(BuiltinResources[Resource]):
 
     async def resume_call(self, method: str, request: bytes, error: RpcError, *, read: bool) -> Response:
         """Handle the failure of `try_blocking_call` as `call` would: retry the request, or raise ApiError."""
-        is_unanswered_read = read and error.code is Code.UNAVAILABLE and STATUS_KEY not in error.metadata
-        if not is_unanswered_read and error.code is not Code.UNAUTHENTICATED:
-            await self._sleep_or_raise(error, asyncio.get_running_loop().time() + self.patience_s)
-        return await self.call(method, request, read=read)
+        # The channel renews a rejected credential only when it makes the call itself.
+        return await self._call(method, request, read=read, error=None if api_error(error).code == 401 else error)
 
-    async def _call(self, method: str, request: bytes, *, read: bool) -> Response:
-        loop = asyncio.get_running_loop()
-        deadline_s = loop.time() + self.patience_s
-        tried, backoff_s = 0, RETRY_MIN_S
+    async def _call(self, method: str, request: bytes, *, read: bool, error: RpcError | None = None) -> Response:
+        """Send a request until it succeeds or may not be retried. `error` is from an earlier attempt."""
+        now_s = asyncio.get_running_loop().time
+        # Noticing that a working connection has died can take all of the patience, so that time does not count.
+        began_s = None if self._has_responded and self._server_reachable.is_set() else now_s()
+        attempts = None
         while True:
             index = self._current
-            try:
-                response = await self._channels[index].unary(
-                    SERVICE + method, request, timeout_s=CALL_TIMEOUT_S, metadata=self._metadata
-                )
-                self._server_reachable.set()
-                return response
-            except RpcError as error:
-                if STATUS_KEY in error.metadata or error.code not in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
-                    await self._sleep_or_raise(error, deadline_s)
-                    continue
-                # Switch away from a server that hangs too, but do not retry: it may still process the request.
+            if error is None:
+                try:
+                    response = await self._channels[index].unary(
+                        SERVICE + method, request, timeout_s=CALL_TIMEOUT_S, metadata=self._metadata
+                    )
+                except RpcError as caught:
+                    error = caught
+                else:
+                    self._server_reachable.set()
+                    self._has_responded = True
+                    return response
+            if attempts is None:
+                deadline_s = (now_s() if began_s is None else began_s) + self.patience_s
+                attempts = retries.RequestRetries(deadline_s, len(self._channels), read=read)
+            if STATUS_KEY in error.metadata or error.code not in (Code.UNAVAILABLE, Code.DEADLINE_EXCEEDED):
+                failure = self._rejection(error)
+                delay_s = attempts.after_rejection(failure, now_s())
+            else:
                 self._switch_server(index)
-                tried += 1
-                if not read or self._closed or error.code is not Code.UNAVAILABLE:
-                    raise api_error(error) from None
-                if tried % len(self._channels):
-                    continue
-                if loop.time() + backoff_s > deadline_s:
-                    raise api_error(error) from None
-            await asyncio.sleep(backoff_s)
-            backoff_s = min(RETRY_MAX_S, 2 * backoff_s)
+                failure = api_error(error)
+                delay_s = attempts.after_no_response(failure, now_s())
+            if delay_s is None or self._closed:
+                raise failure
+            if delay_s:
+                await asyncio.sleep(delay_s)
+            error = None
 
     async def stream(
         self, method: str, request: bytes | AsyncIterator[bytes], *, retry: bool = False
@@ -486,19 +502,19 @@ class Client(BuiltinResources[Resource]):
                     if has_responded or not attempts_left:
                         raise api_error(error) from None
                 else:
-                    may_repeat = not has_responded and isinstance(request, bytes)
-                    await self._sleep_or_raise(error, deadline_s if may_repeat else 0.0)
+                    failure = self._rejection(error)
+                    may_repeat = not has_responded and isinstance(request, bytes) and not self._closed
+                    delay_s = retries.requested_delay_s(failure, read=retry or method == "Watch")
+                    if not may_repeat or not delay_s or loop.time() + delay_s > deadline_s:
+                        raise failure from None
+                    await asyncio.sleep(delay_s)
 
-    async def _sleep_or_raise(self, error: RpcError, deadline_s: float) -> None:
-        """Wait for the retry delay of a 429 if it ends before the deadline. Otherwise raise ApiError."""
+    def _rejection(self, error: RpcError) -> errors.ApiError:
+        """Convert a failure response into an ApiError, and issue its warnings."""
         if self.reports_warnings and STATUS_KEY in error.metadata:
             self._server_reachable.set()
             self.warn(orjson.loads(error.metadata.get(WARNINGS_KEY, "[]")))
-        failure = api_error(error)
-        retry_after_s = errors.retry_after_s(failure)
-        if not retry_after_s or self._closed or asyncio.get_running_loop().time() + retry_after_s > deadline_s:
-            raise failure from None
-        await asyncio.sleep(retry_after_s)
+        return api_error(error)
 
     def _switch_server(self, failed: int) -> None:
         self._server_reachable.clear()

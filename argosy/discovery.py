@@ -48,8 +48,8 @@ class ApiResource:
         return f"{self.group}/{self.version}" if self.group else self.version
 
     def is_called(self, name: str) -> bool:
-        """Return whether `name` is the resource's kind or its plural, singular or short name."""
-        return name in (self.plural, self.kind, self.singular or self.kind.lower(), *self.short_names)
+        """Return whether `name` is the resource's kind or its plural, singular or short name, in any case."""
+        return name.lower() in (self.plural, self.kind.lower(), self.singular or self.plural, *self.short_names)
 
 
 @dataclass(frozen=True)
@@ -84,6 +84,14 @@ class Handles(Documents, Protocol):
 
 async def discover(client: Documents) -> Discovery:
     """Return every resource that the cluster serves, each once and in its group's preferred version."""
+    found = await _discover_all_versions(client)
+    preferred: dict[tuple[str, str], ApiResource] = {}
+    for each in found.resources:
+        preferred.setdefault((each.group, each.plural), each)
+    return Discovery(tuple(preferred.values()), found.stale)
+
+
+async def _discover_all_versions(client: Documents) -> Discovery:
     found: list[ApiResource] = []
     stale: list[str] = []
     for path in PATHS:
@@ -126,16 +134,14 @@ def _aggregated_resource(resource: JsonObject) -> JsonObject:
 
 def _collect_group(item: JsonObject, found: list[ApiResource], stale: list[str]) -> None:
     group = str((item.get("metadata") or {}).get("name") or "")
-    seen: set[str] = set()
     for version in item.get("versions") or ():
         name = str(version.get("version", ""))
         if version.get("freshness") == "Stale":
             stale.append(f"{group}/{name}")
         for resource in version.get("resources") or ():
             plural = str(resource.get("resource", ""))
-            if not plural or plural in seen:
+            if not plural:
                 continue
-            seen.add(plural)
             found.append(
                 ApiResource(
                     group,
@@ -152,7 +158,7 @@ def _collect_group(item: JsonObject, found: list[ApiResource], stale: list[str])
 
 def _split_group(name: str) -> tuple[str, str | None]:
     """Split `deployments.apps` into name and group. The group is None if the name has none."""
-    first, dot, group = name.partition(".")
+    first, dot, group = name.lower().partition(".")
     return first, group if dot else None
 
 
@@ -170,13 +176,15 @@ def builtin(client: Handles, name: str) -> Resource:
 
     short, group = _split_group(name)
     for kind in BUILTIN_KINDS:
-        if _has_name(kind, short) and group in (None, kind.group):
-            return _handle(client, kind.group, kind.version, kind.plural)
+        if _has_name(kind, short):
+            for version in (kind.version, *(each.version for each in kind.other_versions)):
+                if group in (None, kind.group, f"{version}.{kind.group}"):
+                    return _handle(client, kind.group, version, kind.plural)
     raise _unknown_resource_error(name)
 
 
 def _has_name(kind: Kind, name: str) -> bool:
-    return name in (kind.kind, kind.plural, kind.singular, *kind.short_names)
+    return name.lower() in (kind.kind.lower(), kind.plural, kind.singular, *kind.short_names)
 
 
 async def find(client: Handles, name: str) -> Resource:
@@ -187,14 +195,14 @@ async def find(client: Handles, name: str) -> Resource:
 
 async def lookup(client: Handles, name: str) -> ApiResource:
     """Look up a resource in API discovery by its kind or its plural, singular or short name, with an optional
-    `.GROUP`.
+    `.GROUP` or `.VERSION.GROUP`.
 
     If several API groups have such a resource, return the one that discovery lists first. Raises ApiError 404 if none
     has.
     """
     short, group = _split_group(name)
-    for each in (await discover(client)).resources:
-        if each.is_called(short) and group in (None, each.group):
+    for each in (await _discover_all_versions(client)).resources:
+        if each.is_called(short) and group in (None, each.group, f"{each.version}.{each.group}"):
             return each
     raise _unknown_resource_error(name)
 

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 import asyncio
 from collections import Counter
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
@@ -24,28 +24,32 @@ from argosy.host import Host
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
+from argosy.sdk import retries
+from argosy.sdk.listing.cache import NAMESPACE_INDEX as NAMESPACE_INDEX
+from argosy.sdk.listing.cache import OWNER_INDEX as OWNER_INDEX
+from argosy.sdk.listing.cache import Cache as Cache
+from argosy.sdk.listing.cache import IndexFunction as IndexFunction
+from argosy.sdk.listing.cache import Keys as Keys
+from argosy.sdk.listing.cache import Objects as Objects
+from argosy.sdk.listing.cache import by_label as by_label
+from argosy.sdk.listing.cache import by_namespace as by_namespace
+from argosy.sdk.listing.cache import by_owner_uid as by_owner_uid
+from argosy.sdk.listing.selection import Selection, field_selector, label_selector
 from argosy.tasks import background
 
 log = logs.get("argosy.informer")
 
-BACKOFF_MIN_S: Final = 0.1
 BACKOFF_MAX_S: Final = 10.0
 REMOVED_BACKOFF_MAX_S: Final = 2.0
 """The longest backoff for a resource whose CRD was deleted, so that a recreated one is noticed soon."""
 PAGE_ITEMS: Final = 1000
 YIELD_EVERY_ITEMS: Final = 500
 """While processing a long list, yield to the event loop after this many items."""
-NAMESPACE_INDEX: Final = "namespace"
-OWNER_INDEX: Final = "owner"
+RESUMABLE_STATUS_CODES: Final = (429, 502, 503, 504)
+"""A server that was overloaded or away still has the changes, and a list would only add to its load."""
 
-Objects = list[JsonObject]
-Keys = list[str]
 _Listed = tuple[str, str, JsonObject]
 """An object's key, its resourceVersion and the transformed object."""
-_Index = dict[str, dict[str, None]]
-"""The object keys for each indexed value."""
-IndexFunction = Callable[[JsonObject], Iterable[str]]
-"""A pure function that returns the values under which an object is indexed."""
 
 
 class Source(Protocol):
@@ -102,117 +106,6 @@ class Handler:
     """Called with the last known state of the object."""
 
 
-def by_namespace(obj: JsonObject) -> Iterable[str]:
-    """Return an object's namespace as its only informer index value."""
-    return (meta.namespace(obj),)
-
-
-def by_owner_uid(obj: JsonObject) -> Iterable[str]:
-    """Return the UIDs of an object's owners as its informer index values."""
-    return [str(owner.get("uid", "")) for owner in meta.owner_references(obj)]
-
-
-def by_label(label: str) -> IndexFunction:
-    """Return an index function that indexes objects by the value of one label."""
-
-    def values(obj: JsonObject) -> Iterable[str]:
-        value = meta.labels(obj).get(label)
-        return () if value is None else (value,)
-
-    return values
-
-
-class Cache:
-    """Objects keyed by `namespace/name`, with indexes. Results are in insertion order.
-
-    An index is built on first use and maintained afterwards, because most clusters never use most indexes.
-    """
-
-    def __init__(self) -> None:
-        self._objects: dict[str, JsonObject] = {}
-        self._functions: dict[str, IndexFunction] = {}
-        self._indexes: dict[str, _Index] = {}
-        self.add_index(NAMESPACE_INDEX, by_namespace)
-        self.add_index(OWNER_INDEX, by_owner_uid)
-
-    def __len__(self) -> int:
-        return len(self._objects)
-
-    def __iter__(self) -> Iterator[str]:
-        return iter(self._objects)
-
-    def add_index(self, name: str, function: IndexFunction) -> None:
-        """Register an index. If the name is already registered, keep the first function."""
-        self._functions.setdefault(name, function)
-
-    def get(self, key: str) -> JsonObject | None:
-        """Return the cached object with key `namespace/name`, or None."""
-        return self._objects.get(key)
-
-    def keys(self) -> Keys:
-        """Return the `namespace/name` keys of all cached objects."""
-        return list(self._objects)
-
-    def list(self) -> Objects:
-        """Return all cached objects in insertion order."""
-        return list(self._objects.values())
-
-    def by_index(self, name: str, value: str) -> Objects:
-        """Return the objects indexed under `value`. Raises KeyError for an unknown index."""
-        return [self._objects[key] for key in self._index(name).get(value, ())]
-
-    def count(self, name: str, value: str) -> int:
-        """Return the number of objects indexed under `value`."""
-        return len(self._index(name).get(value, ()))
-
-    def index_values(self, name: str) -> Keys:
-        """Return the values under which the index `name` has at least one object."""
-        return list(self._index(name))
-
-    def put(self, key: str, obj: JsonObject) -> JsonObject | None:
-        """Store an object and return the one that it replaces, if any."""
-        old = self._objects.get(key)
-        self._objects[key] = obj
-        for name, index in self._indexes.items():
-            function = self._functions[name]
-            before, after = () if old is None else function(old), function(obj)
-            if before != after:
-                _remove_from_index(index, key, before)
-                _add_to_index(index, key, after)
-        return old
-
-    def pop(self, key: str) -> JsonObject | None:
-        """Remove an object from the cache and its indexes, and return it, or None if it was not cached."""
-        old = self._objects.pop(key, None)
-        if old is not None:
-            for name, index in self._indexes.items():
-                _remove_from_index(index, key, self._functions[name](old))
-        return old
-
-    def _index(self, name: str) -> _Index:
-        index = self._indexes.get(name)
-        if index is None:
-            function, index = self._functions[name], {}
-            for key, obj in self._objects.items():
-                _add_to_index(index, key, function(obj))
-            self._indexes[name] = index
-        return index
-
-
-def _add_to_index(index: _Index, key: str, values: Iterable[str]) -> None:
-    for value in values:
-        index.setdefault(value, {})[key] = None
-
-
-def _remove_from_index(index: _Index, key: str, values: Iterable[str]) -> None:
-    for value in values:
-        keys = index.get(value)
-        if keys is not None:
-            keys.pop(key, None)
-            if not keys:
-                del index[value]
-
-
 class Informer:
     """A local cache of one resource, kept current by list and watch while `run` is running.
 
@@ -226,8 +119,8 @@ class Informer:
         host: Host,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         indexes: Mapping[str, IndexFunction] | None = None,
         transform: Callable[[JsonObject], JsonObject] | None = None,
         consistent: bool = False,
@@ -241,7 +134,9 @@ class Informer:
         """The resourceVersion of the last change applied to the cache."""
         self.has_synced = False
         self._host = host
-        self._namespace, self._labels, self._fields = namespace, labels, fields
+        self._namespace = namespace
+        self._labels = label_selector(labels)
+        self._fields = field_selector(fields)
         self._transform = transform
         self._consistent = consistent
         self._access = AccessTracker(
@@ -252,7 +147,8 @@ class Informer:
         self._cache = Cache()
         self._synced = asyncio.Event()
         self._forbidden = asyncio.Event()
-        self._backoff_s = BACKOFF_MIN_S
+        self._backoff = retries.Backoff(BACKOFF_MAX_S)
+        self._relists = retries.RelistBackoff()
         for name, function in (indexes or {}).items():
             self.add_index(name, function)
 
@@ -330,49 +226,62 @@ class Informer:
 
     async def run(self) -> None:
         """Keep the cache current until cancelled. Failures are retried with exponential backoff."""
-        relist = True
-        # Whether the next list must be a consistent read: a server's cache may be older than this informer's.
         consistent = self._consistent
         while True:
             try:
-                if relist:
-                    await self._list(consistent)
-                    relist, consistent = False, False
-                await self._watch()
-            except ApiError as error:
-                if error.code == 403:
-                    self._forbidden.set()
-                if self._access.failed(error, "list" if relist else "watch") and error.code == 403 and not relist:
-                    self._backoff_s = BACKOFF_MAX_S / 2  # Each list succeeds and would reset the backoff.
-                if error.code == 404 and self.has_synced:
-                    self._backoff_s = min(self._backoff_s, REMOVED_BACKOFF_MAX_S)
-                expired = error.code == 410 or error.reason in ("Expired", "Gone")
-                consistent = consistent or expired or "ResourceVersionTooLarge" in str(error.status)
-                # A server that was briefly unavailable still has the changes, so resume the watch.
-                was_unavailable = error.code == 503 and not relist
-                relist = not was_unavailable
-                log.debug("watch ended", resource=self.source.plural, code=error.code, error=error.message)
-                if expired and self._backoff_s == BACKOFF_MIN_S:
-                    # A new list fixes this and needs no backoff, unless that list expires too.
-                    self._backoff_s *= 2
-                    continue
-            except asyncio.CancelledError:
-                raise
+                await self._list_until_done(consistent)
+                error = await self._watch_until_lost()
             except Exception:
                 log.exception("informer failed, relisting", resource=self.source.plural)
-                relist, consistent = True, True
-            await self._back_off()
+                error = None
+            # A server's cache may be older than this informer's, so only a consistent read can replace its version.
+            consistent = error is None or retries.is_version_unavailable(error)
+            delay_s = self._relists.next_delay_s(self._host.clock.monotonic())
+            if delay_s or not consistent:
+                await self._pause(delay_s or retries.MIN_DELAY_S, error)
 
-    async def _back_off(self) -> None:
-        """Sleep before retrying a failed list or watch, with exponential backoff and jitter.
+    async def _list_until_done(self, consistent: bool) -> None:
+        while True:
+            try:
+                await self._list(consistent)
+            except ApiError as error:
+                self._report(error, "list")
+                consistent = consistent or retries.is_version_unavailable(error)
+                await self._pause(self._backoff.next_delay_s(), error)
+            else:
+                return
+
+    async def _watch_until_lost(self) -> ApiError:
+        """Watch, resuming whenever that is possible, and return the error that makes a new list necessary."""
+        while True:
+            began_s = self._host.clock.monotonic()
+            failure = None
+            try:
+                await self._watch()
+            except ApiError as error:
+                self._report(error, "watch")
+                if error.code not in RESUMABLE_STATUS_CODES or retries.is_version_unavailable(error):
+                    return error
+                failure = error
+            if retries.has_watch_worked(self._host.clock.monotonic() - began_s, failure):
+                self._backoff.reset()
+            await self._pause(self._backoff.next_delay_s(), failure)
+
+    def _report(self, error: ApiError, verb: str) -> None:
+        if error.code == 403:
+            self._forbidden.set()
+        self._access.failed(error, verb)
+        log.debug("watch ended", resource=self.source.plural, code=error.code, error=error.message)
+
+    async def _pause(self, delay_s: float, error: ApiError | None) -> None:
+        """Sleep before retrying a list or watch, with jitter, and for at least as long as the server requested.
 
         If the API server was unreachable, the sleep ends early as soon as any other request gets a response.
         """
-        await self.source.pause(self._backoff_s * (0.5 + self._host.rng.random()))
-        self._backoff_s = min(BACKOFF_MAX_S, self._backoff_s * 2)
-
-    def _reset_backoff(self) -> None:
-        self._backoff_s = BACKOFF_MIN_S
+        if error is not None and error.code == 404 and self.has_synced:
+            delay_s = min(delay_s, REMOVED_BACKOFF_MAX_S)
+        requested_s = 0.0 if error is None else retries.requested_delay_s(error, read=True)
+        await self.source.pause(requested_s + delay_s * (0.5 + self._host.rng.random()))
 
     async def _list(self, consistent: bool) -> None:
         """List all objects and replace the informer's cache with them.
@@ -386,14 +295,23 @@ class Informer:
         listed: list[_Listed] = []
         continue_ = ""
         while True:
-            page = await self.source.list(
-                namespace=self._namespace,
-                labels=self._labels,
-                fields=self._fields,
-                resource_version="" if continue_ else version,
-                limit=limit,
-                continue_=continue_,
-            )
+            try:
+                page = await self.source.list(
+                    namespace=self._namespace,
+                    labels=self._labels,
+                    fields=self._fields,
+                    resource_version="" if continue_ else version,
+                    limit=limit,
+                    continue_=continue_,
+                )
+            except ApiError as error:
+                if error.code != 410 or not continue_ or not limit:
+                    raise
+                # The continue token has expired. Without a limit, the source falls back to an unpaged list.
+                listed.clear()
+                limit = 0
+                continue_ = ""
+                continue
             listed.extend(
                 (meta.key(obj), meta.resource_version(obj), self._apply_transform(obj)) for obj in page.items
             )
@@ -405,7 +323,8 @@ class Informer:
         for callback in callbacks:
             callback()
         self._access.succeeded("list")
-        self._reset_backoff()
+        self._backoff.reset()
+        self._relists.record_list(self._host.clock.monotonic())
 
     def _apply_transform(self, obj: JsonObject) -> JsonObject:
         return self._transform(obj) if self._transform else obj
@@ -442,7 +361,7 @@ class Informer:
                 self.resource_version = meta.resource_version(event.object) or self.resource_version
             if batch:
                 self._access.succeeded("watch")
-                self._reset_backoff()
+                self._backoff.reset()
 
     def _apply(self, obj: JsonObject) -> None:
         self._put(meta.key(obj), self._apply_transform(obj))
@@ -503,10 +422,12 @@ class InformerFactory:
         plural: str,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
     ) -> Informer:
         """Return the shared informer for a resource and selectors. It starts at once if the factory is running."""
+        labels = label_selector(labels)
+        fields = field_selector(fields)
         key = (group, version, plural, namespace, labels, fields)
         found = self._informers.get(key)
         if found is None:
@@ -521,7 +442,7 @@ class InformerFactory:
     def _create(self, source: Source, group: str, namespace: str, labels: str, fields: str) -> Informer:
         return Informer(source, self._host, namespace=namespace, labels=labels, fields=fields)
 
-    def of(self, resource: Resource, *, fields: str = "") -> Informer:
+    def of(self, resource: Resource, *, fields: Selection = "") -> Informer:
         """Return the shared informer for a resource handle, such as `client.pods`."""
         return self.informer(resource.group, resource.version, resource.plural, fields=fields)
 
@@ -538,7 +459,7 @@ class InformerFactory:
         key = (group, version, plural, "", "", "", "metadata")
         found = self._informers.get(key)
         if found is None:
-            source = self._client.resource(group, version, plural).outlines()
+            source = self._client.resource(group, version, plural).metadata_only()
             found = self._informers[key] = Informer(source, self._host, transform=meta.outline)
             if self._started:
                 self._start(key)

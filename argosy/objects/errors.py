@@ -197,6 +197,10 @@ class ApiError(UserError):
         super().__init__(str(status.get("message", "")))
         self.status = status
 
+    def __reduce__(self) -> tuple[object, ...]:
+        # Process pools and `copy` would otherwise call the constructor with the message.
+        return ApiError, (self.status,), self.__dict__
+
     @property
     def code(self) -> int:
         """The HTTP status code, such as 404 or 409."""
@@ -218,12 +222,17 @@ class ApiError(UserError):
         return any(cause.get("reason") == "NamespaceTerminating" for cause in self._causes)
 
     @property
-    def is_of_another(self) -> bool:
+    def is_uid_mismatch(self) -> bool:
         """Whether a patch failed because the UID that it specified is not the stored object's UID.
 
         This means that the intended object was deleted and another was created with the same name.
         """
         return any(cause.get("field") == "metadata.uid" for cause in self._causes)
+
+    @property
+    def is_of_another(self) -> bool:
+        """The former name of `is_uid_mismatch`."""
+        return self.is_uid_mismatch
 
     @property
     def _causes(self) -> Sequence[JsonObject]:
@@ -347,9 +356,9 @@ def unavailable(message: str) -> ApiError:
 
 
 def retry_after_s(error: ApiError) -> float:
-    """Return the seconds to wait before retrying after a 429, or 0 for other errors or if no delay is set."""
+    """Return the seconds to wait before retrying after a 429 or 5xx, or 0 if the error names no delay."""
     details = error.status.get("details") or {}
-    return float(details.get("retryAfterSeconds") or 0) if error.code == 429 else 0.0
+    return float(details.get("retryAfterSeconds") or 0) if error.code == 429 or error.code >= 500 else 0.0
 
 
 def timeout(message: str, retry_after_s: int = 1) -> ApiError:

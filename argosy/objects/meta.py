@@ -39,9 +39,12 @@ def without_managed_fields(obj: Mapping[str, Any]) -> JsonObject:
     return {**obj, "metadata": kept}
 
 
-def outline(obj: Mapping[str, Any]) -> JsonObject:
-    """Reduce an object to its type and metadata, without managedFields and annotations, for metadata-only caches."""
-    kept = {key: value for key, value in metadata(obj).items() if key not in ("managedFields", "annotations")}
+def outline(obj: Mapping[str, Any], *, annotations: bool = False) -> JsonObject:
+    """Reduce an object to its type and metadata, without managedFields and by default without annotations."""
+    kept = dict(metadata(obj))
+    kept.pop("managedFields", None)
+    if not annotations:
+        kept.pop("annotations", None)
     return {"apiVersion": obj.get("apiVersion", ""), "kind": obj.get("kind", ""), "metadata": kept}
 
 

@@ -40,7 +40,7 @@ class GetRequest(_message.Message):
     def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., resource_version: _Optional[str] = ...) -> None: ...
 
 class ListRequest(_message.Message):
-    __slots__ = ("target", "label_selector", "field_selector", "resource_version", "resource_version_match", "limit", "limit_bytes", "metadata_only", "without_managed_fields")
+    __slots__ = ("target", "label_selector", "field_selector", "resource_version", "resource_version_match", "limit", "limit_bytes", "metadata_only", "without_managed_fields", "annotated_metadata_only")
     TARGET_FIELD_NUMBER: _ClassVar[int]
     LABEL_SELECTOR_FIELD_NUMBER: _ClassVar[int]
     FIELD_SELECTOR_FIELD_NUMBER: _ClassVar[int]
@@ -51,6 +51,7 @@ class ListRequest(_message.Message):
     LIMIT_BYTES_FIELD_NUMBER: _ClassVar[int]
     METADATA_ONLY_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_MANAGED_FIELDS_FIELD_NUMBER: _ClassVar[int]
+    ANNOTATED_METADATA_ONLY_FIELD_NUMBER: _ClassVar[int]
     target: Target
     label_selector: str
     field_selector: str
@@ -60,7 +61,8 @@ class ListRequest(_message.Message):
     limit_bytes: int
     metadata_only: bool
     without_managed_fields: bool
-    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., resource_version: _Optional[str] = ..., resource_version_match: _Optional[str] = ..., limit: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., metadata_only: _Optional[bool] = ..., without_managed_fields: _Optional[bool] = ..., **kwargs) -> None: ...
+    annotated_metadata_only: bool
+    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., resource_version: _Optional[str] = ..., resource_version_match: _Optional[str] = ..., limit: _Optional[int] = ..., limit_bytes: _Optional[int] = ..., metadata_only: _Optional[bool] = ..., without_managed_fields: _Optional[bool] = ..., annotated_metadata_only: _Optional[bool] = ..., **kwargs) -> None: ...
 
 class ObjectList(_message.Message):
     __slots__ = ("items", "resource_version", "remaining_item_count", "warnings")
@@ -76,7 +78,7 @@ class ObjectList(_message.Message):
     def __init__(self, items: _Optional[_Iterable[bytes]] = ..., resource_version: _Optional[str] = ..., remaining_item_count: _Optional[int] = ..., warnings: _Optional[_Iterable[str]] = ..., **kwargs) -> None: ...
 
 class WatchRequest(_message.Message):
-    __slots__ = ("target", "label_selector", "field_selector", "resource_version", "allow_bookmarks", "send_initial_events", "metadata_only", "without_managed_fields")
+    __slots__ = ("target", "label_selector", "field_selector", "resource_version", "allow_bookmarks", "send_initial_events", "metadata_only", "without_managed_fields", "annotated_metadata_only")
     TARGET_FIELD_NUMBER: _ClassVar[int]
     LABEL_SELECTOR_FIELD_NUMBER: _ClassVar[int]
     FIELD_SELECTOR_FIELD_NUMBER: _ClassVar[int]
@@ -85,6 +87,7 @@ class WatchRequest(_message.Message):
     SEND_INITIAL_EVENTS_FIELD_NUMBER: _ClassVar[int]
     METADATA_ONLY_FIELD_NUMBER: _ClassVar[int]
     WITHOUT_MANAGED_FIELDS_FIELD_NUMBER: _ClassVar[int]
+    ANNOTATED_METADATA_ONLY_FIELD_NUMBER: _ClassVar[int]
     target: Target
     label_selector: str
     field_selector: str
@@ -93,7 +96,8 @@ class WatchRequest(_message.Message):
     send_initial_events: bool
     metadata_only: bool
     without_managed_fields: bool
-    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., resource_version: _Optional[str] = ..., allow_bookmarks: _Optional[bool] = ..., send_initial_events: _Optional[bool] = ..., metadata_only: _Optional[bool] = ..., without_managed_fields: _Optional[bool] = ...) -> None: ...
+    annotated_metadata_only: bool
+    def __init__(self, target: _Optional[_Union[Target, _Mapping]] = ..., label_selector: _Optional[str] = ..., field_selector: _Optional[str] = ..., resource_version: _Optional[str] = ..., allow_bookmarks: _Optional[bool] = ..., send_initial_events: _Optional[bool] = ..., metadata_only: _Optional[bool] = ..., without_managed_fields: _Optional[bool] = ..., annotated_metadata_only: _Optional[bool] = ...) -> None: ...
 
 class WatchEvent(_message.Message):
     __slots__ = ("type", "json")

@@ -1,4 +1,4 @@
-"""The interface through which resource handles send requests, so that they need not import `Client`."""
+"""The interfaces of `Client` and `Resource`, for the modules that those two import."""
 
 from __future__ import annotations
 
@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.results import Event, ObjectList
 from argosy.sdk.traffic import WriteTracker
 from argosy.wire.rpc import RpcError
 
@@ -29,6 +30,11 @@ class RequestSender(Protocol):
     traffic: WriteTracker
     parse_json: Callable[[bytes], JsonObject]
     namespace: str
+    server: str
+
+    def resource(self, group: str, version: str, plural: str) -> ResourceReader:
+        """Return the handle for a resource."""
+        ...
 
     async def call(self, method: str, request: bytes, *, read: bool) -> Response:
         """Make a unary API call. `read` says that it changes nothing, so it may be retried while no server
@@ -36,8 +42,8 @@ class RequestSender(Protocol):
         """
         ...
 
-    def try_blocking_call(self, method: str, request: bytes) -> bytes | None:
-        """Make a unary API call by blocking this thread, and return the encoded response.
+    def try_blocking_call(self, method: str, request: bytes) -> Response | None:
+        """Make a unary API call by blocking this thread, and return the response.
 
         Return None if the call cannot be made without the event loop.
         """
@@ -79,4 +85,29 @@ class RequestSender(Protocol):
         """Return a context manager that opens a WebSocket to `path` on the API server, offering these
         subprotocols.
         """
+        ...
+
+
+class ResourceReader(Protocol):
+    """The reading methods of `argosy.Resource`."""
+
+    plural: str
+
+    @property
+    def client(self) -> RequestSender:
+        """The client through which the requests are sent."""
+        ...
+
+    async def get(self, name: str, *, namespace: str) -> JsonObject:
+        """Return an object."""
+        ...
+
+    async def list(self, *, namespace: str, labels: str, fields: str) -> ObjectList:
+        """Return all objects that match the selectors."""
+        ...
+
+    def watch_batches(
+        self, *, namespace: str, labels: str, fields: str, resource_version: str, bookmarks: bool
+    ) -> AsyncIterator[Sequence[Event]]:
+        """Yield the changes after a resourceVersion."""
         ...

@@ -14,7 +14,7 @@ import orjson
 from argosy.base import lazy_names, well_known
 from argosy.base.ip_families import join_host_port
 from argosy.objects import errors
-from argosy.sdk.config.search import find_server
+from argosy.sdk.config.search import KubeconfigSource, resolve_source
 from argosy.sdk.config.server import Impersonation, ServerConfig, UserConfig
 from argosy.wire.loopback import is_loopback
 from argosy.wire.rpc import Tls
@@ -55,14 +55,16 @@ def local_server_config(name: str) -> ServerConfig:
     return ServerConfig(f"https://{address}", user, (pki / "ca.crt").read_bytes(), "localhost")
 
 
-def server_config(path: str, context: str, namespace: str, as_user: str, as_groups: Sequence[str]) -> ServerConfig:
+def server_config(
+    path: KubeconfigSource, context: str, namespace: str, as_user: str, as_groups: Sequence[str]
+) -> ServerConfig:
     """Return the API server address and credentials for `Client.connect`, from the kubeconfig at `path` or the
     defaults.
 
     A non-empty `namespace`, `as_user` or `as_groups` overrides the kubeconfig's value. Raises ValueError if the
     settings are missing or invalid.
     """
-    config = find_server(path, context, os.environ)
+    config = resolve_source(path, context, os.environ)
     if as_user or as_groups:
         identity = config.impersonation or Impersonation("")
         groups = [as_groups] if isinstance(as_groups, str) else list(as_groups or identity.groups)

@@ -16,8 +16,8 @@ from argosy.base.errors import describe_error
 from argosy.base.ip_families import join_host_port
 from argosy.objects import errors, meta, selectors
 from argosy.objects.types import JsonObject
-from argosy.sdk.caller import RequestSender
-from argosy.sdk.resource import Resource
+from argosy.pb import api_pb2 as pb
+from argosy.sdk.caller import RequestSender, ResourceReader
 from argosy.sdk.transport.rest_requests import resource_path
 from argosy.sdk.watch import is_condition_met
 from argosy.streaming.pipe import Pipe, StreamPipe
@@ -45,7 +45,7 @@ class PortForward:
     """The local port."""
 
     def __init__(
-        self, resource: Resource, name: str, namespace: str, remote_port: int | str, host: str, port: int
+        self, resource: ResourceReader, name: str, namespace: str, remote_port: int | str, host: str, port: int
     ) -> None:
         self.host, self.port = host, port
         self._resource, self._name, self._namespace, self._remote_port = resource, name, namespace, remote_port
@@ -83,7 +83,9 @@ class PortForward:
 
     @contextlib.asynccontextmanager
     async def _tunnel(self) -> AsyncIterator[SpdySession]:
-        target = _pods(self._resource.client).target(self._pod_name, self._namespace, "portforward")
+        target = pb.Target(
+            version="v1", resource="pods", namespace=self._namespace, name=self._pod_name, subresource="portforward"
+        )
         path = resource_path(target, is_namespaced=True)
         async with self._resource.client.websocket(path, [PORT_FORWARD_TUNNEL_PROTOCOL]) as websocket:
             session = SpdySession(websocket, client=True)
@@ -150,10 +152,6 @@ async def _copy(source: Pipe, target: Pipe) -> None:
         await target.close_write()
 
 
-def _pods(client: RequestSender) -> Resource:
-    return Resource(client, "", "v1", "pods")
-
-
 async def _selected_pod(client: RequestSender, obj: JsonObject) -> JsonObject:
     """Return a running pod of a Service or workload, preferably a ready one. Raises ApiError if it has none."""
     description = f"{obj['kind']} {meta.name(obj)}"
@@ -162,7 +160,8 @@ async def _selected_pod(client: RequestSender, obj: JsonObject) -> JsonObject:
         raise errors.bad_request(f"cannot forward a port to {description}: it has no selector for pods")
     is_plain = obj["kind"] in ("Service", "ReplicationController")
     labels = str(selectors.from_labels(selector) if is_plain else selectors.from_label_selector(selector))
-    listed = await _pods(client).list(namespace=meta.namespace(obj), labels=labels, fields="status.phase=Running")
+    pods = client.resource("", "v1", "pods")
+    listed = await pods.list(namespace=meta.namespace(obj), labels=labels, fields="status.phase=Running")
     if not listed.items:
         raise errors.unavailable(f"cannot forward a port to {description}: it has no running pod")
     return max(listed.items, key=lambda pod: (not meta.is_deleting(pod), is_condition_met(pod, "Ready", "True")))

@@ -126,5 +126,6 @@ def status_error_of(code: int, body: bytes, retry_after: str) -> errors.ApiError
         status = errors.status_error(code, reason, message or f"the server responded with status {code}").status
     status.setdefault("code", code)
     if retry_after.isdecimal():
-        status["details"] = {"retryAfterSeconds": int(retry_after), **(status.get("details") or {})}
+        # In a Status, 0 would mean that the request should not be retried.
+        status["details"] = {**(status.get("details") or {}), "retryAfterSeconds": max(1, int(retry_after))}
     return errors.ApiError(status)

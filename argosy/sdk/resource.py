@@ -1,11 +1,11 @@
-"""The client's handle for one API resource, with the operations on its objects and their result types."""
+"""The client's handle for one API resource, with the operations on its objects."""
 
 from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 from collections.abc import AsyncGenerator, AsyncIterator, Iterable, Iterator, Mapping, Sequence
-from dataclasses import dataclass
 from enum import Enum
 from typing import TYPE_CHECKING, Any, Final
 
@@ -16,6 +16,12 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import targets
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
+from argosy.sdk.listing import pager
+from argosy.sdk.listing.selection import Selection, field_selector, label_selector
+from argosy.sdk.results import EVENT_TYPES, page_from_json
+from argosy.sdk.results import Event as Event
+from argosy.sdk.results import EventType as EventType
+from argosy.sdk.results import ObjectList as ObjectList
 from argosy.sdk.targets import checked_name as checked_name
 
 if TYPE_CHECKING:
@@ -29,6 +35,7 @@ not block other requests such as a Lease renewal.
 """
 DECODE_ITEMS: Final = 200
 """While decoding a list, yield to the event loop after this many objects, so that Leases can be renewed."""
+_ERROR_EVENT: Final = pb.WatchEvent.ERROR
 
 
 class PatchType(Enum):
@@ -40,44 +47,12 @@ class PatchType(Enum):
     APPLY = pb.PatchRequest.APPLY
 
 
-class EventType(Enum):
-    """The type of a watch event."""
-
-    ADDED = pb.WatchEvent.ADDED
-    MODIFIED = pb.WatchEvent.MODIFIED
-    DELETED = pb.WatchEvent.DELETED
-    BOOKMARK = pb.WatchEvent.BOOKMARK
-
-
-EVENT_TYPES: Final = {key: one for one in EventType for key in (int(one.value), one.name)}
-"""The event types by number and by name. Calling the Enum costs more than the rest of decoding an event."""
-_ERROR_EVENT: Final = pb.WatchEvent.ERROR
-
-
-@dataclass(frozen=True)
-class Event:
-    """A watch event: the type of change and the object. This is not a core/v1 Event."""
-
-    type: EventType
-    object: JsonObject
-
-
-@dataclass(frozen=True)
-class ObjectList:
-    """The result of `Resource.list`. `continue_` is the token for the next page, or empty on the last."""
-
-    items: list[JsonObject]
-    resource_version: str
-    continue_: str = ""
-    remaining: int | None = None
-
-
 class Resource:
     """A handle for one API resource, such as `client.deployments`. Its methods raise `ApiError` on failure.
 
     Objects are plain dictionaries. Without a `namespace`, calls use the client's, except that lists and watches cover
-    all namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`. A name that is
-    empty, `.` or `..`, or contains `/` or `%`, is rejected before anything is sent.
+    all namespaces. `labels` and `fields` are selectors in kubectl's syntax, such as `app=web`, or mappings, such as
+    `{"app": "web"}`. A name that is empty, `.` or `..`, or contains `/` or `%`, is rejected before anything is sent.
     """
 
     def __init__(
@@ -96,20 +71,30 @@ class Resource:
         self.plural = plural
         self._metadata_only = metadata_only
         self._lean = lean
+        self._annotated_metadata_only = False
+
+    def metadata_only(self, *, annotations: bool = False) -> Resource:
+        """Return a handle whose lists and watches contain only apiVersion, kind and metadata, without managedFields.
+
+        Annotations, which can hold a copy of the whole object, are included only with `annotations`. An aggregated
+        API may still return whole objects. Patch such an object; an update would erase what it lacks.
+        """
+        handle = Resource(
+            self._client, self.group, self.version, self.plural, metadata_only=not annotations, lean=annotations
+        )
+        handle._annotated_metadata_only = annotations
+        return handle
 
     def outlines(self) -> Resource:
-        """Return a handle whose lists and watches contain only apiVersion, kind and metadata.
-
-        Annotations and managedFields are omitted too. An aggregated API may still return whole objects.
-        """
-        return Resource(self._client, self.group, self.version, self.plural, metadata_only=True)
+        """Return `metadata_only()`. This is its former name."""
+        return self.metadata_only()
 
     def lean(self) -> Resource:
         """Return a handle whose lists and watches omit managedFields, which are often half of an object.
 
         Updating such an object leaves its managedFields intact. An aggregated API may still return them.
         """
-        if self._metadata_only:
+        if self._metadata_only or self._annotated_metadata_only:
             return self
         return Resource(self._client, self.group, self.version, self.plural, lean=True)
 
@@ -170,8 +155,8 @@ class Resource:
         self,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         resource_version: str = "",
         limit: int = 0,
         continue_: str = "",
@@ -181,20 +166,10 @@ class Resource:
         Without `limit`, all pages are fetched. With `limit`, one page is returned, which can have fewer items if they
         are large; pass its `continue_` to get the next.
         """
-        found = await self._list_page(namespace, labels, fields, resource_version, limit, continue_)
-        if limit or not found.continue_:
-            return found
-        items, has_restarted = found.items, bool(continue_)
-        while found.continue_:
-            try:
-                found = await self._list_page(namespace, labels, fields, "", 0, found.continue_)
-            except errors.ApiError as error:
-                if error.code != 410 or has_restarted:
-                    raise
-                # The continue token has expired, so start over once.
-                found, items, has_restarted = await self._list_page(namespace, labels, fields, "", 0, ""), [], True
-            items.extend(found.items)
-        return ObjectList(items, found.resource_version)
+        fetch = functools.partial(self._list_page, namespace, label_selector(labels), field_selector(fields))
+        if limit:
+            return await fetch(resource_version, limit, continue_)
+        return await pager.list_all(fetch, resource_version, continue_)
 
     async def _list_page(
         self, namespace: str, labels: str, fields: str, resource_version: str, limit: int, continue_: str
@@ -208,13 +183,12 @@ class Resource:
             limit_bytes=LIST_BYTES,
             metadata_only=self._metadata_only,
             without_managed_fields=self._lean,
+            annotated_metadata_only=self._annotated_metadata_only,
         )
         setattr(request, "continue", continue_)
         body = await self._client.call("List", request.SerializeToString(), read=True)
         if not isinstance(body, bytes):
-            page = meta.metadata(body)
-            version, token = page.get("resourceVersion", ""), page.get("continue", "")
-            return ObjectList(body["items"], version, token, page.get("remainingItemCount") or None)
+            return page_from_json(body)
         response = pb.ObjectList.FromString(body)
         if response.warnings:
             self._client.warn(response.warnings)
@@ -233,8 +207,8 @@ class Resource:
         self,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         resource_version: str = "",
         bookmarks: bool = False,
         initial_events: bool = False,
@@ -255,8 +229,8 @@ class Resource:
         self,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         resource_version: str = "",
         bookmarks: bool = False,
         initial_events: bool = False,
@@ -271,21 +245,22 @@ class Resource:
     def _watch(
         self,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         resource_version: str = "",
         bookmarks: bool = False,
         initial_events: bool = False,
     ) -> AsyncGenerator[Response, None]:
         request = pb.WatchRequest(
             target=self.target(namespace=namespace),
-            label_selector=labels,
-            field_selector=fields,
+            label_selector=label_selector(labels),
+            field_selector=field_selector(fields),
             resource_version=resource_version,
             allow_bookmarks=bookmarks,
             send_initial_events=initial_events,
             metadata_only=self._metadata_only,
             without_managed_fields=self._lean,
+            annotated_metadata_only=self._annotated_metadata_only,
         )
         return self._client.stream("Watch", request.SerializeToString())
 
@@ -315,7 +290,7 @@ class Resource:
             yield Event(EVENT_TYPES[kind], loads(item.json))
 
     def follow(
-        self, *, namespace: str = "", labels: str = "", fields: str = "", bookmarks: bool = False
+        self, *, namespace: str = "", labels: Selection = "", fields: Selection = "", bookmarks: bool = False
     ) -> AsyncIterator[Event]:
         """Yield the current objects as ADDED events and then every change, reconnecting as needed.
 
@@ -323,12 +298,14 @@ class Resource:
         list is compared with the known state and the differences are yielded as events. With `bookmarks`, each list
         is followed by a BOOKMARK with the annotation `k8s.io/initial-events-end`.
 
-        Raises ApiError at once for permanent errors such as 403 and 404 or when the client is closed, and otherwise
-        after failing for the client's `patience_s`.
+        Raises ApiError after failing for the client's `patience_s`, or at once for a permanent error or when the
+        client is closed. After a disconnection, 403 does not count as permanent, because a starting server sends it.
         """
         from argosy.sdk import watch as following
 
-        return following.follow_resource(self, namespace=namespace, labels=labels, fields=fields, bookmarks=bookmarks)
+        return following.Follower(self, namespace, labels, fields, self._client.patience_s).events(
+            bookmarks=bookmarks
+        )
 
     async def wait(
         self,
@@ -485,11 +462,11 @@ class Resource:
         """Create or update an object with server-side apply, and return the result.
 
         Fields that this field manager set earlier and now omits are removed. Raises ApiError 409 if another manager
-        owns a field with a different value, unless `force` is set.
+        owns a field with a different value, unless `force` is set. The object's managedFields are not sent.
         """
         return await self.patch(
             meta.metadata(obj).get("name", ""),
-            obj,
+            meta.without_managed_fields(obj),
             namespace=meta.namespace(obj),
             type=PatchType.APPLY,
             field_manager=field_manager,
@@ -524,8 +501,8 @@ class Resource:
         self,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         grace_period_s: int | None = None,
         propagation: str = "",
         limit: int = 0,
@@ -542,8 +519,8 @@ class Resource:
         request = pb.DeleteRequest(
             target=self.target(namespace=await self._namespace(namespace)),
             options_json=orjson.dumps(options),
-            label_selector=labels,
-            field_selector=fields,
+            label_selector=label_selector(labels),
+            field_selector=field_selector(fields),
             limit=limit,
             **{"continue": continue_},
         )

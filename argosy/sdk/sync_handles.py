@@ -161,9 +161,13 @@ class SyncResource(Blocking):
         """Return a handle whose lists and watches omit managedFields."""
         return SyncResource(self._loop, self._wrapped.lean())
 
-    def outlines(self) -> SyncResource:
+    def metadata_only(self, *, annotations: bool = False) -> SyncResource:
         """Return a handle whose lists and watches contain only apiVersion, kind and metadata."""
-        return SyncResource(self._loop, self._wrapped.outlines())
+        return SyncResource(self._loop, self._wrapped.metadata_only(annotations=annotations))
+
+    def outlines(self) -> SyncResource:
+        """Return `metadata_only()`. This is its former name."""
+        return self.metadata_only()
 
 
 class SyncPods(SyncResource):

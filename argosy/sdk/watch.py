@@ -7,64 +7,23 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, Callable, Iterator
+import math
+from collections.abc import AsyncGenerator, Callable, Iterator, Sequence
 from dataclasses import dataclass
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from argosy.objects import errors, field_selectors, meta
 from argosy.objects.types import JsonObject
-from argosy.sdk.resource import Event, EventType
+from argosy.sdk import retries
+from argosy.sdk.caller import ResourceReader
+from argosy.sdk.listing.selection import Selection, field_selector, label_selector
+from argosy.sdk.results import Event, EventType, initial_events_bookmark
 
-if TYPE_CHECKING:
-    from argosy.sdk.caller import RequestSender
-    from argosy.sdk.resource import ObjectList, Resource
-
-LIST_PAGE_SIZE: Final = 500
-BACKOFF_MIN_S: Final = 0.1
 BACKOFF_MAX_S: Final = 2.0
-RETRYABLE_STATUS_CODES: Final = frozenset((410, 429, 500, 502, 503, 504))
-"""The HTTP status codes that are worth retrying."""
-INITIAL_EVENTS_END_ANNOTATION: Final = "k8s.io/initial-events-end"
+STARTING_STATUS_CODES: Final = (401, 403, 404)
+"""What a starting kube-apiserver may send until it has loaded service accounts, RBAC rules and CRDs."""
 
 ObjectPredicate = Callable[[JsonObject], object]
-
-
-class _Backoff:
-    """Exponential backoff with a deadline. `reset` resets both."""
-
-    def __init__(self, client: RequestSender, retry_period_s: float) -> None:
-        self._client = client
-        self._loop = asyncio.get_running_loop()
-        self._patience_s = retry_period_s
-        self.reset()
-
-    def reset(self) -> None:
-        self._next_s = BACKOFF_MIN_S
-        self._since_s: float | None = None
-        self._watching_s: float | None = None
-
-    def record_watch_start(self) -> None:
-        self._watching_s = self._loop.time()
-
-    def record_watch_end(self) -> None:
-        """Reset the backoff if the watch that just ended had stayed open for a while, even without events."""
-        if self._watching_s is not None and self._loop.time() - self._watching_s > BACKOFF_MAX_S:
-            self.reset()
-        self._watching_s = None
-
-    async def sleep_or_raise(self, error: errors.ApiError) -> None:
-        """Sleep with exponential backoff before retrying a request that failed with `error`.
-
-        Raise `error` instead if its status code is not retryable, or if the sleep would exceed the total time allowed
-        for retries.
-        """
-        now_s = self._loop.time()
-        self._since_s = now_s if self._since_s is None else self._since_s
-        pause_s = max(self._next_s, errors.retry_after_s(error))
-        if error.code not in RETRYABLE_STATUS_CODES or now_s + pause_s - self._since_s > self._patience_s:
-            raise error
-        self._next_s = min(BACKOFF_MAX_S, 2 * self._next_s)
-        await self._client.pause(pause_s)
 
 
 class _KnownObjects:
@@ -97,83 +56,97 @@ class _KnownObjects:
             yield Event(EventType.DELETED, obj)
 
 
-async def follow_resource(
-    resource: Resource,
-    *,
-    namespace: str,
-    labels: str,
-    fields: str,
-    bookmarks: bool,
-    retry_period_s: float | None = None,
-) -> AsyncGenerator[Event, None]:
-    """Yield a resource's current objects and then every change, reconnecting as needed. This implements
-    `Resource.follow`.
-    """
-    client = resource.client
-    backoff = _Backoff(client, client.patience_s if retry_period_s is None else retry_period_s)
-    state = _KnownObjects()
-    version = ""
-    while not client.is_closed():
-        watched = False
-        try:
-            if not version:
-                items, version = await _list(resource, namespace, labels, fields)
-                for event in state.apply_list(items):
-                    yield event
-                if bookmarks:
-                    yield initial_events_bookmark(version)
-            watch = resource.watch_batches(
-                namespace=namespace, labels=labels, fields=fields, resource_version=version, bookmarks=True
-            )
-            async with contextlib.aclosing(watch) as batches:  # type: ignore[type-var]
-                backoff.record_watch_start()
-                async for batch in batches:
-                    watched = True
-                    backoff.reset()
-                    for event in batch:
-                        version = meta.resource_version(event.object) or version
-                        if event.type is EventType.DELETED:
-                            changes = state.apply_deletion(event.object)
-                        elif event.type is EventType.BOOKMARK:
-                            changes = iter((event,) if bookmarks else ())
-                        else:
-                            changes = state.apply_update(event.object)
-                        for each in changes:
-                            yield each
-            # Avoid a busy loop if the server closes each watch at once.
-            await asyncio.sleep(BACKOFF_MIN_S)
-        except errors.ApiError as error:
-            if client.is_closed():
-                break
-            backoff.record_watch_end()
-            if error.code == 410:
-                version = ""
-                if watched:
-                    continue
-            if "ResourceVersionTooLarge" in str(error.status):
-                version = ""  # This server is behind, or etcd was restored to an earlier state.
-            await backoff.sleep_or_raise(error)
-    raise errors.unavailable("the client is closed")
+class Follower:
+    """Lists and then watches a resource, and retries failures for up to `patience_s` seconds in a row."""
 
+    def __init__(
+        self, resource: ResourceReader, namespace: str, labels: Selection, fields: Selection, patience_s: float
+    ) -> None:
+        self.failure: errors.ApiError | None = None
+        """The latest error, unless a list or an event has arrived since."""
+        self._resource = resource
+        self._selected = {"namespace": namespace, "labels": label_selector(labels), "fields": field_selector(fields)}
+        self._patience_s = patience_s
+        self._known = _KnownObjects()
+        self._version = ""
+        """Where the next watch starts, or an empty string if a list is needed."""
+        self._backoff = retries.Backoff(BACKOFF_MAX_S)
+        self._relists = retries.RelistBackoff()
+        self._failing_since_s: float | None = None
+        self._disconnected_at_s = -math.inf
 
-async def _list(resource: Resource, namespace: str, labels: str, fields: str) -> tuple[list[JsonObject], str]:
-    """Return the latest objects, fetched in pages, and the list's resourceVersion."""
-    items: list[JsonObject] = []
-    continue_ = ""
-    while True:
-        page: ObjectList = await resource.list(
-            namespace=namespace, labels=labels, fields=fields, limit=LIST_PAGE_SIZE, continue_=continue_
-        )
-        items.extend(page.items)
-        continue_ = page.continue_
-        if not continue_:
-            return items, page.resource_version
+    async def events(self, *, bookmarks: bool) -> AsyncGenerator[Event, None]:
+        """Yield the current objects and then every change. This implements `Resource.follow`."""
+        client = self._resource.client
+        now_s = asyncio.get_running_loop().time
+        while not client.is_closed():
+            watching_since_s = math.inf
+            error = None
+            try:
+                if not self._version:
+                    for event in await self._list():
+                        yield event
+                    if bookmarks:
+                        yield initial_events_bookmark(self._version)
+                    self._relists.record_list(now_s())
+                watching_since_s = now_s()
+                batches = self._resource.watch_batches(
+                    **self._selected, resource_version=self._version, bookmarks=True
+                )
+                async with contextlib.aclosing(batches):  # type: ignore[type-var]
+                    async for batch in batches:
+                        for event in self._apply(batch, bookmarks):
+                            yield event
+            except errors.ApiError as caught:
+                self.failure = error = caught
+            if not client.is_closed():
+                await client.pause(self._delay_s(error, now_s(), watching_since_s))
+        raise errors.unavailable("the client is closed")
 
+    async def _list(self) -> Iterator[Event]:
+        listed = await self._resource.list(**self._selected)
+        self._version = listed.resource_version
+        self.failure = None
+        return self._known.apply_list(listed.items)
 
-def initial_events_bookmark(version: str) -> Event:
-    """Return the BOOKMARK event that marks the end of a watch's initial events, at this resourceVersion."""
-    metadata = {"resourceVersion": version, "annotations": {INITIAL_EVENTS_END_ANNOTATION: "true"}}
-    return Event(EventType.BOOKMARK, {"metadata": metadata})
+    def _apply(self, batch: Sequence[Event], bookmarks: bool) -> Iterator[Event]:
+        self.failure = None
+        self._record_success()
+        for event in batch:
+            self._version = meta.resource_version(event.object) or self._version
+            if event.type is EventType.DELETED:
+                yield from self._known.apply_deletion(event.object)
+            elif event.type is not EventType.BOOKMARK:
+                yield from self._known.apply_update(event.object)
+            elif bookmarks:
+                yield event
+
+    def _record_success(self) -> None:
+        self._backoff.reset()
+        self._failing_since_s = None
+
+    def _delay_s(self, error: errors.ApiError | None, now_s: float, watching_since_s: float) -> float:
+        """Return the delay after a watch has ended or a request has failed. Raises `error` if it is not retried."""
+        if retries.has_watch_worked(now_s - watching_since_s, error):
+            self._record_success()
+        if error is None:
+            self._disconnected_at_s = now_s
+            return self._backoff.next_delay_s()
+        if retries.is_version_unavailable(error):
+            self._version = ""
+            delay_s = self._relists.next_delay_s(now_s)
+        elif error.code in (408, 429) or (error.code >= 500 and error.code != 501):
+            delay_s = max(self._backoff.next_delay_s(), errors.retry_after_s(error))
+            self._disconnected_at_s = now_s + delay_s
+        elif error.code in STARTING_STATUS_CODES and now_s - self._disconnected_at_s < retries.STARTUP_S:
+            delay_s = self._backoff.next_delay_s()
+        else:
+            raise error
+        if self._failing_since_s is None:
+            self._failing_since_s = now_s
+        if now_s - self._failing_since_s + delay_s > self._patience_s:
+            raise error
+        return delay_s
 
 
 @dataclass(frozen=True)
@@ -223,22 +196,18 @@ def summarize_status(obj: JsonObject) -> str:
 
 
 async def wait_for_object(
-    resource: Resource, name: str, namespace: str, target: WaitTarget, timeout_s: float
+    resource: ResourceReader, name: str, namespace: str, target: WaitTarget, timeout_s: float
 ) -> JsonObject:
     """Wait until an object reaches the target state, and return it. This implements `Resource.wait`."""
     last: JsonObject = {}
-    events = follow_resource(
-        resource,
-        namespace=namespace,
-        labels="",
-        fields=field_selectors.for_name(name),
-        bookmarks=True,
-        retry_period_s=timeout_s,
-    )
+    has_listed = False
+    follower = Follower(resource, namespace, "", field_selectors.for_name(name), timeout_s)
+    events = follower.events(bookmarks=True)
     try:
         async with asyncio.timeout(timeout_s), contextlib.aclosing(events):
             async for event in events:
                 if event.type is EventType.BOOKMARK:
+                    has_listed = True
                     if target.predicate is None and not last:
                         return last
                 elif event.type is EventType.DELETED:
@@ -251,5 +220,11 @@ async def wait_for_object(
                         return last
     except TimeoutError:
         pass
-    seen = summarize_status(last) if last else "it does not exist"
+    if not has_listed:
+        reason = follower.failure or f"the API server at {resource.client.server} is unreachable or too busy"
+        seen = f"its state is unknown: {reason}"
+    elif follower.failure is not None:
+        seen = f"when last seen, {summarize_status(last) if last else 'it was absent'}; then: {follower.failure}"
+    else:
+        seen = summarize_status(last) if last else "it does not exist"
     raise errors.timeout(f'{resource.plural} "{name}" not {target.description} after {timeout_s:g} s: {seen}')

@@ -8,6 +8,7 @@ from typing import Generic, Self, TypeVar, overload
 
 from argosy import typed
 from argosy.objects.types import JsonObject
+from argosy.sdk.listing.selection import Selection
 from argosy.sdk.loop_thread import SyncStream
 from argosy.sdk.pods import Pods
 from argosy.sdk.resource import Event, ObjectList, PatchType, Resource
@@ -22,6 +23,7 @@ class TypedObjectList(ObjectList, Generic[T]):
     items: list[T]
 
 class TypedResource(Resource, Generic[T]):
+    def metadata_only(self, *, annotations: bool = ...) -> Self: ...
     def outlines(self) -> Self: ...
     def lean(self) -> Self: ...
     @overload
@@ -32,8 +34,8 @@ class TypedResource(Resource, Generic[T]):
         self,
         *,
         namespace: str = ...,
-        labels: str = ...,
-        fields: str = ...,
+        labels: Selection = ...,
+        fields: Selection = ...,
         resource_version: str = ...,
         limit: int = ...,
         continue_: str = ...,
@@ -42,8 +44,8 @@ class TypedResource(Resource, Generic[T]):
         self,
         *,
         namespace: str = ...,
-        labels: str = ...,
-        fields: str = ...,
+        labels: Selection = ...,
+        fields: Selection = ...,
         resource_version: str = ...,
         bookmarks: bool = ...,
         initial_events: bool = ...,
@@ -52,14 +54,14 @@ class TypedResource(Resource, Generic[T]):
         self,
         *,
         namespace: str = ...,
-        labels: str = ...,
-        fields: str = ...,
+        labels: Selection = ...,
+        fields: Selection = ...,
         resource_version: str = ...,
         bookmarks: bool = ...,
         initial_events: bool = ...,
     ) -> AsyncIterator[Sequence[TypedEvent[T]]]: ...
     def follow(
-        self, *, namespace: str = ..., labels: str = ..., fields: str = ..., bookmarks: bool = ...
+        self, *, namespace: str = ..., labels: Selection = ..., fields: Selection = ..., bookmarks: bool = ...
     ) -> AsyncIterator[TypedEvent[T]]: ...
     async def wait(
         self,
@@ -180,6 +182,7 @@ class TypedResources:
     volumeattributesclasses: TypedResource[typed.VolumeAttributesClass]
 
 class TypedSyncResource(SyncResource, Generic[T]):
+    def metadata_only(self, *, annotations: bool = ...) -> Self: ...
     def outlines(self) -> Self: ...
     def lean(self) -> Self: ...
     @overload
@@ -190,8 +193,8 @@ class TypedSyncResource(SyncResource, Generic[T]):
         self,
         *,
         namespace: str = ...,
-        labels: str = ...,
-        fields: str = ...,
+        labels: Selection = ...,
+        fields: Selection = ...,
         resource_version: str = ...,
         limit: int = ...,
         continue_: str = ...,
@@ -200,8 +203,8 @@ class TypedSyncResource(SyncResource, Generic[T]):
         self,
         *,
         namespace: str = ...,
-        labels: str = ...,
-        fields: str = ...,
+        labels: Selection = ...,
+        fields: Selection = ...,
         resource_version: str = ...,
         bookmarks: bool = ...,
         initial_events: bool = ...,
@@ -210,14 +213,14 @@ class TypedSyncResource(SyncResource, Generic[T]):
         self,
         *,
         namespace: str = ...,
-        labels: str = ...,
-        fields: str = ...,
+        labels: Selection = ...,
+        fields: Selection = ...,
         resource_version: str = ...,
         bookmarks: bool = ...,
         initial_events: bool = ...,
     ) -> SyncStream[Sequence[TypedEvent[T]]]: ...
     def follow(
-        self, *, namespace: str = ..., labels: str = ..., fields: str = ..., bookmarks: bool = ...
+        self, *, namespace: str = ..., labels: Selection = ..., fields: Selection = ..., bookmarks: bool = ...
     ) -> SyncStream[TypedEvent[T]]: ...
     def wait(
         self,

@@ -37,7 +37,7 @@ class ApiReader:
             return []  # No object can have such a name.
         if lookup.name:
             return [await resource.get(lookup.name, namespace=namespace)]
-        resource = resource.outlines() if metadata_only else resource
+        resource = resource.metadata_only() if metadata_only else resource
         return (await resource.list(namespace=namespace, labels=lookup.labels, fields=lookup.fields)).items
 
     async def fetch_log_tail(self, key: LogKey) -> list[str]:

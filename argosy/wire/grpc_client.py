@@ -19,6 +19,7 @@ import grpc
 import grpc.aio
 
 from argosy.tasks import background
+from argosy.wire import grpc_forks
 from argosy.wire.loopback import is_loopback
 from argosy.wire.renewed_tls import file_versions
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, Metadata, RpcError, Tls, requests_failed
@@ -36,6 +37,7 @@ _CHANNEL_OPTIONS: list[tuple[str, int | str]] = [
 _KEEPALIVE: list[tuple[str, int | str]] = [
     ("grpc.keepalive_time_ms", 10_000),
     ("grpc.keepalive_timeout_ms", 5_000),
+    ("grpc.http2.ping_timeout_ms", 20_000),  # grpcio waits this long for any ping, and a minute by default.
     ("grpc.http2.max_pings_without_data", 0),
 ]
 
@@ -200,6 +202,7 @@ class GrpcChannel:
 
 def dial(address: str, tls: Tls | None, *, user_agent: str = "", is_direct: bool = False) -> GrpcChannel:
     """Return a channel that connects on its first call. With `is_direct`, the proxy variables are ignored."""
+    grpc_forks.record_use()
     options = list(_CHANNEL_OPTIONS)
     if user_agent:
         options.append(("grpc.primary_user_agent", user_agent))

@@ -65,7 +65,11 @@ class Subject:
 
 SUBJECTS = (
     Subject("client", "Client and errors", "client discovery objects.errors sdk"),
-    Subject("resources", "Resources and pods", "sdk.resource sdk.pods sdk.process sdk.port_forward sdk.conflicts"),
+    Subject(
+        "resources",
+        "Resources and pods",
+        "sdk.resource sdk.results sdk.pods sdk.process sdk.port_forward sdk.conflicts",
+    ),
     Subject("sync-client", "Sync client", "sync_client sdk.sync_handles sdk.loop_thread"),
     Subject("objects", "Object helpers", "objects"),
     Subject("custom-resources", "Custom resources", "custom_resources"),

@@ -48,6 +48,7 @@ from argosy import typed
 from argosy.objects.types import JsonObject
 from argosy.sdk.loop_thread import SyncStream
 from argosy.sdk.resource import Event, ObjectList, PatchType
+from argosy.sdk.listing.selection import Selection
 {{imports}}
 
 T = TypeVar("T")

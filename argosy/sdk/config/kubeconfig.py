@@ -10,7 +10,7 @@ from __future__ import annotations
 import base64
 import binascii
 import os
-from collections.abc import Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Any, Final
 from urllib.parse import urlsplit
@@ -98,6 +98,10 @@ class Kubeconfig:
                 content = yaml_io.load_kubeconfig(file.read())
         except (OSError, ValueError) as error:
             raise ValueError(f"cannot read {path}: {error}") from None
+        self.add_content(path, content)
+
+    def add_content(self, path: str, content: object) -> None:
+        """Merge a parsed kubeconfig. Raises ValueError, naming `path`, if it is malformed."""
         if content is not None and not isinstance(content, dict):
             raise ValueError(f"{path} is not a kubeconfig file")
         content = content or {}
@@ -139,8 +143,9 @@ class Kubeconfig:
         context = self.entry("context", context_name)
         cluster = self.entry("cluster", context.text("cluster"))
         user_name = context.text("user")
-        user = self.entry("user", user_name) if user_name else Entry(context.path, "user", "", {})
-        ca, _ = cluster.pem("certificate-authority")
+        # As in kubectl, a user that is not defined has no credentials.
+        user = self.entries.get(("user", user_name)) or Entry(context.path, "user", user_name, {})
+        ca, ca_file = cluster.pem("certificate-authority")
         skips_verification = cluster.typed("insecure-skip-tls-verify", bool)
         if ca and skips_verification:
             raise cluster.error("insecure-skip-tls-verify cannot be combined with certificate-authority; remove one")
@@ -159,6 +164,7 @@ class Kubeconfig:
             namespace=context.text("namespace") or "default",
             cluster_name=cluster.name,
             user_name=user.name,
+            ca_file=ca_file,
         )
 
 
@@ -169,6 +175,21 @@ def load_files(paths: Sequence[str], *, must_exist: bool) -> Kubeconfig:
         if must_exist or os.path.exists(path):
             merged.add_file(path)
     return merged
+
+
+def load_content(content: Mapping[str, Any] | str | bytes) -> Kubeconfig:
+    """Load a kubeconfig from memory. Its relative paths start at the working directory. Raises ValueError."""
+    if isinstance(content, Mapping):
+        parsed = dict(content)
+    else:
+        try:
+            parsed = yaml_io.load_kubeconfig(content.encode() if isinstance(content, str) else content)
+        except ValueError:
+            # The parser's message may quote a credential.
+            raise ValueError("the given kubeconfig is not valid YAML") from None
+    loaded = Kubeconfig()
+    loaded.add_content("the given kubeconfig", parsed)
+    return loaded
 
 
 def _server_url(cluster: Entry, *, has_tls_settings: bool) -> str:

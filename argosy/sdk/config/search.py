@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Mapping
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final, TypeAlias
 
 from argosy.base import well_known
 from argosy.base.ip_families import join_host_port
@@ -13,6 +13,21 @@ from argosy.sdk.config.proxies import choose_proxy
 from argosy.sdk.config.server import ServerConfig, UserConfig
 
 SERVICE_ACCOUNT_DIR: Final = "/var/run/secrets/kubernetes.io/serviceaccount"
+
+KubeconfigSource: TypeAlias = str | bytes | os.PathLike[str] | Mapping[str, Any] | None
+"""A kubeconfig's path, its text or its parsed content. None and an empty string stand for the default files."""
+
+
+def resolve_source(
+    source: KubeconfigSource, context: str, environment: Mapping[str, str], *, in_cluster: bool = True
+) -> ServerConfig:
+    """Return the server of a kubeconfig in memory, or else what `find_server` finds for a path."""
+    if isinstance(source, Mapping | bytes) or (isinstance(source, str) and ("\n" in source or source[:1] == "{")):
+        from argosy.sdk.config import kubeconfig
+
+        config = kubeconfig.load_content(source).resolve(context)
+        return replace(config, proxy_url=choose_proxy(config, environment))
+    return find_server(os.path.expanduser(source or ""), context, environment, in_cluster=in_cluster)
 
 
 def find_server(path: str, context: str, environment: Mapping[str, str], *, in_cluster: bool = True) -> ServerConfig:
@@ -54,6 +69,7 @@ def _service_account(environment: Mapping[str, str]) -> ServerConfig | None:
         url=f"https://{join_host_port(host, port)}",
         user=UserConfig(token_file=token_file),
         ca=_read("ca.crt"),
+        ca_file=os.path.join(SERVICE_ACCOUNT_DIR, "ca.crt"),
         namespace=environment.get("POD_NAMESPACE") or _read("namespace").decode().strip() or "default",
     )
 

@@ -70,6 +70,8 @@ class ServerConfig:
     """The cluster's name in the kubeconfig."""
     user_name: str = ""
     """The user's name in the kubeconfig."""
+    ca_file: str = ""
+    """The file that `ca` came from, which is read again when it changes."""
 
     @property
     def is_tls(self) -> bool:

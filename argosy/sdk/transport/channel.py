@@ -11,8 +11,8 @@ import asyncio
 import contextlib
 import ssl
 from collections.abc import AsyncGenerator, AsyncIterator, Sequence
-from dataclasses import asdict
-from typing import TYPE_CHECKING, Final
+from dataclasses import asdict, replace
+from typing import TYPE_CHECKING, Final, NamedTuple
 from urllib.parse import urlsplit
 
 import orjson
@@ -26,8 +26,10 @@ from argosy.sdk.caller import SERVICE, STATUS_KEY, Response
 from argosy.sdk.config.credentials import Credential, CredentialSource
 from argosy.sdk.config.server import ServerConfig
 from argosy.sdk.scopes import ResourceScopes
+from argosy.sdk.transport.ca_file import CaFile
 from argosy.sdk.transport.tls import build_context, verification_error
 from argosy.wire import http
+from argosy.wire.grpc_forks import is_grpc_usable
 from argosy.wire.rpc import Code, Metadata, RpcError, Tls
 
 if TYPE_CHECKING:
@@ -39,6 +41,14 @@ TRANSPORTS: Final = ("auto", "grpc", "rest")
 PROBE_TIMEOUT_S: Final = 10.0
 MAX_GRPC_CHANNELS: Final = 8
 """Each new client certificate needs a new channel. Older ones stay open for their watches, up to this many."""
+
+
+class _TlsIdentity(NamedTuple):
+    """The PEM data that a connection is made with. When any of it changes, new connections are needed."""
+
+    ca: bytes
+    certificate: bytes
+    key: bytes
 
 
 def grpc_obstacle(config: ServerConfig) -> str:
@@ -65,16 +75,17 @@ class ClusterChannel:
         obstacle = grpc_obstacle(config)
         if obstacle and transport == "grpc":
             raise ValueError(f"the gRPC transport does not work with {obstacle}; use the transport auto or rest")
-        self.transport = "rest" if obstacle else transport
+        self.transport = "rest" if obstacle or not is_grpc_usable() else transport
         """`grpc` or `rest`, or `auto` until the first call has chosen."""
         self._config = config
         self._user_agent = user_agent
         self._scopes = scopes
         self._credentials = CredentialSource(config.user, real_host().clock)
+        self._ca = CaFile(config)
         self._choosing = asyncio.Lock()
         self._rest: RestTransport | None = None
-        self._tls: tuple[tuple[bytes, bytes], ssl.SSLContext] | None = None
-        self._grpc: dict[tuple[bytes, bytes], GrpcChannel] = {}
+        self._tls: tuple[_TlsIdentity, ssl.SSLContext] | None = None
+        self._grpc: dict[_TlsIdentity, GrpcChannel] = {}
         self._metadata: dict[str, str | bytes] = {}
         if config.impersonation is not None:
             self._metadata["impersonate-bin"] = orjson.dumps(asdict(config.impersonation))
@@ -109,7 +120,7 @@ class ClusterChannel:
         ready. The caller must then use the async method `unary`.
         """
         credential = self._credentials.cached()
-        if credential is None or (channel := self._grpc.get((credential.certificate, credential.key))) is None:
+        if credential is None or (channel := self._grpc.get(self._identity(credential))) is None:
             return None
         if self.transport != "grpc":
             return None
@@ -220,7 +231,8 @@ class ClusterChannel:
         try:
             await channel.unary("/grpc.health.v1.Health/Check", b"", timeout_s=PROBE_TIMEOUT_S)
         except RpcError:
-            await self._grpc.pop((credential.certificate, credential.key)).close()
+            self._grpc.clear()
+            await channel.close()
             return False
         return True
 
@@ -232,15 +244,18 @@ class ClusterChannel:
         if self._is_closed:
             raise RpcError(Code.CANCELLED, "the client is closed")
 
+    def _identity(self, credential: Credential) -> _TlsIdentity:
+        return _TlsIdentity(self._ca.current(), credential.certificate, credential.key)
+
     def _tls_context(self, credential: Credential) -> ssl.SSLContext:
         """Return the TLS context that presents a credential's client certificate.
 
         A changed certificate gets a new context, and with it new connections, because connections are pooled by
         context.
         """
-        identity = (credential.certificate, credential.key)
+        identity = self._identity(credential)
         if self._tls is None or self._tls[0] != identity:
-            self._tls = identity, build_context(self._config, credential)
+            self._tls = identity, build_context(replace(self._config, ca=identity.ca), credential)
         return self._tls[1]
 
     def _rest_transport(self) -> RestTransport:
@@ -250,20 +265,20 @@ class ClusterChannel:
             from argosy.sdk.transport.rest import RestTransport
 
             session = HttpSession(self._config, self._user_agent, self._tls_context, server_warnings.warn)
-            self._rest = RestTransport(session, self._scopes)
+            self._rest = RestTransport(session, self._scopes, self._credentials.current)
         return self._rest
 
     async def _grpc_channel(self, credential: Credential) -> GrpcChannel:
         self._check_open()
-        identity = (credential.certificate, credential.key)
+        identity = self._identity(credential)
         if (channel := self._grpc.get(identity)) is None:
             from argosy.wire.grpc_client import dial
 
             config = self._config
             # Building the context checks the PEM data, which grpcio would only complain about on stderr.
             trusted = self._tls_context(credential).get_ca_certs(binary_form=True)
-            ca = config.ca or "".join(map(ssl.DER_cert_to_PEM_cert, trusted)).encode()
-            tls = Tls(ca, *identity, config.server_name)
+            ca = identity.ca or "".join(map(ssl.DER_cert_to_PEM_cert, trusted)).encode()
+            tls = Tls(ca, identity.certificate, identity.key, config.server_name)
             address = join_host_port(config.host, config.port)
             channel = self._grpc[identity] = dial(address, tls, user_agent=self._user_agent, is_direct=True)
             if len(self._grpc) > MAX_GRPC_CHANNELS:

@@ -7,12 +7,10 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-import re
 import socket
 import ssl
 from collections.abc import AsyncIterator, Callable, Iterable, Sequence
 from typing import Any, Final
-from urllib.parse import quote
 
 import aiohttp
 from yarl import URL
@@ -20,42 +18,76 @@ from yarl import URL
 from argosy.base.errors import describe_error
 from argosy.objects import errors
 from argosy.sdk.config.credentials import Credential
-from argosy.sdk.config.server import Impersonation, ServerConfig
+from argosy.sdk.config.server import ServerConfig
 from argosy.sdk.raw_response import status_error_of
+from argosy.sdk.transport import http_rules
+from argosy.sdk.transport.http_rules import CONNECT_TIMEOUT_S, MAX_IDLE_S, Headers
 from argosy.sdk.transport.tls import verification_error
+from argosy.tasks import background
 from argosy.wire.http import describe_connection_error
-from argosy.wire.loopback import is_loopback
 from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
 
-Headers = Sequence[tuple[str, str]]
-
-CONNECT_TIMEOUT_S: Final = 10.0
 MAX_CONCURRENT_REQUESTS: Final = 100
 """Each request in flight needs a connection of its own. Watches and other streams do not count."""
 MAX_ERROR_BYTES: Final = 1 << 20
 READ_BUFFER_BYTES: Final = 1 << 20
 _KEEPALIVE_OPTIONS: Final = {"TCP_KEEPIDLE": 10, "TCP_KEEPALIVE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 """Without probes, a watch on a server that has vanished would wait forever. Each system has some of these options."""
-_WARNING: Final = re.compile(r'299 \S+ "((?:[^"\\]|\\.)*)"')
-_FAILURES: Final = (aiohttp.ClientError, OSError)
+PING_INTERVAL_S: Final = 5.0
+"""As in kubectl, WebSocket pings keep a load balancer from closing a quiet exec, log or port-forward."""
+MAX_MISSED_PINGS: Final = 8
+MAX_MISSED_PINGS_BEHIND_INPUT: Final = 120
+BLOCKING_INPUT_BYTES: Final = 32 << 10
+"""A command that has not read this much input may hold up the pings behind it, although the connection is alive."""
 
 
 class WebSocketPipe:
-    """A WebSocket whose binary messages are read and written one at a time. It is a `streaming.pipe.Pipe`."""
+    """A WebSocket whose binary messages are read and written one at a time. It is a `streaming.pipe.Pipe`.
+
+    aiohttp's own heartbeat is not used, because it takes a slow reader or a busy event loop for a dead connection.
+    """
 
     def __init__(self, websocket: aiohttp.ClientWebSocketResponse[bool]) -> None:
         self._websocket = websocket
         self.protocol = websocket.protocol or ""
+        self.is_closed_by_server = False
+        self._sent_bytes = 0
+        self._confirmed_bytes = 0
+        """How much input preceded the latest ping that the server has responded to."""
+
+    async def ping_forever(self) -> None:
+        """Send pings until the connection ends."""
+        with contextlib.suppress(ConnectionError):
+            while True:
+                await asyncio.sleep(PING_INTERVAL_S)
+                await self._websocket.ping(self._sent_bytes.to_bytes(8))
 
     async def read(self) -> bytes:
-        """Return the next message that is not empty, or empty bytes once the connection has ended."""
-        while (message := await self._websocket.receive()).type is aiohttp.WSMsgType.BINARY:
-            if message.data:
+        """Return the next message that is not empty, or empty bytes once the connection has ended or is dead."""
+        while (message := await self._receive()) is not None:
+            if message.type is aiohttp.WSMsgType.PONG:
+                self._confirmed_bytes = int.from_bytes(message.data)
+            elif message.type is aiohttp.WSMsgType.PING:
+                with contextlib.suppress(ConnectionError):
+                    await self._websocket.pong(message.data)
+            elif message.type is not aiohttp.WSMsgType.BINARY:
+                self.is_closed_by_server = message.type is aiohttp.WSMsgType.CLOSE
+                break
+            elif message.data:
                 return bytes(message.data)
         return b""
 
+    async def _receive(self) -> aiohttp.WSMessage | None:
+        for missed in range(MAX_MISSED_PINGS_BEHIND_INPUT):
+            if missed >= MAX_MISSED_PINGS and self._sent_bytes - self._confirmed_bytes < BLOCKING_INPUT_BYTES:
+                break
+            with contextlib.suppress(TimeoutError):
+                return await self._websocket.receive(PING_INTERVAL_S)
+        return None
+
     async def write(self, data: bytes) -> None:
         """Send `data` as one binary WebSocket message."""
+        self._sent_bytes += len(data)
         await self._websocket.send_bytes(data)
 
     async def close_write(self) -> None:
@@ -79,9 +111,10 @@ class HttpSession:
         self._base_url = str(URL(config.url)).rstrip("/")
         self._tls = tls
         self._warn = warn
-        is_compressed = not (config.disables_compression or is_loopback(config.host))
-        self._headers = [("User-Agent", user_agent), ("Accept-Encoding", "gzip" if is_compressed else "identity")]
-        self._headers += _impersonation_headers(config.impersonation)
+        self._headers = http_rules.common_headers(config, user_agent)
+        self._failures = _failure_types(config.proxy_url)
+        self._unlimited = aiohttp.ClientTimeout(connect=CONNECT_TIMEOUT_S)
+        self._until_silent = aiohttp.ClientTimeout(connect=CONNECT_TIMEOUT_S, sock_read=http_rules.SILENCE_S)
         self._connector = _connector(config.proxy_url)
         self._session = self._new_session()
         self._upgrading_session = self._new_session(self._raise_unless_upgraded)
@@ -92,7 +125,7 @@ class HttpSession:
             connector=self._connector,
             connector_owner=False,
             cookie_jar=aiohttp.DummyCookieJar(),
-            timeout=aiohttp.ClientTimeout(total=None, connect=CONNECT_TIMEOUT_S),
+            timeout=self._unlimited,
             read_bufsize=READ_BUFFER_BYTES,
             max_field_size=MAX_ERROR_BYTES,
             middlewares=middlewares,
@@ -127,7 +160,7 @@ class HttpSession:
         return options
 
     async def _send(
-        self, credential: Credential, method: str, path: str, headers: Headers, body: bytes
+        self, credential: Credential, method: str, path: str, headers: Headers, body: bytes, *, may_idle: bool
     ) -> aiohttp.ClientResponse:
         try:
             response = await self._session.request(
@@ -135,6 +168,7 @@ class HttpSession:
                 URL(self._base_url + path, encoded=True),
                 data=body or None,
                 allow_redirects=False,
+                timeout=self._unlimited if may_idle else self._until_silent,
                 middlewares=None if method == "GET" else (self._send_once,),
                 **self._options(credential, headers),
             )
@@ -142,9 +176,8 @@ class HttpSession:
             self._check_open()  # aiohttp repeats a GET that `close` interrupted, and then fails an assertion.
             raise
         if "Warning" in response.headers:
-            found = _WARNING.findall(", ".join(response.headers.getall("Warning")))
             try:
-                self._warn([re.sub(r"\\(.)", r"\1", text) for text in found])
+                self._warn(http_rules.parse_warnings(response.headers.getall("Warning")))
             except Warning:  # The program has turned warnings into errors.
                 response.close()
                 raise
@@ -153,17 +186,20 @@ class HttpSession:
     async def fetch(
         self, credential: Credential, method: str, path: str, headers: Headers, body: bytes, timeout_s: float | None
     ) -> bytes:
-        """Send a request and return the body of its response. Raises ApiError unless it is a success."""
+        """Send a request and return the body of its response. Raises ApiError unless it is a success.
+
+        Without `timeout_s`, the response may take as long as it keeps arriving.
+        """
         try:
             async with (
                 self._request_slots,
                 asyncio.timeout(timeout_s),
-                await self._send(credential, method, path, headers, body) as response,
+                await self._send(credential, method, path, headers, body, may_idle=timeout_s is not None) as response,
             ):
                 if response.status >= 300:
                     raise await _error_of(response)
                 return await response.read()
-        except _FAILURES as error:
+        except self._failures as error:
             raise self._translate(error) from None
 
     @contextlib.asynccontextmanager
@@ -176,14 +212,18 @@ class HttpSession:
         body: bytes = b"",
         *,
         check: bool = True,
+        may_idle: bool = False,
     ) -> AsyncIterator[aiohttp.ClientResponse]:
-        """Send a request and provide its response to read from. With `check`, a failure status raises ApiError."""
+        """Send a request and provide its response to read from. With `check`, a failure status raises ApiError.
+
+        Unless the response `may_idle`, a long silence counts as a failed connection.
+        """
         try:
-            async with await self._send(credential, method, path, headers, body) as response:
+            async with await self._send(credential, method, path, headers, body, may_idle=may_idle) as response:
                 if check and response.status >= 300:
                     raise await _error_of(response)
                 yield response
-        except _FAILURES as error:
+        except self._failures as error:
             raise self._translate(error) from None
 
     @contextlib.asynccontextmanager
@@ -192,20 +232,27 @@ class HttpSession:
     ) -> AsyncIterator[WebSocketPipe]:
         """Open a WebSocket with one of the subprotocols. Raises ApiError if the server refuses."""
         try:
-            websocket = await self._upgrading_session.ws_connect(
-                URL(self._base_url + path, encoded=True),
-                protocols=protocols,
-                max_msg_size=MAX_MESSAGE_BYTES,
-                timeout=aiohttp.ClientWSTimeout(ws_close=1.0),
-                **self._options(credential, ()),
-            )
-        except _FAILURES as error:
+            async with asyncio.timeout(http_rules.SILENCE_S):
+                websocket = await self._upgrading_session.ws_connect(
+                    URL(self._base_url + path, encoded=True),
+                    protocols=protocols,
+                    autoping=False,
+                    max_msg_size=MAX_MESSAGE_BYTES,
+                    timeout=aiohttp.ClientWSTimeout(ws_close=1.0),
+                    **self._options(credential, ()),
+                )
+        except self._failures as error:
             raise self._translate(error) from None
         async with websocket:
             if websocket.protocol not in protocols:
                 message = f"the server does not support the WebSocket protocol {protocols[0]}; upgrade the cluster"
                 raise errors.status_error(501, "NotImplemented", message)
-            yield WebSocketPipe(websocket)
+            pipe = WebSocketPipe(websocket)
+            pinging = background.spawn(pipe.ping_forever(), "WebSocket pings")
+            try:
+                yield pipe
+            finally:
+                pinging.cancel()
 
     async def _send_once(
         self, request: aiohttp.ClientRequest, send: aiohttp.ClientHandlerType
@@ -217,7 +264,7 @@ class HttpSession:
         """
         try:
             return await send(request)
-        except _FAILURES as error:
+        except self._failures as error:
             raise self._translate(error) from None
 
     async def _raise_unless_upgraded(
@@ -231,6 +278,9 @@ class HttpSession:
         if response.status == 101:
             return response
         async with response:
+            if response.ok:
+                message = "the server, or a proxy before it, ignored the request for a WebSocket"
+                raise errors.status_error(501, "NotImplemented", message)
             raise await _error_of(response)
 
     def _translate(self, error: Exception) -> Exception:
@@ -244,6 +294,8 @@ class HttpSession:
             reason = describe_connection_error(error.os_error)
         elif isinstance(error, aiohttp.ConnectionTimeoutError):
             reason = "timed out"
+        elif isinstance(error, aiohttp.SocketTimeoutError):
+            return RpcError(Code.UNAVAILABLE, f"the connection to {server} was silent for {http_rules.SILENCE_S:g} s")
         elif isinstance(error, TimeoutError):
             return RpcError(Code.DEADLINE_EXCEEDED, f"{server} did not respond in time")
         else:
@@ -258,15 +310,13 @@ async def _error_of(response: aiohttp.ClientResponse) -> errors.ApiError:
     return status_error_of(response.status, body, response.headers.get("Retry-After", ""))
 
 
-def _impersonation_headers(identity: Impersonation | None) -> Headers:
-    if identity is None:
-        return []
-    headers = [("Impersonate-User", identity.username)]
-    headers += [("Impersonate-Uid", identity.uid)] if identity.uid else []
-    headers += [("Impersonate-Group", group) for group in identity.groups]
-    for key, values in identity.extra.items():
-        headers += [(f"Impersonate-Extra-{quote(key, safe='')}", value) for value in values]
-    return headers
+def _failure_types(proxy_url: str) -> tuple[type[Exception], ...]:
+    """Return the exceptions that mean that a connection has failed."""
+    if not proxy_url.startswith("socks5"):
+        return aiohttp.ClientError, OSError
+    from aiohttp_socks import ProxyConnectionError, ProxyError, ProxyTimeoutError
+
+    return aiohttp.ClientError, OSError, EOFError, ProxyConnectionError, ProxyError, ProxyTimeoutError
 
 
 def _connector(proxy_url: str) -> aiohttp.TCPConnector:
@@ -274,8 +324,10 @@ def _connector(proxy_url: str) -> aiohttp.TCPConnector:
         from aiohttp_socks import ProxyConnector
 
         # As in Go, the proxy resolves the server's name under either scheme.
-        return ProxyConnector.from_url(proxy_url.replace("socks5h:", "socks5:", 1), rdns=True, limit=0)
-    return aiohttp.TCPConnector(limit=0, socket_factory=_probed_socket)
+        return ProxyConnector.from_url(
+            proxy_url.replace("socks5h:", "socks5:", 1), rdns=True, limit=0, keepalive_timeout=MAX_IDLE_S
+        )
+    return aiohttp.TCPConnector(limit=0, keepalive_timeout=MAX_IDLE_S, socket_factory=_probed_socket)
 
 
 def _probed_socket(address: aiohttp.AddrInfoType) -> socket.socket:

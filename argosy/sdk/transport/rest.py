@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator, Callable, Iterator
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
 from typing import Any, Final
 
 import msgspec
@@ -17,35 +17,35 @@ import orjson
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
-from argosy.sdk.caller import CALL_TIMEOUT_S, Response
+from argosy.sdk.caller import Response
 from argosy.sdk.config.credentials import Credential
 from argosy.sdk.decoding import decode_object
-from argosy.sdk.resource import EVENT_TYPES, Event, EventType
+from argosy.sdk.listing import pager
+from argosy.sdk.results import Event, EventType, ObjectList, initial_events_bookmark, page_from_json
 from argosy.sdk.scopes import ResourceScopes
 from argosy.sdk.transport import rest_requests
 from argosy.sdk.transport.http_session import HttpSession, WebSocketPipe
 from argosy.sdk.transport.rest_requests import RestRequest
-from argosy.sdk.watch import initial_events_bookmark
+from argosy.sdk.transport.rest_watch import UNVERSIONED, RestWatch, Trim
 from argosy.streaming import remotecommand
 from argosy.tasks import background
-from argosy.wire.rpc import MAX_MESSAGE_BYTES, Code, RpcError
+from argosy.wire.rpc import Code, RpcError
 
-Trim = Callable[[JsonObject], JsonObject]
-
-
-class _WatchLine(msgspec.Struct, gc=False):
-    type: str
-    object: dict[str, Any]
-
-
+LOG_PROTOCOL: Final = "binary.k8s.io"
+_SHARED_WITH_LISTS: Final = (
+    *("target", "label_selector", "field_selector"),
+    *("metadata_only", "annotated_metadata_only", "without_managed_fields"),
+)
 _parse_object: Final = msgspec.json.Decoder(dict[str, Any]).decode
-_parse_line: Final = msgspec.json.Decoder(_WatchLine).decode
 
 
 class RestTransport:
     """Performs the SDK's API calls as Kubernetes REST requests, for servers that cannot be reached over gRPC."""
 
-    def __init__(self, http: HttpSession, scopes: ResourceScopes) -> None:
+    def __init__(
+        self, http: HttpSession, scopes: ResourceScopes, credential: Callable[[], Awaitable[Credential]]
+    ) -> None:
+        self._credential = credential
         self.http = http
         self._scopes = scopes
 
@@ -56,6 +56,8 @@ class RestTransport:
             body = await self.http.fetch(credential, "GET", rest.path, rest.headers, b"", timeout_s)
             return pb.Object(json=body).SerializeToString()
         message, rest = await self._translate(method, request)
+        if method == "List":
+            timeout_s = None  # A server may ignore the limit, so only silence ends a list.
         try:
             body = await self.http.fetch(credential, rest.method, rest.path, rest.headers, rest.body, timeout_s)
         except errors.ApiError as error:
@@ -79,11 +81,14 @@ class RestTransport:
 
     async def _translate(self, method: str, request: bytes) -> tuple[Any, RestRequest]:
         message = rest_requests.MESSAGES[method].FromString(request)
-        target = message.target
-        is_namespaced = bool(target.namespace) and await self._scopes.is_namespaced(
+        return message, rest_requests.translate(
+            method, message, is_namespaced=await self._has_namespace(message.target)
+        )
+
+    async def _has_namespace(self, target: pb.Target) -> bool:
+        return bool(target.namespace) and await self._scopes.is_namespaced(
             target.group, target.version, target.resource
         )
-        return message, rest_requests.translate(method, message, is_namespaced=is_namespaced)
 
     async def _trimmer(self, message: pb.ListRequest | pb.WatchRequest) -> Trim | None:
         """Return a function that strips each object as a list or watch request asks, or None if it wants whole
@@ -91,49 +96,64 @@ class RestTransport:
 
         A request can ask for only metadata, or for objects without managedFields.
         """
-        if not message.metadata_only:
+        if not rest_requests.is_metadata_only(message):
             return _lean if message.without_managed_fields else None
         target = message.target
         kind = await self._scopes.kind(target.group, target.version, target.resource)
         api_version = f"{target.group}/{target.version}".lstrip("/")
-        return lambda obj: meta.outline(obj) | {"apiVersion": api_version, "kind": kind}
+        annotations = message.annotated_metadata_only
+        return lambda obj: meta.outline(obj, annotations=annotations) | {"apiVersion": api_version, "kind": kind}
 
     async def _watch(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
         """Run a watch over REST, and yield each batch of events that arrives together as `{"events": ITERABLE}`."""
         message = pb.WatchRequest.FromString(request)
-        if message.send_initial_events:
+        if has_begun := message.send_initial_events or message.resource_version in UNVERSIONED:
             yield {"events": await self._initial_events(credential, message)}
-        _, rest = await self._translate("Watch", message.SerializeToString())
         trim = await self._trimmer(message)
-        async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
-            partial = b""
-            while chunk := await response.content.readany():
-                lines = chunk.split(b"\n")
-                lines[0] = partial + lines[0]
-                partial = lines.pop()
-                if len(partial) > MAX_MESSAGE_BYTES:
-                    raise errors.too_large(f"a watch event is larger than {MAX_MESSAGE_BYTES} bytes")
-                yield {"events": _decode_events(lines, trim)}
-            if partial.strip():
-                raise RpcError(Code.UNAVAILABLE, "the watch ended in the middle of an event")
+        is_namespaced = await self._has_namespace(message.target)
+        watch = RestWatch(self.http, self._credential, message, trim, is_namespaced=is_namespaced)
+        async with contextlib.aclosing(watch.batches(has_begun=has_begun)) as batches:
+            async for events in batches:
+                yield {"events": events}
 
     async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> list[Event]:
-        """List the current objects, and return them as ADDED events followed by a BOOKMARK.
+        """List the current objects as ADDED events, and make `message` continue from the list's resourceVersion.
 
-        This emulates streaming lists, which many clusters lack. It also sets `message.resource_version` to the
-        list's, so that the watch continues from there.
+        Many clusters lack streaming lists, and a watch that starts without a version could not be resumed.
         """
-        shared = ("target", "label_selector", "field_selector", "metadata_only", "without_managed_fields")
-        request = pb.ListRequest(**{name: getattr(message, name) for name in shared})
-        listed = await self.unary(credential, "List", request.SerializeToString(), CALL_TIMEOUT_S)
-        assert not isinstance(listed, bytes)
-        message.resource_version = meta.resource_version(listed)
-        events = [Event(EventType.ADDED, item) for item in listed["items"]]
-        return [*events, initial_events_bookmark(message.resource_version)]
+        shared = {name: getattr(message, name) for name in _SHARED_WITH_LISTS}
+
+        async def fetch(resource_version: str, limit: int, continue_: str) -> ObjectList:
+            request = pb.ListRequest(
+                resource_version=resource_version, limit=limit, **shared | {"continue": continue_}
+            )
+            page = await self.unary(credential, "List", request.SerializeToString(), None)
+            assert not isinstance(page, bytes)
+            return page_from_json(page)
+
+        try:
+            listed = await pager.list_all(fetch, "" if message.send_initial_events else message.resource_version)
+        except errors.ApiError as error:
+            if message.send_initial_events or error.code != 403:
+                raise
+            return []  # This user may be allowed to watch all the same.
+        message.resource_version = listed.resource_version
+        events = [Event(EventType.ADDED, item) for item in listed.items]
+        return [*events, initial_events_bookmark(listed.resource_version)] if message.send_initial_events else events
 
     async def _log(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
-        _, rest = await self._translate("Log", request)
-        async with self.http.stream(credential, "GET", rest.path, rest.headers) as response:
+        message, rest = await self._translate("Log", request)
+        if follows := bool(orjson.loads(message.options_json).get("follow")):
+            # Only a WebSocket can be pinged while the log is quiet. If it is refused, a plain request either works
+            # or reports the reason.
+            with contextlib.suppress(errors.ApiError):
+                async with self.http.websocket(credential, rest.path, [LOG_PROTOCOL]) as websocket:
+                    while chunk := await websocket.read():
+                        yield pb.Chunk(data=chunk).SerializeToString()
+                if not websocket.is_closed_by_server:
+                    raise RpcError(Code.UNAVAILABLE, "the connection to the log was lost")
+                return
+        async with self.http.stream(credential, "GET", rest.path, rest.headers, may_idle=follows) as response:
             while chunk := await response.content.readany():
                 yield pb.Chunk(data=chunk).SerializeToString()
 
@@ -142,7 +162,7 @@ class RestTransport:
         headers = {"accept-encoding": "identity"} | ({"content-type": rest_requests.JSON} if message.body else {})
         headers |= {header.name.lower(): header.value for header in message.headers}
         async with self.http.stream(
-            credential, message.method, message.path, list(headers.items()), message.body, check=False
+            credential, message.method, message.path, list(headers.items()), message.body, check=False, may_idle=True
         ) as response:
             received = [
                 pb.Header(name=name.decode("latin-1"), value=value.decode("utf-8", "replace"))
@@ -191,21 +211,6 @@ def _decode_response(body: bytes) -> JsonObject:
         return _parse_object(body)  # For a long list, this is faster than orjson and needs less memory.
     except (msgspec.DecodeError, UnicodeError):
         return decode_object(body)
-
-
-def _decode_events(lines: list[bytes], trim: Trim | None) -> Iterator[Event]:
-    """Yield the events in these lines of a watch. Raises ApiError for an ERROR event or a malformed line."""
-    for line in lines:
-        try:
-            event = _parse_line(line)
-        except (msgspec.DecodeError, UnicodeError):
-            if not line.strip():
-                continue
-            raise errors.internal(f"the watch sent a line that is not a JSON event: {line[:80]!r}") from None
-        if (kind := EVENT_TYPES.get(event.type)) is None:
-            unknown = errors.internal(f"the watch sent an event of the unknown type {event.type[:80]!r}")
-            raise errors.ApiError(event.object) if event.type == "ERROR" else unknown
-        yield Event(kind, event.object if trim is None or kind is EventType.BOOKMARK else trim(event.object))
 
 
 def _lean(obj: JsonObject) -> JsonObject:

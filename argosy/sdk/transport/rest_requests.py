@@ -11,9 +11,11 @@ from urllib.parse import quote, urlencode
 import orjson
 
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.listing.pager import UNPAGED
 from argosy.sdk.scopes import group_version_path
 from argosy.sdk.targets import checked_name
 
+PAGE_ITEMS: Final = 500
 JSON: Final = "application/json"
 _METADATA_ONLY: Final = f"{JSON};as=PartialObjectMetadata{{}};g=meta.k8s.io;v=v1,{JSON}"
 _AGGREGATED_DISCOVERY: Final = ",".join(
@@ -102,10 +104,11 @@ def translate(method: str, message: Any, *, is_namespaced: bool) -> RestRequest:
             return RestRequest("GET", with_query(path, {"resourceVersion": message.resource_version}))
         case "List":
             query = _selectors(message) | _page(message) | {"resourceVersion": message.resource_version}
-            accept = _METADATA_ONLY.format("List") if message.metadata_only else JSON
+            query["limit"] = _list_limit(message)
+            accept = _METADATA_ONLY.format("List") if is_metadata_only(message) else JSON
             return RestRequest("GET", with_query(path, query), accept)
         case "Watch":
-            accept = _METADATA_ONLY.format("") if message.metadata_only else JSON
+            accept = _METADATA_ONLY.format("") if is_metadata_only(message) else JSON
             return RestRequest("GET", with_query(path, _selectors(message) | _watch_options(message)), accept)
         case "Create" | "Update":
             verb = "POST" if method == "Create" else "PUT"
@@ -120,6 +123,18 @@ def translate(method: str, message: Any, *, is_namespaced: bool) -> RestRequest:
             return RestRequest("GET", with_query(path, orjson.loads(message.options_json)), f"{JSON}, */*")
 
 
+def is_metadata_only(message: pb.ListRequest | pb.WatchRequest) -> bool:
+    """Return whether a list or watch wants only metadata, with or without annotations."""
+    return message.metadata_only or message.annotated_metadata_only
+
+
+def _list_limit(message: pb.ListRequest) -> int | None:
+    if message.limit:
+        return None if message.limit == UNPAGED else message.limit
+    # With a limit, any other version would mean exactly that version instead of one that is at least as new.
+    return PAGE_ITEMS if message.resource_version in ("", "0") else None
+
+
 def _selectors(message: Any) -> dict[str, object]:
     return {"labelSelector": message.label_selector, "fieldSelector": message.field_selector}
 
@@ -132,7 +147,7 @@ def _watch_options(message: pb.WatchRequest) -> dict[str, object]:
     return {
         "watch": True,
         "resourceVersion": message.resource_version,
-        "allowWatchBookmarks": message.allow_bookmarks or message.send_initial_events,
+        "allowWatchBookmarks": True,
     }
 
 

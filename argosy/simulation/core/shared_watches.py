@@ -16,6 +16,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.watching import event_payload
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListOptions, User, WatchResult
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.sdk.listing.selection import Selection, field_selector, label_selector
 from argosy.simulation.core.network import DirectNetwork
 
 ADMIN: Final = User("kubernetes-admin", ("system:masters",))
@@ -41,15 +42,17 @@ class _SharingResource(Resource):
     def lean(self) -> Resource:
         return _SharingResource(self._client, self.group, self.version, self.plural, lean=True)
 
-    def outlines(self) -> Resource:
+    def metadata_only(self, *, annotations: bool = False) -> Resource:
+        if annotations:
+            return self.lean()
         return _SharingResource(self._client, self.group, self.version, self.plural, metadata_only=True)
 
     async def watch_batches(
         self,
         *,
         namespace: str = "",
-        labels: str = "",
-        fields: str = "",
+        labels: Selection = "",
+        fields: Selection = "",
         resource_version: str = "",
         bookmarks: bool = False,
         initial_events: bool = False,
@@ -57,7 +60,8 @@ class _SharingResource(Resource):
         pipeline = self._client.pipeline
         if (served := pipeline.context.resources.get(self.group, self.version, self.plural)) is None:
             raise path_not_found_error()
-        options = ListOptions(labels, fields, resource_version, timeout_s=_NO_TIMEOUT_S, fail_early=True)
+        selectors = (label_selector(labels), field_selector(fields))
+        options = ListOptions(*selectors, resource_version, timeout_s=_NO_TIMEOUT_S, fail_early=True)
         request = ApiRequest(ADMIN, "watch", served, namespace, options=options)
         result = await pipeline.handle(request)
         assert isinstance(result, WatchResult)

@@ -60,6 +60,8 @@ class ListOptions:
     """For gRPC, whose messages are limited in size: the approximate size of a page, at any resourceVersion."""
     metadata_only: bool = False
     """For gRPC: return only each object's metadata, without annotations and managedFields."""
+    with_annotations: bool = False
+    """For gRPC: keep the annotations despite `metadata_only`."""
     without_managed_fields: bool = False
     """For gRPC: return objects without their managedFields."""
     fail_early: bool = False

@@ -265,7 +265,7 @@ class Updater(Controller[Config]):
         try:
             await self._patch(pod, change, "resize")
         except ApiError as error:
-            if error.code == 404 or error.is_of_another:
+            if error.code == 404 or error.is_uid_mismatch:
                 return True
             if error.code not in (400, 403, 422):
                 raise

@@ -158,7 +158,8 @@ async def test_lists_have_typed_items_pages_and_reduced_forms(client: Client) ->
     assert (await maps.list(**selected, fields="metadata.name=list-1")).items == [created[1]]
     assert (await maps.lean().list(**selected)).items == [meta.without_managed_fields(obj) for obj in created]
     assert (await maps.outlines().list(**selected)).items == [meta.outline(obj) for obj in created]
-    await maps.delete_collection(labels="test=list")
+    assert (await maps.apply(created[0]))["data"] == {"a": "b"}
+    await maps.delete_collection(labels={"test": "list"})
     assert (await maps.list(**selected)).items == []
 
 
@@ -167,11 +168,19 @@ async def test_watches_report_every_change_in_order(client: Client) -> None:
     maps, selected = client.configmaps, {"namespace": client.namespace, "labels": "test=watch"}
     version = (await maps.list(**selected)).resource_version
     created = await maps.create(config_map("watched", "watch", large="x" * 300_000))
-    changed = await maps.patch("watched", {"data": {"large": "line\nbreak"}})
+    changed = await maps.patch("watched", {"data": {"large": "line\nbreak"}, "metadata": {"annotations": {"a": "b"}}})
+    forms = (
+        (maps, dict),
+        (maps.lean(), meta.without_managed_fields),
+        (maps.metadata_only(), meta.outline),
+        (maps.metadata_only(annotations=True).lean(), functools.partial(meta.outline, annotations=True)),
+    )
+    for handle, reduce in forms:
+        assert (await handle.list(**selected)).items == [reduce(changed)]
     async with contextlib.aclosing(maps.watch(**selected, initial_events=True)) as events:
         assert [(await anext(events)).type for _ in range(2)] == [EventType.ADDED, EventType.BOOKMARK]
     await maps.delete("watched")
-    for handle, reduce in ((maps, dict), (maps.lean(), meta.without_managed_fields), (maps.outlines(), meta.outline)):
+    for handle, reduce in forms:
         async with contextlib.aclosing(handle.watch(**selected, resource_version=version)) as events:
             seen = [await anext(events) for _ in range(3)]
         assert [event.type.name for event in seen] == ["ADDED", "MODIFIED", "DELETED"]
@@ -188,6 +197,7 @@ async def test_custom_resources_of_both_scopes(client: Client) -> None:
         ready = await handle.wait("one", condition="Ready")
         assert await handle.get("one", namespace=client.namespace) == ready
         assert (await client.find(kind)).plural == (await client.resource_of(ready)).plural == handle.plural
+        assert (await client.find(f"{kind}s.v1beta1.{GROUP}")).version == "v1beta1"
 
 
 @scene("server.run")

@@ -1,6 +1,7 @@
 """Test that client errors carry the server's Status, that reads fail over, and that writes are never sent twice."""
 
 import asyncio
+import copy
 import itertools
 from collections.abc import Awaitable, Callable
 
@@ -186,12 +187,12 @@ async def test_every_built_in_resource_has_its_accessor(
 async def test_built_in_kinds_are_found_by_any_of_their_names(
     _api: MemoryApi, _network: MemoryNetwork, client: Client
 ) -> None:
-    for name in ("Deployment", "deployments", "deployment", "deploy", "deployments.apps"):
+    for name in ("Deployment", "deployments", "deployment", "deploy", "deployments.apps", "Deployments.v1.apps"):
         found = client.kind(name)
         assert (found.group, found.version, found.plural) == ("apps", "v1", "deployments")
     assert client.kind("cs").plural == client.componentstatuses.plural == "componentstatuses"
     assert isinstance(client.kind("po"), Pods)
-    for wrong in ("Website", "deployments.example.com", ""):
+    for wrong in ("Website", "deployments.example.com", "deployments.v9.apps", ""):
         with pytest.raises(errors.ApiError, match="the server doesn't have a resource type") as caught:
             client.kind(wrong)
         assert caught.value.code == 404
@@ -229,7 +230,7 @@ async def test_custom_resources_are_found_by_discovery(
 
     await network.host("c").serve("c:6444", Methods({SERVICE + "GetRaw": raw}, {}))
     client = Client(network.host("one"), ["c:6444"])
-    for name in ("Site", "sites", "site", "st", "sites.a.example"):
+    for name in ("Site", "sites", "site", "st", "sites.a.example", "SITES.v1.a.example"):
         assert (await client.find(name)).group == "a.example"
     assert (await client.find("Site.b.example")).group == "b.example"
     assert isinstance(await client.find("Pod"), Pods)
@@ -241,3 +242,11 @@ async def test_custom_resources_are_found_by_discovery(
     for version, kind in itertools.product(("", "c.example/v1"), ("Site", "")):
         with pytest.raises(errors.ApiError, match="no matches for kind"):
             await client.resource_of({"apiVersion": version, "kind": kind})
+
+
+def test_an_error_can_be_rebuilt_as_a_process_pool_does() -> None:
+    error = errors.invalid("", "Pod", "a", [errors.required("metadata.uid")])
+    error.add_note("noted")
+    copied = copy.deepcopy(error)
+    assert (copied.status, str(copied), copied.__notes__) == (error.status, error.message, ["noted"])
+    assert copied.is_uid_mismatch and copied.is_of_another

@@ -239,3 +239,14 @@ def test_index_is_built_lazily_and_then_kept_up_to_date() -> None:
     cache.put("c", {"name": "c", "app": "web", "changed": True})
     assert [obj["name"] for obj in cache.by_index("app", "web")] == ["c", "a"]
     assert cache.index_values("app") == ["web"]
+
+
+def test_an_object_that_breaks_an_index_function_is_only_left_out_of_that_index() -> None:
+    cache = Cache()
+    cache.add_index("app", lambda obj: (obj[key] for key in ["app"]))
+    cache.put("a", {})
+    assert cache.index_values("app") == []
+    for key, obj in (("a", {"app": "web"}), ("b", {"app": "db"}), ("b", {}), ("c", {})):
+        cache.put(key, obj)
+    cache.pop("c")
+    assert (cache.index_values("app"), cache.keys()) == (["web"], ["a", "b"])

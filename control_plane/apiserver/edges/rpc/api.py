@@ -268,7 +268,8 @@ class GrpcApi:
             resource_version_match=message.resource_version_match,
             limit=message.limit,
             limit_bytes=message.limit_bytes,
-            metadata_only=message.metadata_only,
+            metadata_only=message.metadata_only or message.annotated_metadata_only,
+            with_annotations=message.annotated_metadata_only,
             without_managed_fields=message.without_managed_fields,
             continue_=getattr(message, "continue"),
         )
@@ -285,7 +286,7 @@ class GrpcApi:
             record.set_response_body(list_json(result))
         served, version = result.resource, result.resource.api_version
         if options.metadata_only:
-            items = [entry.metadata_json(version) for entry in result.entries]
+            items = [entry.metadata_json(version, options.with_annotations) for entry in result.entries]
         elif options.without_managed_fields:
             items = [
                 watch_events.json_without_managed_fields(entry.in_version(served.conversion, version)[0])
@@ -380,7 +381,8 @@ class GrpcApi:
                 resource_version=message.resource_version,
                 resource_version_match="NotOlderThan" if message.send_initial_events else "",
                 allow_bookmarks=message.allow_bookmarks or message.send_initial_events,
-                metadata_only=message.metadata_only,
+                metadata_only=message.metadata_only or message.annotated_metadata_only,
+                with_annotations=message.annotated_metadata_only,
                 without_managed_fields=message.without_managed_fields,
                 send_initial_events=True if message.send_initial_events else None,
                 fail_early=True,

@@ -23,8 +23,8 @@ _EVENTS: Final = {
     EventType.BOOKMARK: pb.WatchEvent.BOOKMARK,
     EventType.ERROR: pb.WatchEvent.ERROR,
 }
-_WHOLE, _LEAN, _OUTLINE = "grpc", "grpc;lean", "grpc;outline"
-"""The names of the three encodings, which take the place of a media type in the keys of `Change.encoded_events`."""
+_WHOLE, _LEAN, _OUTLINE, _ANNOTATED = "grpc", "grpc;lean", "grpc;outline", "grpc;annotated"
+"""The names of the encodings, which take the place of a media type in the keys of `Change.encoded_events`."""
 
 
 def encode_event_batch(
@@ -36,6 +36,7 @@ def encode_event_batch(
     """
     options = request.options
     form = _OUTLINE if options.metadata_only else _LEAN if options.without_managed_fields else _WHOLE
+    form = _ANNOTATED if options.with_annotations else form
     is_as_stored = form == _WHOLE and request.resource.is_storage_version
     events: list[bytes] = []
     size = 0
@@ -69,8 +70,8 @@ def _shared(request: ApiRequest, item: WatchItem, form: str) -> bytes:
 
 
 def _event(request: ApiRequest, item: WatchItem, form: str) -> bytes:
-    if form == _OUTLINE and item.event is not None:
-        kind, json = item.event.type, item.event.entry.metadata_json(request.resource.api_version)
+    if form in (_OUTLINE, _ANNOTATED) and item.event is not None:
+        kind, json = item.event.type, item.event.entry.metadata_json(request.resource.api_version, form == _ANNOTATED)
     else:
         kind, obj, json = event_payload(request, item)
         if form == _LEAN and item.event is not None:

@@ -131,7 +131,9 @@ def _take_page(
 
 
 def _size(request: ApiRequest, entry: CacheEntry) -> int:
-    return len(entry.metadata_json(request.resource.api_version) if request.options.metadata_only else entry.raw)
+    if request.options.metadata_only:
+        return len(entry.metadata_json(request.resource.api_version, request.options.with_annotations))
+    return len(entry.raw)
 
 
 async def _at_revision(

@@ -54,9 +54,9 @@ class CacheEntry:
         obj = {**self.obj, "metadata": {**self.obj["metadata"], "resourceVersion": str(revision)}}
         return CacheEntry(self.key, revision, obj, codec.replace_resource_version(self.raw, obj, revision))
 
-    def metadata_json(self, api_version: str) -> bytes:
-        """Return JSON with only the metadata, minus annotations and managedFields, for metadata-only requests."""
-        return orjson.dumps({**meta.outline(self.obj), "apiVersion": api_version})
+    def metadata_json(self, api_version: str, annotations: bool = False) -> bytes:
+        """Return JSON with only the metadata, without managedFields and by default without annotations."""
+        return orjson.dumps({**meta.outline(self.obj, annotations=annotations), "apiVersion": api_version})
 
     def in_version(self, version: ServedVersion | None, api_version: str) -> tuple[JsonObject, bytes]:
         """Return (object, its JSON) converted to the API version named `api_version`, caching the result.

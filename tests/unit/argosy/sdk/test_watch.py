@@ -10,7 +10,8 @@ from argosy.client import SERVICE, STATUS_KEY, Client, Event, EventType
 from argosy.host import SeededRng
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
-from argosy.sdk.watch import INITIAL_EVENTS_END_ANNOTATION, is_condition_met
+from argosy.sdk.results import INITIAL_EVENTS_END_ANNOTATION
+from argosy.sdk.watch import is_condition_met
 from argosy.simulation.core import virtual
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError

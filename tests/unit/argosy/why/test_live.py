@@ -68,7 +68,7 @@ class FakeClient:
     def resource(self, _group: str, _version: str, plural: str) -> FakeClient:
         return replace(self, kind=plural)
 
-    def outlines(self) -> FakeClient:
+    def metadata_only(self) -> FakeClient:
         return replace(self, is_outline=True)
 
     @property

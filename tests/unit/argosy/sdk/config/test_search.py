@@ -1,9 +1,12 @@
 """Test that the server and user are found by kubectl's rules, and that unusable settings are named."""
 
+import json
 import os
+from collections.abc import Callable
 from pathlib import Path
 
 import pytest
+import yaml
 
 from argosy.sdk.config import search
 from argosy.sdk.config.search import find_server
@@ -80,7 +83,6 @@ def test_a_pod_uses_its_service_account_unless_it_has_a_kubeconfig(
         ({}, "no current context"),
         ({**kubeconfig(), "current-context": "z"}, r"context 'z' not found \(defined: x\)"),
         ({**kubeconfig(), "clusters": None}, "cluster 'c' not found"),
-        ({**kubeconfig(), "users": []}, "user 'u' not found"),
         ({**kubeconfig(), "users": "u"}, "users must be a list"),
         (kubeconfig({"server": "https://api.test:port"}), "is not an https URL"),
         (kubeconfig({"server": ""}), "is not an https URL"),
@@ -109,3 +111,19 @@ def test_a_missing_or_malformed_file_is_rejected(tmp_path: Path) -> None:
     for name in ("absent", "torn"):
         with pytest.raises(ValueError, match="cannot read"):
             find_server(str(tmp_path / name), "", {})
+
+
+@pytest.mark.parametrize("encode", [dict, json.dumps, yaml.safe_dump, lambda content: json.dumps(content).encode()])
+def test_a_kubeconfig_in_memory(encode: Callable) -> None:
+    config = search.resolve_source(encode(kubeconfig(user={"token": "t"})), "", {"HTTPS_PROXY": "proxy.test"})
+    assert (config.url, config.user.token, config.proxy_url) == ("https://api.test:6443", "t", "http://proxy.test")
+
+
+@pytest.mark.parametrize("content", [{}, b"", "token: [secret\n", "secret\n"])
+def test_an_unusable_kubeconfig_in_memory_is_neither_quoted_nor_replaced_by_the_default(content: object) -> None:
+    with pytest.raises(ValueError, match=r"^the given kubeconfig(?!.*secret)"):
+        search.resolve_source(content, "", {})
+
+
+def test_an_undefined_user_has_no_credentials() -> None:
+    assert search.resolve_source({**kubeconfig(), "users": []}, "", {}).user == UserConfig()

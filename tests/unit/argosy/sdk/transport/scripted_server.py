@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import json
 import ssl
 from collections import deque
 from collections.abc import Awaitable, Callable
@@ -69,6 +70,9 @@ class ScriptedServer:
         self._clients.append(Client.connect(path, **{"transport": "rest", **options}))
         return self._clients[-1]
 
+    def queries(self) -> list[str]:
+        return [request.path.partition("?")[2] for request in self.seen]
+
     def authorizations(self) -> list[str]:
         return [request.headers.get("Authorization", "") for request in self.seen]
 
@@ -85,3 +89,28 @@ async def disconnect(request: web.BaseRequest) -> web.StreamResponse:
     """Close the connection instead of responding."""
     request.transport.abort()
     return web.Response()
+
+
+def pod(name: str, version: int) -> dict:
+    return {"metadata": {"name": name, "uid": name, "resourceVersion": str(version)}}
+
+
+def pod_list(version: int, *pods: dict, token: str = "") -> web.Response:
+    metadata = {"resourceVersion": str(version), "continue": token}
+    return web.json_response({"apiVersion": "v1", "kind": "PodList", "metadata": metadata, "items": pods})
+
+
+def line(kind: str, obj: dict) -> bytes:
+    return json.dumps({"type": kind, "object": obj}).encode() + b"\n"
+
+
+def broken_after(*chunks: bytes) -> Script:
+    async def respond(request: web.BaseRequest) -> web.StreamResponse:
+        response = web.StreamResponse()
+        await response.prepare(request)
+        for chunk in chunks:
+            await response.write(chunk)
+        request.transport.close()
+        return response
+
+    return respond

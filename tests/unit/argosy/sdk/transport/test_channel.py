@@ -7,9 +7,10 @@ import sys
 import pytest
 from aiohttp import web
 
-from argosy import ApiError
+from argosy import ApiError, real_host
 from argosy.sdk.config import credentials
 from argosy.streaming.pipe import StreamPipe, relay
+from argosy.wire.pki import CertificateAuthority
 from tests.scene import scene
 from tests.unit.argosy.sdk.kubeconfigs import encoded
 from tests.unit.argosy.sdk.transport.scripted_server import ScriptedServer
@@ -44,7 +45,7 @@ async def test_a_plugin_runs_once_until_its_token_expires_or_is_rejected(server:
     server.queued.append(web.Response(status=401))
     await client.pods.delete("x")
     server.queued += [web.Response(status=401), web.Response()]
-    assert [event async for event in client.pods.watch()] == []
+    assert [event async for event in client.pods.watch(resource_version="1")] == []
     assert server.authorizations() == [f"Bearer {token}" for token in "abbbbccd"]
     runs = [json.loads(line)["spec"] for line in (server.directory / "runs").read_text().splitlines()]
     assert [(run["interactive"], run["cluster"]["server"][:8]) for run in runs] == [(False, "https://")] * 4
@@ -175,3 +176,40 @@ async def test_a_clone_has_the_same_settings_and_outlives_its_original(server: S
         "/api/v1/namespaces/n/pods?fieldManager=m&fieldValidation=Warn"
     ]
     assert (server.authorizations(), clone.patience_s) == (["Bearer t"], 7)
+
+
+@pytest.mark.parametrize("reply", [None, b"", b"\5\xff", b"\5\0\5\5\0\1" + bytes(6)])
+@scene("server.run")
+async def test_a_failed_socks_proxy_is_an_unreachable_server(server: ScriptedServer, *, reply: bytes | None) -> None:
+    async def refuse(reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
+        await reader.read(3)
+        writer.write(reply)
+        writer.close()
+
+    async with await asyncio.start_server(refuse, "127.0.0.1", 0) as proxy:
+        pods = server.connect(
+            {"proxy-url": f"socks5://127.0.0.1:{proxy.sockets[0].getsockname()[1]}"}, patience_s=0
+        ).pods
+        if reply is None:
+            proxy.close()
+        for call in (pods.get("a"), pods.delete("a"), anext(pods.logs("a")), pods.exec("a", ["true"])):
+            with pytest.raises(ApiError, match="through its proxy") as caught:
+                await call
+            assert caught.value.code == 503
+
+
+@scene("server.run")
+async def test_a_changed_ca_file_is_used_unless_it_is_broken(server: ScriptedServer) -> None:
+    file = server.directory / "ca"
+    other = CertificateAuthority.create("other", real_host()).certificate
+    file.write_bytes(other)
+    pods = server.connect({"certificate-authority-data": "", "certificate-authority": "ca"}).pods
+    for _ in range(2):
+        with pytest.raises(ApiError, match="cannot verify"):
+            await pods.get("a")
+        for content in (other + server.ca.certificate, b"", b"half written"):
+            file.write_bytes(content)
+            assert await pods.get("a") == {}
+        file.unlink()
+        assert await pods.get("a") == {}
+        file.write_bytes(other)

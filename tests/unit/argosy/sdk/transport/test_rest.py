@@ -2,7 +2,6 @@
 
 import asyncio
 import contextlib
-import json
 
 import pytest
 from aiohttp import web
@@ -10,31 +9,14 @@ from aiohttp import web
 from argosy import ApiError, discover
 from argosy.objects import errors
 from tests.scene import scene
-from tests.unit.argosy.sdk.transport.scripted_server import Script, ScriptedServer, disconnect
-
-
-def pod(name: str, version: int) -> dict:
-    return {"metadata": {"name": name, "uid": name, "resourceVersion": str(version)}}
-
-
-def pod_list(version: int, *pods: dict) -> web.Response:
-    return web.json_response({"kind": "PodList", "metadata": {"resourceVersion": str(version)}, "items": pods})
-
-
-def line(kind: str, obj: dict) -> bytes:
-    return json.dumps({"type": kind, "object": obj}).encode() + b"\n"
-
-
-def broken_after(*chunks: bytes) -> Script:
-    async def respond(request: web.BaseRequest) -> web.StreamResponse:
-        response = web.StreamResponse()
-        await response.prepare(request)
-        for chunk in chunks:
-            await response.write(chunk)
-        request.transport.close()
-        return response
-
-    return respond
+from tests.unit.argosy.sdk.transport.scripted_server import (
+    ScriptedServer,
+    broken_after,
+    disconnect,
+    line,
+    pod,
+    pod_list,
+)
 
 
 @scene("server.run")
@@ -54,7 +36,7 @@ async def test_throttled_writes_and_watches_are_sent_again(server: ScriptedServe
     pods = server.connect().pods
     server.queued += [web.Response(status=429, headers={"Retry-After": "1"}) for _ in range(2)]
     server.queued += [web.Response(body=line("ADDED", pod("a", 1))) for _ in range(2)]
-    await asyncio.gather(pods.create(pod("a", 1)), anext(pods.watch()))
+    await asyncio.gather(pods.create(pod("a", 1)), anext(pods.watch(resource_version="1")))
     assert sorted(request.method for request in server.seen) == ["GET", "GET", "POST", "POST"]
 
 
@@ -128,3 +110,31 @@ async def test_closing_the_client_fails_a_read_that_awaits_its_response(server: 
     server.queued.append(close_client)
     with pytest.raises(ApiError, match="the client is closed"):
         await client.pods.get("a")
+
+
+@scene("server.run")
+async def test_a_list_is_paged_and_falls_back_to_one_request_if_its_token_expires(server: ScriptedServer) -> None:
+    pods = server.connect().pods
+    server.queued += [pod_list(5, pod("a", 1), token="x"), pod_list(5, token="y"), pod_list(5, pod("b", 2))]
+    listed = await pods.list(resource_version="0")
+    assert listed.items == [pod(*each) | {"apiVersion": "v1", "kind": "Pod"} for each in (("a", 1), ("b", 2))]
+    assert (listed.resource_version, listed.continue_) == ("5", "")
+    server.queued += [pod_list(5, pod("a", 1), token="x"), web.Response(status=410), pod_list(9, pod("c", 8))]
+    assert [obj["metadata"]["name"] for obj in (await pods.list()).items] == ["c"]
+    await pods.list(resource_version="9")
+    await pods.list(limit=7)
+    assert server.queries() == [
+        *("limit=500&resourceVersion=0", "limit=500&continue=x", "limit=500&continue=y"),
+        *("limit=500", "limit=500&continue=x", ""),
+        *("resourceVersion=9", "limit=7"),
+    ]
+    for token, code in (("x", 410), ("", 500)):
+        server.queued += [pod_list(5, token="y"), web.Response(status=code)]
+        with pytest.raises(ApiError, match=str(code)):
+            await pods.list(continue_=token)
+
+
+@scene("server.run")
+async def test_a_server_error_with_retry_after_is_retried(server: ScriptedServer) -> None:
+    server.queued.append(web.Response(status=503, headers={"Retry-After": "0"}))
+    assert await server.connect(patience_s=60).pods.get("a") == {}

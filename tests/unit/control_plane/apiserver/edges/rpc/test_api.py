@@ -111,16 +111,16 @@ async def test_outline_lists_and_watches_carry_only_minimal_metadata(api, *, mon
         return answer
 
     monkeypatch.setattr(api.client(), "call", measured)
-    listed = await api.configmaps.outlines().list(namespace="default")
+    listed = await api.configmaps.metadata_only().list(namespace="default")
     assert names(listed.items) == [f"cm-{number:02}" for number in range(10)]
     assert len(sizes) == 1 and sizes[0] < 10_000
-    assert (await api.configmaps.outlines().lean().list(namespace="default")).items == listed.items
+    assert (await api.configmaps.metadata_only().lean().list(namespace="default")).items == listed.items
     first = listed.items[0]
     assert (first["apiVersion"], first["kind"], first["metadata"]["labels"]) == ("v1", "ConfigMap", {"app": "x"})
     assert first.keys() == {"apiVersion", "kind", "metadata"}
     assert not first["metadata"].keys() & {"annotations", "managedFields"}
     await api.configmaps.delete("cm-00", namespace="default")
-    watch = api.configmaps.outlines().watch(resource_version=listed.resource_version)
+    watch = api.configmaps.metadata_only().watch(resource_version=listed.resource_version)
     (event,) = await take_events(watch, 1)
     assert (event.type, event.object["metadata"]["uid"]) == (EventType.DELETED, first["metadata"]["uid"])
     assert "data" not in event.object

@@ -1,0 +1,1 @@
+"""Selects, pages and caches collections of objects, for resource handles and informers."""
