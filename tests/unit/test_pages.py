@@ -55,3 +55,10 @@ def test_autoscaling_pages_quote_their_examples_exactly(file: str, name: str) ->
     _, _, after = page.partition(f"`examples/{name}`")
     shown = after.partition("```yaml\n")[2].partition("```")[0]
     assert shown and (ROOT / "deploy" / "examples" / name).read_text(encoding="utf-8").endswith(f"\n{shown}")
+
+
+@pytest.mark.parametrize("generated", [r"10\.96\.\d+\.\d+", r"10\.244\.\d+\.\d+", r"tour-\w{8,10}-\w{5}"])
+def test_the_tour_shows_one_run(generated: str) -> None:
+    """The tour follows one Service and one pod, but the test that runs it accepts any address or name."""
+    page = (ROOT / "docs/getting-started/tour.md").read_text(encoding="utf-8")
+    assert len(set(re.findall(generated, page))) == 1
