@@ -25,6 +25,7 @@ NOT_IN_THE_REPOSITORY = {
 }
 """Placeholders, Kubernetes objects and files created at run time that look like the repository's paths."""
 FOREIGN_NAMES = {
+    *("model_copy", "to_camel"),
     *("ControllerExpectations", "ControllerRefManager", "ScheduleOne", "syncLoop", "syncPod", "cacher"),
     *("GOGC", "TaskGroup", "asyncio.as_completed", "grpc_read_timeout", "__applyLogEntries", "__onMessageReceived"),
 }
@@ -100,7 +101,9 @@ def exists(page: str, span: str) -> bool:
 def stale_names(page: str, text: str) -> Iterator[str]:
     """Yield what a page names that does not exist, or imports although it is not public."""
     prose = re.sub(r"(?s)```.*?```", "", text)
-    yield from (span for span in sorted(set(re.findall(r"`([^`]+)`", prose))) if not exists(page, span))
+    defined_by_examples = set(re.findall(r"(?m)^ *(?:async )?(?:def |class |(?=\w+(?::| =) ))(\w+)", text))
+    spans = set(re.findall(r"`([^`]+)`", prose)) - defined_by_examples
+    yield from (span for span in sorted(spans) if not exists(page, span))
     for path in re.findall(r"(?<![\w/])examples/[\w./-]*\w", text):
         if path not in NOT_IN_THE_REPOSITORY and not sources().has_path(f"deploy/{path}"):
             yield path
