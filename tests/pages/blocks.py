@@ -65,4 +65,5 @@ def all_pages() -> list[Path]:
     A transcript holds the console examples of a subject that are worth testing but too many for the manual.
     """
     found = [*(ROOT / "docs").rglob("*.md"), *(ROOT / "tests" / "e2e" / "transcripts").glob("*.md")]
-    return sorted((page for page in found if page.parent.name != "internals"), key=lambda page: (page.stem, page))
+    runnable = (page for page in found if page.parent.name not in ("internals", "python"))
+    return sorted(runnable, key=lambda page: (page.stem, page))
