@@ -20,7 +20,6 @@ from tests import firewalls
 from tests.e2e import clients, planes
 from tests.e2e.machines import ARGOSY, Machine, create_machines, deployment
 
-pytestmark = pytest.mark.soak
 REPAIR_TIMEOUT_S = 5.0
 HOST_PORT = 8088
 DENY_ALL = {
@@ -127,6 +126,7 @@ def test_a_port_that_the_firewall_closes_stays_closed_to_pods_and_machines(site:
         assert "timed out" in site.server.run(clients.newest_kubectl(), *command, check=False).stderr
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("where", "damage"),
     [
@@ -152,6 +152,7 @@ def test_removed_rules_are_restored(site: FirewalledSite, where: str, damage: st
     assert ruleset(machine) == before
 
 
+@pytest.mark.soak
 def test_a_flushed_chain_of_the_nftables_proxy_is_restored(site: FirewalledSite) -> None:
     listing = "nft list chain ip kube-proxy nat-output"
     before = shell(site.server, listing)
@@ -159,6 +160,7 @@ def test_a_flushed_chain_of_the_nftables_proxy_is_restored(site: FirewalledSite)
     assert "jump" in before and wait_until(lambda: shell(site.server, listing) == before, REPAIR_TIMEOUT_S, 0.3)
 
 
+@pytest.mark.soak
 def test_the_cluster_works_after_a_flush_and_a_later_start_of_docker(site: FirewalledSite) -> None:
     for machine in (site.server, site.far):
         before = {line for line in ruleset(machine) if re.search("KUBE|argosy|kube-proxy|CNI", line)}
@@ -173,6 +175,7 @@ def test_the_cluster_works_after_a_flush_and_a_later_start_of_docker(site: Firew
     site.check_traffic()
 
 
+@pytest.mark.soak
 @pytest.mark.parametrize(
     ("damage", "cause"),
     [

@@ -182,7 +182,8 @@ def test_pods_keep_their_network_when_rules_are_flushed_and_docker_starts(joined
     before = {number: tables(machine) for number, machine in joined.machines.items()}
     for machine in joined.machines.values():
         machine.run("sh", "-ec", "nft flush ruleset" + firewalls.docker())
-    assert wait_until(lambda: all(before[number] <= tables(joined.machines[number]) for number in before), 5.0, 0.2)
+    # This is sooner than the periodic resync. test_firewall.py checks the real limit, on an otherwise idle machine.
+    assert wait_until(lambda: all(before[number] <= tables(joined.machines[number]) for number in before), 15.0, 0.2)
     for pod in web:
         asking = ("exec", pod["metadata"]["name"], "--", "timeout", "3", "wget", "-qO-", "http://web/")
         joined.cluster.eventually(lambda asking=asking: joined.kubectl(*asking, check=False)[:4], equals="web-")

@@ -85,7 +85,6 @@ def test_a_budget_that_the_clean_runs_use_up_is_inconclusive() -> None:
     assert list(json.loads(done.stdout)["points"].values()).count("passed") == 1
 
 
-@pytest.mark.soak
 def test_a_correct_operator_on_a_fixed_port_has_no_findings() -> None:
     done = explore(f"{OPERATOR} port={free_ports(1)[0]}", "--json")
     assert done.returncode == 0, done.stdout + done.stderr

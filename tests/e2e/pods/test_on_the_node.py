@@ -61,6 +61,17 @@ def test_static_pod_follows_its_manifest_not_its_mirror_pod(cluster: Cluster, pu
     wait_for_log_prefix(cluster, "second")
 
 
+def test_logs_are_where_collectors_expect_them(cluster: Cluster, space: str) -> None:
+    container = {"name": "main", "image": "busybox:1.35", "command": ["echo", "collected"]}
+    spec = {"nodeName": NODE, "restartPolicy": "Never", "containers": [container]}
+    cluster.apply(
+        {"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "talker", "namespace": space}, "spec": spec}
+    )
+    cluster.wait("pod/talker", "jsonpath={.status.phase}=Succeeded", "-n", space)
+    read = f"cut -d' ' -f2- /var/log/pods/{space}_talker_*/main/0.log /var/log/containers/talker_{space}_main-*.log"
+    cluster.eventually(lambda: run_on_node(cluster, "sh", "-c", read), equals="stdout F collected\n" * 2)
+
+
 @pytest.mark.soak
 def test_static_pod_starts_without_the_api_server(cluster: Cluster, put: Callable[[str], None]) -> None:
     put("alone")
