@@ -6,11 +6,10 @@ wrapping the methods that send them.
 
 from __future__ import annotations
 
-import contextlib
+import functools
 import hashlib
 import importlib
 import json
-import multiprocessing
 import os
 import signal
 import socket
@@ -22,10 +21,9 @@ from dataclasses import dataclass, field
 from typing import Any
 
 import argosy
-from argosy.base import syscalls
-from argosy.cli.app import COMMANDS
 from argosy.wire.http import StreamHttpClient
 from argosy.wire.http2.caller import Http2Channel
+from tests.forks import Surroundings, run_forked
 
 PRODUCT = os.path.dirname(argosy.__file__)
 PATH_ARGUMENT = {
@@ -33,18 +31,6 @@ PATH_ARGUMENT = {
     "os.truncate": 0, "shutil.rmtree": 0,
 }  # fmt: skip
 TIMEOUT_S = 600.0
-PRELOADED = [
-    *(f"argosy.cli.{directory}.{name.replace('-', '_')}" for name, directory in COMMANDS.items()),
-    *(
-        f"argosy.deploy.{name}"
-        for name in (
-            "lifecycle.addons", "lifecycle.backup.restore", "lifecycle.backup.create", "lifecycle.recording",
-            "lifecycle.image_loading", "lifecycle.crash_safety.node_boots", "lifecycle.store.planes", "chaos.inject",
-            "lifecycle.credentials.certificates", "lifecycle.credentials.user_kubeconfigs", "machine.preflight",
-        )
-    ),
-    "argosy.pb.cri_pb2",
-]  # fmt: skip
 READING_REQUESTS = ("ping", "status", "failing")
 READING_CALLS = ("Get", "List", "MemberList", "Range", "Status", "Version")
 
@@ -161,34 +147,14 @@ def _has_effect(event: str, path: Any) -> bool:
 
 def launch(words: Sequence[str], settings: Settings) -> int:
     """Run a command in a new process, and return its exit code, which is negative after a signal."""
-    context = multiprocessing.get_context("forkserver")
-    # A sweep runs thousands of commands, which would spend most of their time importing the same modules.
-    context.set_forkserver_preload([__name__, *PRELOADED])
-    process = context.Process(target=_run, args=(words, settings, dict(os.environ)))
-    process.start()
-    try:
-        process.join(TIMEOUT_S)
-        if process.exitcode is None:
-            raise TimeoutError(f"`argosy {' '.join(words)}` has not ended; its output is in {settings.output}")
-        return process.exitcode
-    finally:
-        process.kill()
-        process.join()
+    surroundings = Surroundings(settings.output, settings.output, settings.environment, settings.namespace)
+    code = run_forked(functools.partial(_run, words, settings), surroundings, TIMEOUT_S)
+    if code is None:
+        raise TimeoutError(f"`argosy {' '.join(words)}` has not ended; its output is in {settings.output}")
+    return code
 
 
-def _run(words: Sequence[str], settings: Settings, environment: dict[str, str]) -> None:
-    os.setsid()
-    signal.signal(signal.SIGINT, signal.default_int_handler)
-    os.environ.clear()
-    os.environ.update(environment | settings.environment)
-    output = os.open(settings.output, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_APPEND)
-    for number in (1, 2):
-        os.dup2(output, number)
-    for fd in map(int, os.listdir("/proc/self/fd")):
-        with contextlib.suppress(OSError):
-            os.set_inheritable(fd, fd <= 2)
-    if settings.namespace:
-        syscalls.enter_network_namespace(os.open(settings.namespace, os.O_RDONLY))
+def _run(words: Sequence[str], settings: Settings) -> None:
     for name, value in settings.constants.items():
         module, _, constant = name.partition(":")
         setattr(importlib.import_module(module), constant, value)

@@ -1,37 +1,57 @@
-"""Run several `argosy` commands in one process, to avoid paying the startup time for each."""
+"""Runs `argosy` commands as forks (tests/forks.py), to avoid paying the startup time for each.
+
+The manual's examples, the tests of unprivileged users and `make soak` start the real program instead.
+"""
 
 from __future__ import annotations
 
-import json
+import contextlib
+import functools
+import runpy
+import subprocess
 import sys
+import tempfile
 from collections.abc import Sequence
+from pathlib import Path
 from typing import NamedTuple
 
-from argosy.base import well_known
-from argosy.testing import Cluster, run
-
-BATCH_PROGRAM = """
-import json, os, sys, tempfile
-from argosy.cli import main
 from argosy.deploy.lifecycle import cleanup
+from argosy.deploy.linux import netns
 from argosy.deploy.spec.layout import Layout
+from argosy.testing import Cluster, CommandFailed, commands
+from tests.forks import Surroundings, run_forked
+from tests.soak import SOAKING
 
-name, *lines = json.loads(sys.argv[1])
-answers = os.fdopen(os.dup(1), "w")
-for line in lines:
-    sys.argv, code = ["argosy", *line, "--name", name], 0
-    with tempfile.TemporaryFile("w+") as printed, tempfile.TemporaryFile("w+") as said:
-        os.dup2(printed.fileno(), 1)
-        os.dup2(said.fileno(), 2)
-        try:
-            main()
-        except SystemExit as ended:
-            code = ended.code or 0
-        sys.stdout.flush()
-        sys.stderr.flush()
-        texts = [file.seek(0) or file.read() for file in (printed, said)]
-    print(json.dumps([code, *texts, cleanup.has_any_remains(Layout(name))]), file=answers, flush=True)
-"""
+ARGOSY = [sys.executable, "-m", "argosy.cli"]
+
+
+def _main(words: Sequence[str]) -> None:
+    sys.argv[1:] = words
+    runpy.run_module("argosy.cli", run_name="__main__", alter_sys=True)
+
+
+def run(
+    arguments: Sequence[str],
+    *,
+    stdin: str | None = None,
+    environment: dict[str, str] | None = None,
+    timeout_s: float = commands.COMMAND_TIMEOUT_S,
+    check: bool = True,
+    typed: Sequence[str] = (),
+    namespace: str = "",
+) -> subprocess.CompletedProcess[str]:
+    """Run a command as `argosy.testing.run` does, in the network namespace at the path `namespace` if it is set."""
+    if SOAKING or stdin or list(arguments[: len(ARGOSY)]) != ARGOSY:
+        line = ["nsenter", f"--net={namespace}", "--", *arguments] if namespace else arguments
+        return commands.run(line, stdin=stdin, environment=environment, timeout_s=timeout_s, check=check, typed=typed)
+    with tempfile.NamedTemporaryFile() as out, tempfile.NamedTemporaryFile() as err:
+        surroundings = Surroundings(out.name, err.name, environment or {}, namespace)
+        code = run_forked(functools.partial(_main, arguments[len(ARGOSY) :]), surroundings, timeout_s)
+        stdout, stderr = (Path(file.name).read_text(errors="replace") for file in (out, err))
+    if code is None or (check and code):
+        problem = f"timed out after {timeout_s:g} s" if code is None else f"exit code {code}"
+        raise CommandFailed(f"{' '.join(typed or arguments)}: {problem}\n{stdout}{stderr}")
+    return subprocess.CompletedProcess(arguments, code, stdout, stderr)
 
 
 class CommandResult(NamedTuple):
@@ -44,18 +64,14 @@ class CommandResult(NamedTuple):
     """Whether any part of the cluster exists on the machine after the command."""
 
 
-def build_batch_command(name: str, *commands: Sequence[str]) -> list[str]:
-    """Build the command line that runs `commands` on the cluster `name`. Parse its output with `parse_results`."""
-    return [sys.executable, "-c", BATCH_PROGRAM, json.dumps([name, *commands])]
+def run_on(name: str, kubeconfig: Path, words: Sequence[str], namespace: str = "") -> CommandResult:
+    """Run a command that may fail on the cluster `name`."""
+    environment = {"KUBECONFIG": str(kubeconfig)}
+    done = run([*ARGOSY, *words, "--name", name], environment=environment, check=False, namespace=namespace)
+    with netns.enter_namespace(namespace) if namespace else contextlib.nullcontext():
+        return CommandResult(done.returncode, done.stdout, done.stderr, cleanup.has_any_remains(Layout(name)))
 
 
-def parse_results(printed: str) -> list[CommandResult]:
-    return [CommandResult(*json.loads(answer)) for answer in printed.splitlines()]
-
-
-def run_in_sequence(cluster: Cluster, *commands: str) -> list[CommandResult]:
+def run_in_sequence(cluster: Cluster, *lines: str) -> list[CommandResult]:
     """Run commands in order and return their results. Arguments must not contain spaces."""
-    made = build_batch_command(cluster.name, *(command.split() for command in commands))
-    return parse_results(
-        run(made, environment={**well_known.SAFE_PATH_ENV, "KUBECONFIG": str(cluster.kubeconfig)}).stdout
-    )
+    return [run_on(cluster.name, cluster.kubeconfig, line.split()) for line in lines]

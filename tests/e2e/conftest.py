@@ -16,9 +16,9 @@ import yaml
 
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
-from argosy.testing import Cluster
+from argosy.testing import Cluster, clusters
 from tests.e2e import balanced as balanced_clusters
-from tests.e2e import clients, namespaces
+from tests.e2e import clients, commands, namespaces
 from tests.e2e.balanced import BalancedCluster
 from tests.e2e.balancer import Balancer
 from tests.e2e.registry import HOST, PASSWORD, PRECONFIGURED_PORT, PRIVATE_PORT, PUBLIC_PORT, USER
@@ -94,6 +94,14 @@ def pytest_collection_modifyitems(items: list[pytest.Item]) -> None:
                 item.add_marker(pytest.mark.root)
             if is_in_second_session(item):
                 item.add_marker(pytest.mark.apart)
+
+
+@pytest.fixture(scope="session", autouse=True)
+def forked_commands() -> Iterator[None]:
+    """Make `Cluster.argosy` fork its commands."""
+    with pytest.MonkeyPatch.context() as patch:
+        patch.setattr(clusters, "run", commands.run)
+        yield
 
 
 @pytest.fixture(scope="session")

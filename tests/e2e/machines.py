@@ -9,7 +9,6 @@ import os
 import re
 import signal
 import subprocess
-import sys
 from collections.abc import Collection, Iterator, Sequence
 from dataclasses import dataclass
 from pathlib import Path
@@ -21,14 +20,12 @@ from argosy.deploy.linux import netns
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
 from argosy.host import RealRng
-from argosy.testing import run
 from tests.e2e import commands
-from tests.e2e.commands import CommandResult
+from tests.e2e.commands import ARGOSY, CommandResult
 
 GATEWAY = "10.9.0.254"
 """The machines' default gateway, which has routes to machines but not to pods."""
 SECOND_SUBNET_GATEWAY = "10.9.1.254"
-ARGOSY = [sys.executable, "-m", "argosy.cli"]
 SYSCTL_NAMES = ("ip_forward", "conf/all/route_localnet")
 
 
@@ -57,8 +54,8 @@ class Machine:
         return f"{netns.NETNS_DIR}/{self.namespace}"
 
     def run(self, *command: str, check: bool = True, timeout_s: float = 180.0) -> subprocess.CompletedProcess[str]:
-        line = ["nsenter", f"--net={self.path}", "--", *command]
-        return run(line, environment={"KUBECONFIG": str(self.kubeconfig)}, check=check, timeout_s=timeout_s)
+        environment = {"KUBECONFIG": str(self.kubeconfig)}
+        return commands.run(command, environment=environment, check=check, timeout_s=timeout_s, namespace=self.path)
 
     def argosy(self, *arguments: str) -> str:
         return self.run(*ARGOSY, *arguments, "--name", self.name).stdout
@@ -70,7 +67,7 @@ class Machine:
         return done.stderr
 
     def run_in_sequence(self, *lines: Sequence[str]) -> list[CommandResult]:
-        return commands.parse_results(self.run(*commands.build_batch_command(self.name, *lines)).stdout)
+        return [commands.run_on(self.name, self.kubeconfig, line, self.path) for line in lines]
 
     def set_link_state(self, state: str) -> None:
         """Set this machine's port on the switch `up` or `down`."""

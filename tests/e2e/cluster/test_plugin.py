@@ -16,7 +16,8 @@ from argosy.deploy.linux.polling import wait_until
 from argosy.deploy.spec.cluster import list_clusters
 from argosy.deploy.spec.layout import Layout
 from argosy.recording import file
-from argosy.testing import leftovers, run
+from argosy.testing import leftovers
+from tests.e2e.commands import run
 
 TESTS = """
 import logging, os, signal, sys

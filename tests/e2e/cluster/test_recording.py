@@ -11,8 +11,9 @@ import pytest
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
 from argosy.recording import file
-from argosy.testing import Cluster, run
+from argosy.testing import Cluster
 from tests.e2e import namespaces
+from tests.e2e.commands import run
 
 NAMESPACE = "recorded"
 SCRIPT = "trap 'echo last words; exit' TERM; echo first words >&2; sleep 3600 & wait"

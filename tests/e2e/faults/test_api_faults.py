@@ -11,8 +11,9 @@ import pytest
 from argosy import ApiWarning, Client
 from argosy.chaos import FaultError, FaultNeverFired
 from argosy.recording.file import read_recording
-from argosy.testing import Cluster, CommandFailed, clusters, fixtures, run
+from argosy.testing import Cluster, CommandFailed, clusters, fixtures
 from tests.e2e import clients
+from tests.e2e.commands import run
 from tests.root import ROOT
 from tests.unit.control_plane.apiserver.fault_cases import code_of
 

@@ -9,8 +9,9 @@ from pathlib import Path
 
 import pytest
 
-from argosy.testing import Cluster, run
+from argosy.testing import Cluster
 from tests.e2e import clients, lan, web
+from tests.e2e.commands import run
 from tests.e2e.machines import ARGOSY, create_machines
 from tests.e2e.network.test_segments import fetch_from_pod, pod
 
