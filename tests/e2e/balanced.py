@@ -87,14 +87,14 @@ def argosy(directory: Path, kubectl: str = "kubectl") -> Iterator[BalancedCluste
 @contextlib.contextmanager
 def upstream(directory: Path, kubectl: str = "kubectl") -> Iterator[BalancedCluster]:
     """Run kube-apiserver and etcd behind a balancer, or skip the test if they are not installed."""
-    with contextlib.closing(peers.KubeApiserver(_upstream_programs(directory), directory / "backend")) as server:
+    with contextlib.closing(peers.KubeApiserver(upstream_programs(directory), directory / "backend")) as server:
         server.start()
         backend = Cluster("peer", server.kubeconfig, kubectl)
         with contextlib.closing(BalancedCluster(backend, peers.TOKEN, directory, server.restart)) as cluster:
             yield cluster
 
 
-def _upstream_programs(directory: Path) -> Path:
+def upstream_programs(directory: Path) -> Path:
     if (named := peers.programs_dir()) is not None:
         return named
     apiserver, etcd = shutil.which("kube-apiserver"), shutil.which("etcd")

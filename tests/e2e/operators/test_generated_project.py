@@ -9,7 +9,7 @@ import pytest
 
 from argosy.testing import Cluster, CommandFailed
 from tests.bench import peers
-from tests.e2e.api.test_client import upstream_programs
+from tests.e2e.balanced import upstream_programs
 from tests.root import ROOT
 
 NAME = "shop-operator"
