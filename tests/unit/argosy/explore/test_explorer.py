@@ -1,17 +1,20 @@
 """Test how an exploration judges the outcomes of its runs."""
 
 import asyncio
+import contextlib
 from collections.abc import Callable
 
 import pytest
 
+from argosy.explore import explorer
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, format_report
+from argosy.explore.core.trace import Call
 from argosy.explore.explorer import MAX_REPLAYS, Listener, _Exploration
 from argosy.explore.run.job import Job, Outcome
-from argosy.explore.settings import Settings, SetupError
-from tests.unit.argosy.explore.core.traces import ref
+from argosy.explore.settings import PATIENCE_S, Settings, SetupError
+from tests.unit.argosy.explore.core.traces import make, ref, trace_of
 
 RACE = Failure("differs", 1, [Difference("field", ref("App", "web"), "status.phase", '"Running"', '"Pending"')])
 EXIT = Failure("exit", 1, detail="the operator exits with code 1")
@@ -23,12 +26,18 @@ class ScriptedPool:
     """Gives each point a fixed outcome, or one for each of its runs. The point None is the run without a fault."""
 
     max_runs = 1
+    idle = 0
+    finished = 0
 
     def __init__(self, outcomes: Script) -> None:
         self._outcomes = outcomes
+        self.jobs: list[Job] = []
 
-    async def run(self, build_job: Callable[[], Job], *_: object, **__: object) -> Outcome:
-        outcome = self._outcomes.get(build_job().point, Outcome())
+    async def run(self, build_job: Callable[[], Job | None], *_: object, **__: object) -> Outcome | None:
+        if (job := build_job()) is None:
+            return None
+        self.jobs.append(job)
+        outcome = self._outcomes.get(job.point, Outcome())
         return outcome.pop(0) if isinstance(outcome, list) else outcome
 
 
@@ -103,3 +112,92 @@ def test_a_run_that_could_not_be_carried_out_is_repeated_once() -> None:
     assert judge({EARLY: [broken, Outcome()]}).results == {EARLY: "passed"}
     with pytest.RaisesGroup(pytest.RaisesExc(SetupError, match="failed twice: no memory")):
         judge({EARLY: [broken, broken, Outcome()]})
+
+
+class LearningPool(ScriptedPool):
+    """Also serves the clean runs of an operator that creates a Secret in the first of two steps."""
+
+    user_agent = ""
+
+    async def run(self, build_job: Callable[[], Job | None], *_: object, **__: object) -> Outcome | None:
+        if (job := build_job()) is None or job.baseline_file:
+            return await super().run(lambda: job)
+        objects = [make("Secret", "web")]
+        trace = trace_of(objects, objects, calls=[Call(1, "create", ref("Secret", "web"), is_change=True)])
+        trace.user_agent = self.user_agent
+        return Outcome(trace=trace)
+
+
+@pytest.fixture
+def explore(monkeypatch: pytest.MonkeyPatch, tmp_path) -> Callable[..., Report]:
+    def run(pool: LearningPool, replay: Point | None = None, plan_only: bool = False, **settings) -> Report:
+        pool.directory = tmp_path
+        monkeypatch.setattr(explorer, "open_pool", lambda _: contextlib.nullcontext(pool))
+        return explorer.explore(Settings(actions=[], **settings), Listener(), replay=replay, plan_only=plan_only)
+
+    return run
+
+
+def test_an_exploration_passes_after_trying_every_selected_fault(explore) -> None:
+    report = explore(LearningPool({}), faults=["crash", "lag"])
+    assert {point.fault for point in report.points} == {"crash", "lag"}
+    assert report.results == dict.fromkeys(report.points, "passed")
+    assert (report.verdict.exit_code, report.is_replay) == (0, False)
+
+
+def test_listing_the_plan_judges_nothing(explore) -> None:
+    report = explore(LearningPool({}), plan_only=True)
+    assert report.points and (report.results, report.verdict, report.doubts) == ({}, None, [])
+
+
+def test_a_spent_budget_leaves_only_the_first_point_and_no_pass(explore) -> None:
+    report = explore(LearningPool({}), budget_s=1e-9)
+    assert (list(report.results), report.verdict.exit_code) == (report.points[:1], 3)
+
+
+def test_an_interrupted_exploration_is_inconclusive(explore) -> None:
+    class InterruptedPool(LearningPool):
+        async def run(self, *_: object) -> Outcome:
+            raise KeyboardInterrupt
+
+    assert "Inconclusive: The exploration was interrupted." in format_report(explore(InterruptedPool({})), str)
+
+
+def test_a_replay_tries_only_its_point_which_must_be_within_the_scenario(explore) -> None:
+    report = explore(LearningPool({LATE: Outcome(EXIT)}), LATE, faults=["lag"])
+    assert (report.results, report.verdict.exit_code, report.is_replay) == ({LATE: "failed"}, 1, True)
+    for point in (Point("crash", 3), Point("stall", 1, until=4)):
+        with pytest.raises(SetupError, match="last step is 2"):
+            explore(LearningPool({}), point)
+
+
+def test_a_run_that_stays_broken_ends_the_exploration_with_its_error(explore) -> None:
+    with pytest.raises(SetupError, match="no memory"):
+        explore(LearningPool({LATE: Outcome(error="no memory")}), LATE)
+
+
+@pytest.mark.parametrize(
+    ("settings", "user_agent", "patience_s"),
+    [
+        ({}, "", PATIENCE_S),
+        ({"budget_s": 61.5}, "", 20.5),
+        ({"budget_s": 3}, "", 10),
+        ({"budget_s": 60}, "kopf/1", PATIENCE_S),
+        ({"budget_s": 60, "patience_s": 5}, "", 5),
+    ],
+)
+def test_a_budget_shortens_the_default_patience_except_for_kopf(explore, settings, user_agent, patience_s) -> None:
+    pool = LearningPool({})
+    pool.user_agent = user_agent
+    explore(pool, LATE, **settings)
+    assert [job.settings.patience_s for job in pool.jobs] == [patience_s]
+
+
+@pytest.mark.parametrize(
+    ("failure", "step"),
+    [(RACE, 1), (EXIT, None), (Failure("differs", 1, [Difference("created", ref("Pod", "a"), "", "1", "2")]), None)],
+)
+def test_the_control_run_lingers_only_where_the_failed_run_waited(explore, failure, step) -> None:
+    pool = LearningPool({LATE: Outcome(failure)})
+    explore(pool, LATE)
+    assert [job.linger_step for job in pool.jobs if job.point is None] == [step]

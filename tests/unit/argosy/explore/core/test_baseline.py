@@ -8,7 +8,7 @@ import pytest
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import Effect
-from tests.unit.argosy.explore.core.traces import make, ref, trace_of
+from tests.unit.argosy.explore.core.traces import make, ref, ref_of, trace_of
 
 
 def differences(clean: Callable[[int], list[dict]], actual: list[dict], ignored: Sequence[str] = ()) -> list[str]:
@@ -170,3 +170,24 @@ def test_extra_creations_and_deletions_count_unless_they_are_harmless(
     baseline = Baseline([trace_of(*states, effects=LIFE)] * 2)
     found = baseline.find_extra_effects(trace_of(*states, effects=LIFE + extra), Point(fault, 1))
     assert [str(item).removeprefix("the operator ") for item in found] == expected
+
+
+@pytest.mark.parametrize(
+    ("fault", "is_generated", "usual", "is_reported"),
+    [
+        ("stale-restart", True, 1, False),
+        ("stale-restart", True, 0, True),
+        ("lag", True, 1, True),
+        ("stall", True, 1, True),
+        ("lag", False, 1, False),
+        ("lag", False, 0, True),
+        ("crash", False, 1, True),
+    ],
+)
+def test_an_old_view_excuses_only_an_unavoidable_second_creation(fault, is_generated, usual, is_reported) -> None:
+    def creates(times: int):
+        pod = make("Pod", "web-x7k2p", {"generateName": "web-"}) if is_generated else make("Pod", "web")
+        return trace_of([pod], effects=[Effect("created", 1, ref_of(pod))] * times)
+
+    found = Baseline([creates(usual)] * 3).find_extra_effects(creates(usual + 1), Point(fault, 1))
+    assert [each.aspect for each in found] == ["created"] * is_reported

@@ -2,6 +2,7 @@
 
 import pytest
 
+from argosy.base.verdict import Doubt
 from argosy.explore.core.doubts import find_scenario_doubts
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, build_junit, format_report
@@ -36,3 +37,8 @@ def test_startup_writes_and_heartbeats_are_no_reaction() -> None:
     assert find_scenario_doubts([trace], is_test=False) and find_scenario_doubts([trace], is_test=True)
     trace.calls.append(Call(0, "patch", ref("App", "web"), "status", is_change=True))
     assert find_scenario_doubts([trace], is_test=False) and not find_scenario_doubts([trace], is_test=True)
+
+
+def test_junit_leads_with_the_doubt_about_the_scenario() -> None:
+    report = Report(scenario_doubts=[Doubt("It is idle.", "Check it.")])
+    assert b'message="Inconclusive: It is idle. Check it."' in build_junit(report, str)

@@ -2,7 +2,9 @@
 
 from xml.etree import ElementTree
 
-from argosy.explore.core.findings import Difference, Failure, Finding, have_same_cause, subtract
+import pytest
+
+from argosy.explore.core.findings import Difference, Failure, Finding, find_group, have_same_cause, subtract
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_junit, format_report
 from tests.unit.argosy.explore.core.traces import ref
@@ -66,3 +68,70 @@ def test_the_text_says_how_to_replay_and_that_points_were_left_out() -> None:
     text = format_report(example_report(), lambda point: f"replay {point}")
     assert "replay crash,step=1" in text
     assert "1 finding at 3 of 4 fault points" in text and "the budget ran out" in text
+
+
+def test_kopfs_progress_identifies_a_failure_only_if_nothing_else_differs() -> None:
+    progress = Difference("field", ref("App", "web"), "status.kopf.progress", "unset", "1")
+    assert differs(progress, missing("Pod")).symptoms == differs(missing("Pod")).symptoms
+    assert not have_same_cause(differs(progress), differs(missing("Pod")))
+    assert differs(progress, missing("Pod")).summarize().endswith("is missing")
+    assert differs(progress).summarize() == f"kopf has not finished its handlers for {progress.target}"
+
+
+def test_a_duplicate_is_one_failure_whether_or_not_it_is_cleaned_up() -> None:
+    created = Difference("created", ref("Pod", "web"), "", "1", "2")
+    extra = Difference("count", ref("Pod", "web"), "", "1", "2")
+    assert differs(created, extra).symptoms == differs(created).symptoms
+    assert not have_same_cause(differs(extra), differs(missing("Pod")))
+
+
+@pytest.mark.parametrize(
+    ("aspect", "expected", "actual", "text"),
+    [
+        ("count", "1", "0", "{} is missing"),
+        ("count", "0", "1", "{} exists but should not"),
+        ("count", "2", "3", "there are 3 of {} instead of 2"),
+        ("created", "1", "2", "the operator created {} twice instead of once"),
+        ("deleted", "0", "3", "the operator deleted {} 3 times but never in a clean run"),
+        ("field", "a", "b", "{} has data.x b instead of a"),
+        ("field", "<secret>", "<secret>", "{} has another value in data.x"),
+        ("copy", "data.y", "", "data.x of {} no longer equals data.y"),
+        ("replaced", "", "", "the operator replaced the generated value in data.x of {}"),
+    ],
+)
+def test_each_difference_is_described(aspect: str, expected: str, actual: str, text: str) -> None:
+    target = ref("Secret", "web")
+    assert str(Difference(aspect, target, "data.x", expected, actual)) == text.format(target)
+
+
+def test_the_text_lists_only_unconfirmed_points_as_such() -> None:
+    report = example_report()
+    assert "failed once" not in format_report(report, str)
+    report.results[report.points[-1]] = "not confirmed"
+    text = format_report(report, str)
+    assert "without a fault:\n   drop,step=1,until=1\n1 finding" in text and "not tested" not in text
+
+
+@pytest.mark.parametrize(("count", "more"), [(11, []), (12, []), (26, ["  - and 14 more"])])
+def test_a_finding_shows_a_bounded_part_of_its_evidence(count: int, more: list[str]) -> None:
+    report = example_report()
+    differences = [missing("Pod", f"web-{number}") for number in range(count)]
+    output = [f"line {number}" for number in range(30)]
+    report.findings[0].failure = Failure("differs", 1, differences, output=output)
+    first, *lines = format_report(report, str).split("\n   ")
+    assert first.startswith("1. When ") and first.endswith(f"{differences[0]}.")
+    assert lines[:-2] == [
+        "Compared with the clean runs after step 1 (apply a.yaml):",
+        *(f"  - {each}" for each in differences[:12]),
+        *more,
+        "Last output:",
+        *(f"  {line}" for line in output[-24:]),
+        "Other points with the same effect: 1 error.",
+    ]
+
+
+def test_a_failure_prefers_the_finding_with_exactly_its_symptoms() -> None:
+    wider = Finding(Point("crash", 1), differs(missing("Pod"), missing("Secret")))
+    exact = Finding(Point("crash", 2), differs(missing("Pod")))
+    assert find_group(exact.failure, [wider, exact]) is exact
+    assert find_group(wider.failure, [exact, wider]) is wider

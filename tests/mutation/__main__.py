@@ -1,0 +1,115 @@
+"""Plants a random sample of small bugs, one at a time, and lists those that no unit test notices.
+
+A first run records which tests execute each line, so that a mutant costs only those tests. Mutants are applied on
+import in a child process. The working tree never changes, and programs that a test starts see the original code.
+"""
+
+import argparse
+import contextlib
+import difflib
+import multiprocessing
+import os
+import signal
+import sys
+import tempfile
+import time
+from collections.abc import Callable
+from importlib.machinery import SourceFileLoader
+from pathlib import Path
+
+import coverage
+import pytest
+
+from tests.mutation.mutants import Mutant, draw_sample
+
+SPARE_S = 30.0
+"""A mutant hangs if its tests take this much longer than all tests did in the first run."""
+
+
+def run_with_coverage(paths: list[Path], tests: list[str], data_file: str) -> None:
+    tracer = coverage.Coverage(data_file, include=list(map(str, paths)))
+
+    class Plugin:
+        def pytest_runtest_setup(self, item: pytest.Item) -> None:
+            tracer.switch_context(item.nodeid.partition("[")[0])
+
+    with tracer.collect():
+        code = pytest.main(["-x", *tests], [Plugin()])
+    tracer.save()
+    sys.exit(code)
+
+
+def run_with_mutant(path: Path, source: str, tests: list[str]) -> None:
+    get_original = SourceFileLoader.get_code
+
+    def get_code(loader: SourceFileLoader, name: str):
+        return (
+            loader.source_to_code(source, loader.path) if path.samefile(loader.path) else get_original(loader, name)
+        )
+
+    SourceFileLoader.get_code = get_code
+    for stream in (sys.stdout, sys.stderr):
+        os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
+    sys.exit(pytest.main(["-x", "--tb=no", *tests]))
+
+
+def run_in_child(work: Callable[..., None], *arguments: object, timeout_s: float | None = None) -> int | None:
+    """Return the exit code of `work`, or None if it timed out. Processes that it leaves behind are killed."""
+    child = multiprocessing.get_context("fork").Process(target=work, args=arguments)
+    child.start()
+    os.setpgid(child.pid, child.pid)
+    try:
+        child.join(timeout_s)
+        return child.exitcode
+    finally:
+        with contextlib.suppress(ProcessLookupError):
+            os.killpg(child.pid, signal.SIGKILL)
+        child.join()
+
+
+def select_tests(mutant: Mutant, data: coverage.CoverageData, all_tests: list[str]) -> list[str]:
+    """Return the tests that execute the mutant's lines. Any test may depend on a line that runs on import."""
+    by_line = data.contexts_by_lineno(str(mutant.path))
+    tests = {test for line in mutant.lines for test in by_line.get(line, ())}
+    return all_tests if "" in tests else sorted(tests, key=lambda test: (mutant.path.stem not in test, test))
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="python -m tests.mutation", description=__doc__)
+    parser.add_argument("sources", nargs="+", type=Path, help="the files and directories to mutate")
+    parser.add_argument("--tests", nargs="+", required=True, help="the test files and directories to run")
+    parser.add_argument("--count", type=int, default=30, help="the size of the sample")
+    parser.add_argument("--seed", type=int, default=0, help="selects the sample")
+    parser.add_argument("--only", nargs="+", type=int, help="run only the mutants with these numbers")
+    options = parser.parse_args()
+    if missing := [str(source) for source in options.sources if not source.exists()]:
+        parser.error(f"not found: {', '.join(missing)}")
+    files = (path for source in options.sources for path in (source.rglob("*.py") if source.is_dir() else [source]))
+    paths = sorted({path.resolve() for path in files})
+    sample = dict(enumerate(draw_sample(paths, options.count, options.seed), start=1))
+    outcomes = []
+    with tempfile.TemporaryDirectory() as directory:
+        data = coverage.CoverageData(f"{directory}/coverage")
+        began_s = time.monotonic()
+        if run_in_child(run_with_coverage, paths, options.tests, data.base_filename()):
+            sys.exit("The tests must pass without a mutant.")
+        timeout_s = time.monotonic() - began_s + SPARE_S
+        data.read()
+        for number, mutant in sample.items():
+            if options.only and number not in options.only:
+                continue
+            source = mutant.build_source()
+            outcome = "not covered"
+            if tests := select_tests(mutant, data, options.tests):
+                code = run_in_child(run_with_mutant, mutant.path, source, tests, timeout_s=timeout_s)
+                outcome = {0: "survived", None: "timed out"}.get(code, "caught")
+            outcomes.append(outcome)
+            print(f"{number}. {outcome}: {os.path.relpath(mutant.path)}:{mutant.lines[-1]}", flush=True)
+            if outcome != "caught":
+                diff = difflib.ndiff(mutant.path.read_text().splitlines(), source.splitlines())
+                print(*(line for line in diff if line[0] in "+-"), sep="\n", flush=True)
+    print(f"{len(outcomes)} mutants:", ", ".join(f"{outcomes.count(each)} {each}" for each in sorted(set(outcomes))))
+
+
+if __name__ == "__main__":
+    main()
