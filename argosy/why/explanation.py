@@ -6,7 +6,7 @@ Logs and messages are untrusted, so all text is sanitized for terminals when a r
 from __future__ import annotations
 
 import re
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from enum import StrEnum, auto
 from typing import Final
 
@@ -119,14 +119,12 @@ class Explanation:
     """The most recent events that the findings do not quote, oldest first."""
     gaps: tuple[str, ...] = ()
     """What could not be looked up, and why."""
+    is_well: bool = field(init=False, repr=False)
+    """The former name of `is_healthy`. It is a field so that JSON output has it too."""
 
     def __post_init__(self) -> None:
         _sanitize_fields(self, "subject", "namespace", "summary", "events", "gaps")
-
-    @property
-    def is_well(self) -> bool:
-        """The former name of `is_healthy`."""
-        return self.is_healthy
+        object.__setattr__(self, "is_well", self.is_healthy)
 
     def __str__(self) -> str:
         where = f" in {self.namespace}" if self.namespace not in ("", "default") else ""

@@ -112,7 +112,7 @@ def why(flags: WhyOptions) -> None:
         raise typer.Exit(EXIT_CHECK_FAILED) from None
     is_healthy = all(each.is_healthy for each in report.found) and not report.is_incomplete
     if as_json:
-        explanations = [{**dataclasses.asdict(each), "is_well": each.is_well} for each in report.found]
+        explanations = [dataclasses.asdict(each) for each in report.found]
         result = {"is_healthy": is_healthy, "explanations": explanations, "not_checked": report.unchecked}
         print(json.dumps({**result, "is_well": is_healthy}, indent=1))
     else:
