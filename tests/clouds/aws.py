@@ -40,13 +40,24 @@ NO_QUOTA = (
 
 @contextlib.contextmanager
 def run_fake_aws() -> Iterator[Aws]:
-    with mock.patch.dict(os.environ, {**ENVIRONMENT, "MOTO_EC2_LOAD_DEFAULT_AMIS": "false"}):
+    with (
+        mock.patch.dict(os.environ, {**ENVIRONMENT, "MOTO_EC2_LOAD_DEFAULT_AMIS": "false"}),
+        mock.patch("botocore.session.create_loader", _shared_loader),
+    ):
         cloud = Aws()
         with serve_on_loopback(cloud.answer) as cloud.url:
             try:
                 yield cloud
             finally:
                 cloud.forget()
+
+
+@functools.cache
+def _shared_loader(search_path: str | None) -> Any:
+    """Return one loader for all boto3 sessions, each of which would otherwise parse AWS's API models again."""
+    from botocore.loaders import create_loader
+
+    return create_loader(search_path)
 
 
 @functools.cache

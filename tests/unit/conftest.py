@@ -5,7 +5,9 @@ Only `make soak` tries new random examples, so that `make test` gives the same r
 
 from __future__ import annotations
 
+import itertools
 from collections.abc import Iterator
+from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
@@ -23,6 +25,16 @@ if not SOAKING:
     # Hypothesis parses every imported module for literals to try, and has no setting against it. That takes longer
     # than the examples do, and makes them depend on which other tests were collected.
     providers.is_local_module_file = lambda path: False
+
+
+_directory_numbers = itertools.count()
+
+
+@pytest.fixture
+def tmp_path(request: pytest.FixtureRequest, tmp_path_factory: pytest.TempPathFactory) -> Path:
+    """Return a new directory. pytest's own fixture lists those of all earlier tests to choose a number."""
+    name = f"{request.node.originalname[:25]}_{next(_directory_numbers)}"
+    return tmp_path_factory.mktemp(name, numbered=False)
 
 
 @pytest.fixture(autouse=True)

@@ -151,7 +151,8 @@ class Backend:
 
 
 def start_argosy_etcd(folder: Path, count: int, *flags: str) -> tuple[list[subprocess.Popen[bytes]], list[str]]:
-    clients, peers = free_ports(count), free_ports(count)
+    ports = free_ports(2 * count)
+    clients, peers = ports[:count], ports[count:]
     cluster = ",".join(f"m{at}=127.0.0.1:{port}" for at, port in enumerate(peers))
     processes = []
     for at in range(count):

@@ -98,10 +98,9 @@ async def read_all_keys(channel: Channel) -> dict[bytes, bytes]:
 
 
 async def _write_until(
-    channels: list[Channel], writers: int, stop: asyncio.Event, name: bytes = b""
-) -> dict[bytes, bytes]:
-    """Write unique keys until `stop` is set, and return the acknowledged writes."""
-    acknowledged: dict[bytes, bytes] = {}
+    channels: list[Channel], writers: int, stop: asyncio.Event, acknowledged: dict[bytes, bytes], name: bytes = b""
+) -> None:
+    """Write unique keys until `stop` is set, and add the successful writes to `acknowledged`."""
 
     async def writer(at: int) -> None:
         number = 0
@@ -116,7 +115,13 @@ async def _write_until(
             number += 1
 
     await asyncio.gather(*[writer(at) for at in range(writers)])
-    return acknowledged
+
+
+async def _wait_for_more_writes(acknowledged: dict[bytes, bytes], count: int) -> None:
+    wanted = len(acknowledged) + count
+    async with asyncio.timeout(120):
+        while len(acknowledged) < wanted:
+            await asyncio.sleep(0.02)
 
 
 async def _power_cycle(cluster: Members, rounds: int, lies: bool) -> tuple[dict[bytes, bytes], dict[bytes, bytes]]:
@@ -132,11 +137,12 @@ async def _power_cycle(cluster: Members, rounds: int, lies: bool) -> tuple[dict[
         for channel in channels:
             await read_all_keys(channel)
         stop = asyncio.Event()
-        writing = asyncio.ensure_future(_write_until(channels, 20, stop, b"%d" % turn))
-        await asyncio.sleep(1.5)
+        writing = asyncio.ensure_future(_write_until(channels, 20, stop, acknowledged, b"%d" % turn))
+        # This many fill a log segment and cause a snapshot.
+        await _wait_for_more_writes(acknowledged, 2500)
         cluster.kill(*cluster.names)
         stop.set()
-        acknowledged |= await writing
+        await writing
         for channel in channels:
             await channel.close()
         for name in cluster.names:
@@ -207,8 +213,9 @@ async def test_writes_go_on_when_the_leader_is_killed(*, members: Callable[..., 
     at = next(index for index, (own, leads) in enumerate(states) if own == leads)
     stop = asyncio.Event()
     others = [channel for index, channel in enumerate(channels) if index != at]
-    writing = asyncio.ensure_future(_write_until(others, 10, stop))
-    await asyncio.sleep(0.5)
+    acknowledged: dict[bytes, bytes] = {}
+    writing = asyncio.ensure_future(_write_until(others, 10, stop, acknowledged))
+    await _wait_for_more_writes(acknowledged, 200)
     cluster.kill(f"m{at}")
     start = time.monotonic()
     while True:
@@ -218,9 +225,9 @@ async def test_writes_go_on_when_the_leader_is_killed(*, members: Callable[..., 
         except RpcError as error:
             assert error.code == Code.UNAVAILABLE, "an unknown outcome is told as such"
     print(f"first write after the leader's death: {time.monotonic() - start:.2f} s")
-    await asyncio.sleep(0.5)
+    await _wait_for_more_writes(acknowledged, 200)
     stop.set()
-    acknowledged = await writing
+    await writing
     cluster.start(f"m{at}")
     for channel in channels:
         found = await read_all_keys(channel)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import os
 import re
 import signal
-import socket
 import ssl
 import subprocess
 import time
@@ -19,15 +18,10 @@ import orjson
 
 from argosy.host import real_host
 from argosy.wire import pki
+from tests.ports import free_ports
 
 START_TIMEOUT_S = 60.0
 """Longer than envtest's own 20 s, because the machine may be busy."""
-
-
-def free_port() -> int:
-    with socket.socket() as sock:
-        sock.bind(("127.0.0.1", 0))
-        return int(sock.getsockname()[1])
 
 
 def has_flag(program: Path, flag: str) -> bool:
@@ -66,19 +60,21 @@ class Environment:
         self.start_api(**flags)
 
     def start_etcd(self) -> None:
-        self.etcd = f"http://127.0.0.1:{free_port()}"
+        client_port, peer_port = free_ports(2)
+        self.etcd = f"http://127.0.0.1:{client_port}"
         arguments = {
             "advertise-client-urls": self.etcd,
             "data-dir": f"{self.folder}/etcd",
             "listen-client-urls": self.etcd,
-            "listen-peer-urls": f"http://127.0.0.1:{free_port()}",
+            "listen-peer-urls": f"http://127.0.0.1:{peer_port}",
         }
         if has_flag(self.assets / "etcd", "unsafe-no-fsync"):
             arguments["unsafe-no-fsync"] = "true"
         self._run("etcd", arguments, f"{self.etcd}/health")
 
     def start_api(self, **flags: str) -> None:
-        port, folder = free_port(), self.certificates
+        (port,) = free_ports(1)
+        folder = self.certificates
         self.api = f"https://127.0.0.1:{port}"
         arguments = {
             "allow-privileged": "true",

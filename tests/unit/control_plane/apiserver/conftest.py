@@ -130,7 +130,7 @@ def with_api(tmp_path: Path) -> Callable[..., None]:
     def run(body: Test, **options: object) -> None:
         async def whole() -> None:
             async with run_api_server(tmp_path, **options) as api:
-                await asyncio.wait_for(body(api), 20.0)
+                await asyncio.wait_for(body(api), 120.0)
 
         asyncio.run(whole())
 

@@ -110,11 +110,11 @@ def silent_server(target: Path) -> Iterator[None]:
 
 @needs_root
 def test_unreachable_nfs_server_blocks_only_its_own_containers(node: Node, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr(node_volumes, "FILESYSTEM_TIMEOUT_S", 0.05)
     pod = pod_with_volume({"nfs": {**EXPORT, "readOnly": True}})
     container = {"name": "main", "volumeMounts": [{"name": "v", "mountPath": "/v"}]}
     node.set_up(pod)
     assert node.volumes.mounts(pod, container, {})[0].readonly
+    monkeypatch.setattr(node_volumes, "FILESYSTEM_TIMEOUT_S", 0.05)
     with silent_server(node.path(pod)):
         node.set_up(pod)
         container["volumeMounts"][0]["subPath"] = "part"

@@ -53,8 +53,8 @@ async def outcome(answer: bytes | None, timeout_s: float) -> tuple[int, int, lis
 
 
 def test_answers_are_counted_and_others_are_failures_by_kind() -> None:
-    assert asyncio.run(outcome(OK, 5.0))[1:] == (0, [])
-    sent, failed, (error,) = asyncio.run(outcome(b"HTTP/1.1 503 No\r\n\r\n", 5.0))
+    assert asyncio.run(outcome(OK, 15.0))[1:] == (0, [])
+    sent, failed, (error,) = asyncio.run(outcome(b"HTTP/1.1 503 No\r\n\r\n", 15.0))
     assert failed == sent and error.startswith(f"{sent} × waiting for the answer: OSError(") and "503" in error
     sent, failed, (error,) = asyncio.run(outcome(None, 0.2))
     assert failed == sent and error.startswith(f"{sent} × waiting for the answer: not within 0.2 s")

@@ -28,6 +28,8 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import CLUSTER_CIDR, WIDE_CLUSTER_CIDR
 from tests.ports import free_ports
 
+pytestmark = pytest.mark.usefixtures("private_cluster_directories")
+
 GIB = 1 << 30
 Up = Callable[..., ClusterConfig]
 

@@ -20,6 +20,8 @@ from argosy.deploy.network import machine_network
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 
+pytestmark = pytest.mark.usefixtures("private_cluster_directories")
+
 TOKEN = f"abcdef.{'0' * 16}.{'a' * 64}"
 
 

@@ -138,12 +138,12 @@ async def test_expect_100_continue_is_honored(_api, connect) -> None:
 
 @scene("with_connections")
 async def test_gzipped_and_never_ending_bodies_are_rejected(_api, connect, *, monkeypatch):
-    monkeypatch.setattr(bodies, "BODY_TIMEOUT_S", 0.2)
     packed = gzip.compress(json.dumps(config_map()).encode())
     client = await connect(f"{POST}Content-Encoding: gzip\r\nContent-Length: {len(packed)}\r\n\r\n", True)
     client.writer.write(packed)
     code, _, status = await client.answer()
     assert (code, json.loads(status)["reason"]) == (400, "BadRequest")
+    monkeypatch.setattr(bodies, "BODY_TIMEOUT_S", 0.2)
     client.writer.write(f"{POST}Content-Length: 100\r\n\r\n{{".encode())
     code, _, status = await client.answer()
     assert (code, json.loads(status)["reason"]) == (504, "Timeout")

@@ -27,8 +27,6 @@ async def test_short_unread_body_of_a_rejected_request_keeps_the_connection_open
 
 
 def test_malformed_http_gets_an_error_response_and_logs_nothing(with_connections, caplog, monkeypatch):
-    monkeypatch.setattr(connections, "READ_HEADER_TIMEOUT_S", 0.3)
-
     async def body(api, connect):
         for text, code in (
             ("GET /" + "x" * 1_100_000 + " HTTP/1.1\r\nHost: x\r\n\r\n", 431),
@@ -37,7 +35,9 @@ def test_malformed_http_gets_an_error_response_and_logs_nothing(with_connections
             client = await connect(text)
             answer = await client.answer()
             assert (answer[0], answer[2][:4]) == (code, f"{code} ".encode())
-        await (await connect("GET /livez HTTP/1.1\r\nHost: ")).is_over()
+        with monkeypatch.context() as patch:
+            patch.setattr(connections, "READ_HEADER_TIMEOUT_S", 0.3)
+            await (await connect("GET /livez HTTP/1.1\r\nHost: ")).is_over()
         client = await connect(f"POST {CONFIG_MAPS} HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n", True)
         client.writer.write(b"no size\r\n")
         assert (await client.answer())[0] == 400

@@ -14,11 +14,12 @@ from argosy.control_plane.apiserver.state.storage.encryption.transformer import 
 from argosy.control_plane.apiserver.state.storage.etcd import EtcdClient
 from argosy.control_plane.apiserver.state.storage.store import Allocations, EtcdStorage, RevisionConflict
 from argosy.etcd.local import InProcessEtcd
-from argosy.host import Host, RealClock, RealDisk, SeededRng
+from argosy.host import SeededRng
 from argosy.pb import etcd_pb2 as pb
+from argosy.simulation.core.virtual import virtual_host
 from argosy.wire.memory import MemoryNetwork
 from argosy.wire.rpc import Call, Code, Methods, RpcError
-from tests.scene import real_time, scene
+from tests.scene import scene, virtual_time
 
 OBJECT = b'{"apiVersion":"v1","kind":"ConfigMap","metadata":{"name":"%s","namespace":"default","uid":"%s"}}'
 
@@ -27,7 +28,7 @@ class TwoEndpointEtcd:
     """One etcd served at two addresses on two hosts."""
 
     def __init__(self) -> None:
-        self.host = Host(RealClock(), SeededRng(1), RealDisk())
+        self.host = virtual_host(asyncio.get_running_loop(), 1)
         self.network = MemoryNetwork(SeededRng(2))
         self.local = InProcessEtcd(self.host)
         self.client = EtcdClient(self.network.host("api"), ["s1:1", "s2:1"])
@@ -38,7 +39,7 @@ class TwoEndpointEtcd:
         await self.network.host("s2").serve("s2:1", self.local.methods())
 
 
-@scene(real_time)
+@scene(virtual_time)
 async def test_calls_and_watch_fail_over_to_the_other_endpoint(*, monkeypatch):
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
     two = TwoEndpointEtcd()
@@ -57,7 +58,7 @@ async def test_calls_and_watch_fail_over_to_the_other_endpoint(*, monkeypatch):
     running.cancel()
 
 
-@scene(real_time)
+@scene(virtual_time)
 async def test_failure_of_an_abandoned_shared_read_is_not_reported(*, monkeypatch):
     """If every caller of a shared revision read is gone when it fails, asyncio must not log the exception."""
     monkeypatch.setattr(etcd_client, "RETRY_TIMEOUT_S", 0.05)
@@ -75,7 +76,7 @@ async def test_failure_of_an_abandoned_shared_read_is_not_reported(*, monkeypatc
     assert reported == []
 
 
-@scene(real_time)
+@scene(virtual_time)
 async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monkeypatch):
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
     two = TwoEndpointEtcd()
@@ -107,7 +108,7 @@ async def test_write_with_a_lost_response_is_not_reported_as_a_conflict(*, monke
         raise AssertionError("a removed key was replaced")
 
 
-@scene(real_time)
+@scene(virtual_time)
 async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
     """A member may forward a write late, after a retry has created the object and it has been deleted again."""
     monkeypatch.setattr(etcd_client, "ATTEMPT_TIMEOUT_S", 0.1)
@@ -139,7 +140,7 @@ async def test_delayed_duplicate_create_has_no_effect(*, monkeypatch):
         raise AssertionError("made twice")
 
 
-@scene(real_time)
+@scene(virtual_time)
 async def test_write_above_the_message_limit_is_too_large():
     async def txn(request, call):
         raise RpcError(Code.RESOURCE_EXHAUSTED, "grpc: received message larger than max (2500000 vs. 2097152)")
@@ -150,7 +151,7 @@ async def test_write_above_the_message_limit_is_too_large():
         await two.store.create("/registry/configmaps/default/a", OBJECT % (b"a", b"1"))
 
 
-@scene(real_time)
+@scene(virtual_time)
 async def test_progress_marker_is_not_an_object():
     """A recording takes every JSON object in the registry for an API object."""
     two = TwoEndpointEtcd()
