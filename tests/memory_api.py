@@ -6,6 +6,8 @@ generateName and watch. It has no admission, defaulting, schemas or authorizatio
 """
 
 import asyncio
+import bisect
+import operator
 from collections.abc import AsyncIterator, Callable
 from typing import Any
 
@@ -305,7 +307,8 @@ class MemoryApi:
         try:
             while not stop.is_set():
                 changed = self._changed
-                for revision, _kind, key, new, old in [item for item in self.history if item[0] > since]:
+                seen = bisect.bisect_right(self.history, since, key=operator.itemgetter(0))
+                for revision, _kind, key, new, old in self.history[seen:]:
                     since = revision
                     was = old is not None and matches(key, old)
                     now = _kind != pb.WatchEvent.DELETED and matches(key, new)

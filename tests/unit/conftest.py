@@ -6,6 +6,7 @@ Only `make soak` tries new random examples, so that `make test` gives the same r
 from __future__ import annotations
 
 import itertools
+import os
 from collections.abc import Iterator
 from pathlib import Path
 
@@ -16,6 +17,7 @@ from hypothesis.internal.conjecture import providers
 from argosy.informer import Cache
 from argosy.objects.types import JsonObject
 from tests.mutation_detector import MutationDetector
+from tests.programs import require_root
 from tests.soak import SOAKING
 
 settings.register_profile("soak", deadline=None, suppress_health_check=[HealthCheck.too_slow], max_examples=3000)
@@ -26,8 +28,14 @@ if not SOAKING:
     # than the examples do, and makes them depend on which other tests were collected.
     providers.is_local_module_file = lambda path: False
 
-
+# The command line does the same, because an ordinary account's PATH lacks programs such as nginx.
+os.environ["PATH"] += ":/usr/local/sbin:/usr/sbin:/sbin"
 _directory_numbers = itertools.count()
+
+
+def pytest_runtest_setup(item: pytest.Item) -> None:
+    if item.get_closest_marker("root"):
+        require_root()
 
 
 @pytest.fixture

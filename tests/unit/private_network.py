@@ -3,13 +3,11 @@
 from __future__ import annotations
 
 import contextlib
-import os
 from collections.abc import Iterator
-
-import pytest
 
 from argosy.deploy.linux import netns
 from argosy.host import RealRng
+from tests.programs import require_root
 
 ADDRESS, ADDRESS_IPV6 = "10.9.0.2", "fd00:9::2"
 
@@ -17,8 +15,7 @@ ADDRESS, ADDRESS_IPV6 = "10.9.0.2", "fd00:9::2"
 @contextlib.contextmanager
 def enter_namespace() -> Iterator[None]:
     """Run this thread, and the threads and programs that it starts, in a new namespace."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
+    require_root()
     name = "rules-" + RealRng().token(3).hex()
     netns.run_ip_batch([f"netns add {name}"])
     try:

@@ -20,14 +20,14 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.processes import SUPERVISOR_MODULE
 from argosy.host import RealRng
+from tests.programs import require_root
 from tests.unit.deploy.occupied_machine import OccupiedMachine
 
 
 @pytest.fixture
 def layout() -> Iterator[Layout]:
     """Yield a layout with a unique cluster name, and remove everything of it after the test. Needs root."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
+    require_root()
     found = Layout("unit-" + RealRng().token(3).hex())
     os.makedirs(found.state_dir, mode=0o700)
     os.makedirs(found.run_dir, mode=0o700)

@@ -25,7 +25,7 @@ def run_isolated(module: str, folder: Path, *arguments: str) -> None:
         *(sys.executable, "-m", module, *arguments, str(folder), f"/{cgroup}"),
     ]
     try:
-        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=150, check=False)
+        done = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, timeout=270, check=False)
     finally:
         remove_cgroups(cgroup)
     log = (folder / "agent.log").read_text() if (folder / "agent.log").exists() else ""

@@ -15,6 +15,7 @@ import pytest
 from argosy.base.well_known import IMPORT_ROOT
 from argosy.host import RealClock
 from argosy.node_agent import init
+from tests.programs import require_root
 from tests.unit.small_disk import small_disk
 
 RUN = (
@@ -182,8 +183,7 @@ def test_an_orderly_stop_waits_for_the_pods(start, tmp_path: Path, ends, hurried
 
 def test_orphans_are_reaped(tmp_path: Path) -> None:
     """As PID 1 of its own PID namespace, init inherits every orphan."""
-    if os.geteuid() != 0:
-        pytest.skip("needs root")
+    require_root()
     script = "for i in 1 2 3 4 5; do (sleep 0.01 &) ; done; exec sleep 1000"
     (tmp_path / "services.json").write_text(
         json.dumps(

@@ -149,6 +149,8 @@ class NodesWorld:
     def schedule_once(self) -> None:
         nodes = [item for item in self.api.all("nodes") if item["status"]["conditions"][0]["status"] == "True"]
         pods = self.api.all("pods")
+        if all(item["spec"].get("nodeName") and not meta.is_deleting(item) for item in pods):
+            return
         placed = [
             (PodInfo.from_pod(item), item["spec"]["nodeName"])
             for item in pods

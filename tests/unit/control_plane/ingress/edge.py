@@ -31,6 +31,7 @@ from argosy.control_plane.ingress.secret_files import SecretFile
 from argosy.host import real_host
 from argosy.objects.types import JsonObject
 from tests.ports import free_ports
+from tests.programs import require_program
 
 SERVICES = ("web", "other", "rest")
 READY_TIMEOUT_S = 10.0
@@ -102,6 +103,7 @@ class HttpResponse:
 
 class IngressHarness:
     def __init__(self, folder: Path, backends: dict[str, str]) -> None:
+        require_program("nginx")
         self.nginx = NginxProcess(str(folder))
         self.http_port, self.https_port = free_ports(2)
         self.backends = dict(backends)

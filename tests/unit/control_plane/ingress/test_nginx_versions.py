@@ -11,6 +11,7 @@ import pytest
 from argosy.control_plane.ingress import nginx_modules, nginx_versions
 from argosy.control_plane.ingress.gateway.nginx import streams
 from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess
+from tests.programs import require_program
 from tests.unit.control_plane.ingress.edge import IngressHarness, certificate
 from tests.unit.control_plane.ingress.objects import ingress, path
 
@@ -41,6 +42,7 @@ def test_without_ssl_reject_handshake_a_host_still_gets_no_other_hosts_certifica
 
 
 def test_an_older_nginx_is_refused(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    require_program("nginx")
     assert nginx_modules.detect_nginx_version() >= nginx_versions.MIN_NGINX_VERSION
     monkeypatch.setattr(nginx_modules, "detect_nginx_version", lambda: (1, 14, 2))
     with pytest.raises(NginxError, match=r"nginx 1\.14\.2 is too old .* 1\.18\.0 or newer"):

@@ -23,6 +23,7 @@ from argosy.control_plane.ingress.nginx_process import NginxError, NginxProcess
 from argosy.control_plane.ingress.secret_files import CERTIFICATE_FILE, SecretFile
 from argosy.kinds.networking.ingress import INGRESS
 from argosy.objects.types import JsonObject
+from tests.programs import require_program
 from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.ingress.edge import certificate
 from tests.unit.control_plane.ingress.objects import backend, ingress, path
@@ -45,6 +46,7 @@ def render_config(found: routes.RoutingTable, folder: str = "/nowhere") -> str:
 
 def nginx_error(folder: Path, config: str) -> str:
     """Return the real nginx's error for a configuration, or an empty string."""
+    require_program("nginx")
     return asyncio.run(NginxProcess(str(folder)).test_config(config))
 
 
@@ -200,6 +202,7 @@ def test_only_certificates_that_nginx_takes_are_kept(tmp_path: Path) -> None:
         "good": one + one_key, "expired": old + old_key, "twice": one + two + one_key + two_key,
         "crossed": one + two_key, "rubbish": b"x", "empty": b"", "weak": weak + weak_key, "locked": one + locked,
     }  # fmt: skip
+    require_program("nginx")
     nginx = NginxProcess(str(tmp_path / "nginx"))
 
     def keep(wanted: dict[str, bytes]) -> dict[str, str]:

@@ -12,6 +12,7 @@ from typing import TypeVar
 
 import pytest
 
+from tests.programs import require_root
 from tests.unit.fake_api import FakeApi
 
 T = TypeVar("T")
@@ -180,8 +181,7 @@ class Lan:
 
 @pytest.fixture
 def lan() -> Iterator[Lan]:
-    if os.geteuid() != 0:
-        pytest.skip("needs root and network namespaces")
+    require_root()
     built: Lan | None = None
     try:
         built = Lan(f"argosy-net-{os.getpid()}")

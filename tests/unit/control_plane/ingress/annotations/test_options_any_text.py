@@ -15,6 +15,7 @@ from argosy.control_plane.ingress.annotations import access_control
 from argosy.control_plane.ingress.annotations.reader import ANNOTATION_PREFIX
 from argosy.control_plane.ingress.annotations.supported import SUPPORT_BY_ANNOTATION, SupportLevel
 from argosy.control_plane.ingress.nginx_process import NginxProcess
+from tests.programs import require_program
 from tests.root import ROOT
 from tests.unit.characters import ANY_CHARACTER
 from tests.unit.control_plane.ingress.objects import ingress, path
@@ -60,6 +61,7 @@ def test_arbitrary_annotation_values_never_break_the_nginx_config(
     items = [path(where, kind="ImplementationSpecific"), path("/plain")]
     made = ingress("a", ("x.test", items), ("", items), annotations=annotations, tls=[{}])
     config = render_config(build(made, certificates=files), str(tmp_path))
+    require_program("nginx")
     assert asyncio.run(NginxProcess(str(tmp_path)).test_config(config)) == ""
 
 

@@ -16,6 +16,7 @@ from argosy.control_plane.ingress.gateway import nginx as writing
 from argosy.control_plane.ingress.nginx_process import NginxProcess
 from argosy.control_plane.ingress.secret_files import SecretFile
 from tests.ports import free_ports
+from tests.programs import require_program
 from tests.unit.control_plane.ingress.edge import READY_TIMEOUT_S, HttpResponse, exchange
 from tests.unit.control_plane.ingress.gateway.world import RANGE, World
 
@@ -28,6 +29,7 @@ class GatewayHarness(World):
 
     def __init__(self, folder: Path, servers: dict[str, str]) -> None:
         super().__init__()
+        require_program("nginx")
         self.nginx = NginxProcess(str(folder))
         self.port, self.other_port, *self._ingress_ports = free_ports(4)
         self.get_file_path = self._keep
