@@ -72,7 +72,8 @@ class CorefileReloader:
         """
         while not self._changed.is_set():
             with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), REPEAT_REJECTION_S)
+                async with asyncio.timeout(REPEAT_REJECTION_S):
+                    await self._changed.wait()
             if self._rejection and not self._changed.is_set():
                 self._record_event(self._config_maps(), "Warning", "InvalidCorefile", self._rejection)
 

@@ -108,9 +108,8 @@ class GarbageCollector(Controller):
         delay_s = DISCOVERY_INTERVAL_S
         while True:
             try:
-                await asyncio.wait_for(
-                    self._changed.wait(), delay_s if self._discovery_incomplete else self.discovery_interval_s
-                )
+                async with asyncio.timeout(delay_s if self._discovery_incomplete else self.discovery_interval_s):
+                    await self._changed.wait()
                 delay_s = DISCOVERY_RETRY_S
             except TimeoutError:
                 delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)

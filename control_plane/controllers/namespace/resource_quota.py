@@ -104,7 +104,8 @@ class ResourceQuotaController(Controller):
         delay_s = DISCOVERY_INTERVAL_S
         while True:
             try:
-                await asyncio.wait_for(self._undiscovered.wait(), delay_s)
+                async with asyncio.timeout(delay_s):
+                    await self._undiscovered.wait()
                 delay_s = DISCOVERY_RETRY_S
             except TimeoutError:
                 delay_s = min(2 * delay_s, DISCOVERY_INTERVAL_S)
@@ -278,7 +279,8 @@ class ResourceQuotaController(Controller):
             informer = self._informer_factory.metadata_informer(group, version, plural)
             self._handlers[informer] = informer.add_handler(deleted=self._enqueue_namespace_quotas)
             self._counted[group, plural] = informer
-        await asyncio.wait_for(informer.wait_synced(), CACHE_SYNC_TIMEOUT_S)
+        async with asyncio.timeout(CACHE_SYNC_TIMEOUT_S):
+            await informer.wait_synced()
         return informer.list(namespace)
 
 

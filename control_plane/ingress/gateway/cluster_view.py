@@ -68,7 +68,8 @@ class InformerClusterView:
     async def _wait_for(self, kind: str) -> None:
         while True:
             with contextlib.suppress(TimeoutError):
-                return await asyncio.wait_for(self.gateway_informers[kind].wait_synced(), SYNC_TIMEOUT_S)
+                async with asyncio.timeout(SYNC_TIMEOUT_S):
+                    return await self.gateway_informers[kind].wait_synced()
             try:
                 await self._client.resource(GROUP, storage_version(kind), PLURAL_BY_KIND[kind]).list()
             except ApiError as error:

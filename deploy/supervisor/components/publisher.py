@@ -72,7 +72,8 @@ class ComponentPublisher:
                 delay_s = MIN_WRITE_INTERVAL_S if is_written else min(2 * delay_s, MAX_RETRY_DELAY_S)
                 await asyncio.sleep(delay_s)
                 with contextlib.suppress(TimeoutError):
-                    await asyncio.wait_for(self._has_changed.wait(), PERIOD_S - MIN_WRITE_INTERVAL_S)
+                    async with asyncio.timeout(PERIOD_S - MIN_WRITE_INTERVAL_S):
+                        await self._has_changed.wait()
 
     async def publish_when_started(self, timeout_s: float) -> None:
         """Wait until no process is starting, and publish their health, giving up after `timeout_s`.

@@ -247,10 +247,11 @@ class CacheFeeder:
         heapq.heappush(self._waiters, (revision, self._sequence, future))
         self._schedule_progress_request()
         try:
-            await asyncio.wait_for(future, timeout_s)
-        except TimeoutError:
-            return False
-        return True
+            # Before Python 3.12, `wait_for` loses a cancellation that arrives together with the result.
+            await asyncio.wait([future], timeout=timeout_s)
+            return future.done()
+        finally:
+            future.cancel()
 
     @background.essential_callback
     def _schedule_progress_request(self) -> None:
