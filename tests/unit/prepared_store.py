@@ -3,27 +3,34 @@
 from __future__ import annotations
 
 import asyncio
+from collections.abc import Awaitable, Callable
 
+from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.server import ApiServer
+from argosy.control_plane.apiserver.state.request import User
 from argosy.etcd.local import InProcessEtcd
 from argosy.host import Host, SeededRng
 from argosy.objects import meta
 from argosy.wire.memory import MemoryNetwork
 
 STORE, API = "store:2379", "api:6444"
+Populate = Callable[[Client], Awaitable[None]]
 
 
 class PreparedStores:
     """A factory of identical preloaded stores."""
 
-    def __init__(self) -> None:
+    def __init__(self, populate: Populate | None = None) -> None:
+        """`populate` adds further objects, once, through an admin's client."""
+        self._populate = populate
         self._revision = 0
         self._versions: list[bytes] = []
 
     async def new(self, host: Host) -> InProcessEtcd:
         if not self._revision:
-            history = (await _set_up(Host(host.clock, SeededRng("prepared"), host.disk))).state_machine.history
+            prepared = await _set_up(Host(host.clock, SeededRng("prepared"), host.disk), self._populate)
+            history = prepared.state_machine.history
             self._revision, self._versions = history.revision, list(history.capture().versions())
         store = InProcessEtcd(host)
         store.state_machine.history.load(self._revision, 0, self._versions)
@@ -31,16 +38,19 @@ class PreparedStores:
         return store
 
 
-async def _set_up(host: Host) -> InProcessEtcd:
+async def _set_up(host: Host, populate: Populate | None) -> InProcessEtcd:
     """Run an API server with default options until it has bootstrapped, and return its store."""
     store, network = InProcessEtcd(host), MemoryNetwork(SeededRng("prepared"))
     await network.host("store").serve(STORE, store.methods())
-    server = ApiServer(Config(etcd_servers=(STORE,), listen_grpc=(API,)), host, network.host("api"))
+    config = Config(etcd_servers=(STORE,), listen_grpc=(API,))
+    server = ApiServer(config, host, network.host("api"), default_grpc_user=User("admin", ("system:masters",)))
     running = asyncio.create_task(server.run())
     schemas = server.components.resources.require("flowcontrol.apiserver.k8s.io", "flowschemas").cache
     while not server.ready.is_set() or not all(meta.status(entry.obj) for entry in schemas.entries()):
         assert not running.done()
         await asyncio.sleep(0.01)
+    if populate:
+        await populate(Client(network.host("admin"), [API]))
     server.stop()
     await running
     store.close()

@@ -168,12 +168,16 @@ class Cluster:
 
 
 def run(
-    body: Callable[[Cluster], Awaitable[None]], directory: Path | None = None, seed: int = 1, **options: Any
+    body: Callable[[Cluster], Awaitable[None]],
+    directory: Path | None = None,
+    seed: int = 1,
+    stores: PreparedStores = _STORES,
+    **options: Any,
 ) -> None:
     async def main() -> None:
         host = virtual.virtual_host(asyncio.get_running_loop(), seed)
         network = MemoryNetwork(SeededRng(seed), latency_s=0.0005)
-        store = await _STORES.new(host)
+        store = await stores.new(host)
         await network.host("store").serve("store:2379", store.methods())
         if directory is not None:
             key, _ = _signing_keys()

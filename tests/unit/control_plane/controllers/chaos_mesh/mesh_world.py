@@ -2,15 +2,16 @@
 
 from __future__ import annotations
 
+import asyncio
 from collections.abc import Awaitable, Callable
 
 from argosy.chaos_mesh import api
-from argosy.client import Resource
+from argosy.client import Client, Resource
 from argosy.control_plane.controllers.manager import ControllerManager
 from argosy.deploy.lifecycle import chaos_mesh
 from argosy.objects import meta
-from tests.unit.control_plane.controllers.cluster import Cluster
 from tests.unit.control_plane.controllers.pod_fault.test_controller import World, with_world
+from tests.unit.prepared_store import PreparedStores
 
 
 class MeshWorld:
@@ -49,18 +50,20 @@ def true_conditions(experiment: dict) -> set[str]:
     return {each["type"] for each in experiment["status"]["conditions"] if each["status"] == "True"}
 
 
-async def install(cluster: Cluster) -> None:
-    while not await chaos_mesh.install(cluster.client):
-        await cluster.settle(0.2)
+async def install(client: Client) -> None:
+    while not await chaos_mesh.install(client):
+        await asyncio.sleep(0.2)
+
+
+_STORES = PreparedStores(install)
 
 
 def with_mesh(body: Callable[[MeshWorld], Awaitable[None]]) -> None:
     async def main(node: World) -> None:
         world = MeshWorld(node)
-        await install(node.cluster)
         world.start_controllers()
         for name in ("web-0", "web-1"):
             await node.add_pod(name)
         await body(world)
 
-    with_world(main)
+    with_world(main, stores=_STORES)

@@ -19,7 +19,7 @@ async def test_experiment_runs_after_the_garbage_collector_saw_its_crd_recreated
     await world.cluster.settle(2)
     await world.cluster.client.customresourcedefinitions.delete(api.crd_name("NetworkChaos"))
     await world.cluster.settle(40)
-    await install(world.cluster)
+    await install(world.cluster.client)
     await world.cluster.settle(2)
     assert "AllInjected" in true_conditions(await world.apply(experiment("NetworkChaos", **DELAY)))
 
@@ -48,6 +48,6 @@ async def test_placeholder_crd_of_an_earlier_release_is_upgraded(world: MeshWorl
     abort = experiment("HTTPChaos", **HTTP, abort=True)
     with pytest.raises(ApiError, match="argosy addons add chaos-mesh"):
         await world.apply(abort)
-    await install(world.cluster)
+    await install(world.cluster.client)
     await world.cluster.settle(1)
     assert "AllInjected" in true_conditions(await world.apply(abort))

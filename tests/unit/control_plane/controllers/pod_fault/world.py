@@ -80,7 +80,7 @@ class World:
         return sorted(address for each in self.injector.active for address in each.addresses)
 
 
-def with_world(body: Callable[[World], Awaitable[None]]) -> None:
+def with_world(body: Callable[[World], Awaitable[None]], **options: object) -> None:
     async def main(cluster: Cluster) -> None:
         cluster.start_controllers("pod-fault-controller", "node-ipam-controller", cluster_cidr=("10.244.0.0/16",))
         world = World(cluster, await cluster.start_api_server("api:6446", User("system:node:a", ("system:nodes",))))
@@ -91,7 +91,7 @@ def with_world(body: Callable[[World], Awaitable[None]]) -> None:
         finally:
             await world.stop_kubelet()
 
-    run(main, fault_injection=True)
+    run(main, fault_injection=True, **options)
 
 
 def ip_of(pod: JsonObject) -> str:
