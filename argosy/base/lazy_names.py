@@ -23,4 +23,4 @@ def install_lazy_attributes(module_name: str, sources: "Mapping[str, str]") -> N
         return namespace[name]
 
     namespace["__getattr__"] = load
-    namespace["__dir__"] = lambda: sorted({*namespace, *sources})
+    namespace.setdefault("__dir__", lambda: sorted({*namespace, *sources}))

@@ -34,7 +34,13 @@ if TYPE_CHECKING:
 elif "pytest" in _sys.modules:
     from argosy.testing import old_pytest as _old_pytest
 
-    if not _old_pytest.IS_TOO_OLD:
+    if _old_pytest.IS_TOO_OLD:
+        pytest_exception_interact = _old_pytest.pytest_exception_interact
+
+        def __dir__() -> list[str]:
+            """Hide the other hooks and the fixtures from pytest."""
+            return ["pytest_exception_interact"]
+    else:
         # This hook cannot be lazy: pluggy reads its `wrapper=True` without calling the module's __getattr__.
         from argosy.testing.options import pytest_load_initial_conftests
 
@@ -94,10 +100,3 @@ _lazy_names.install_lazy_attributes(
         "simulated_cluster": "argosy.testing.simulated.plugin",
     },
 )
-
-if not TYPE_CHECKING and "pytest" in _sys.modules and _old_pytest.IS_TOO_OLD:
-    pytest_exception_interact = _old_pytest.pytest_exception_interact
-
-    def __dir__() -> list[str]:
-        """Hide the other hooks and the fixtures from pytest."""
-        return ["pytest_exception_interact"]

@@ -113,11 +113,11 @@ class NewSpec(Model):
     port: int
 
 
-class OldServer(CustomResource, group="convert.test", version="v1", kind="Server"):
+class OldServer(CustomResource, group="convert.test", owns_crd=True, version="v1", kind="Server"):
     spec: OldSpec
 
 
-class Server(CustomResource, group="convert.test", version="v2"):
+class Server(CustomResource, group="convert.test", owns_crd=True, version="v2"):
     spec: NewSpec
 
 
