@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import contextlib
 from abc import ABC, abstractmethod
 from collections.abc import Callable
 from typing import Any, Final
@@ -84,5 +83,9 @@ class ConnectionOwner(ABC):
         deadline = loop.time() + limit_s
         while not condition() and (left_s := deadline - loop.time()) > 0:
             self._changed.clear()
-            with contextlib.suppress(TimeoutError):
-                await asyncio.wait_for(self._changed.wait(), left_s)
+            # On Python 3.11, `wait_for` can lose a cancellation, and `timeout` fails in a task that was cancelled.
+            timer = loop.call_later(left_s, self._changed.set)
+            try:
+                await self._changed.wait()
+            finally:
+                timer.cancel()

@@ -52,7 +52,8 @@ class Worker:
                 self._mailbox.report_exit(rules_seen_s=guard.result())
                 return
             with contextlib.suppress(TimeoutError):  # A warning is reported at once, as a test may be about to end.
-                await asyncio.wait_for(self._rules.has_new_warning.wait(), POLL_S)
+                async with asyncio.timeout(POLL_S):
+                    await self._rules.has_new_warning.wait()
             self._rules.has_new_warning.clear()
         guard.cancel()
         await self._proxy.drain()
