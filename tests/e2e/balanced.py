@@ -77,7 +77,8 @@ def argosy(directory: Path, kubectl: str = "kubectl") -> Iterator[BalancedCluste
     try:
         backend.argosy("up", "--api-only", "--hollow-nodes", "0", "--port", str(free_ports(1)[0]), timeout_s=180)
         backend.ask(create_administrator)
-        token = find_server(service_accounts.kubeconfig_for(backend, "kube-system/admin"), "", {}).user.token
+        account = service_accounts.kubeconfig_for(backend, backend.kubeconfig, "kube-system/admin")
+        token = find_server(account, "", {}).user.token
         with contextlib.closing(BalancedCluster(backend, token, directory, restart)) as cluster:
             yield cluster
     finally:
