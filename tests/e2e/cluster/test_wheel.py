@@ -184,6 +184,14 @@ def test_pip_builds_the_same_wheel_from_git_and_from_the_sdist(
         assert contents(find_wheel(made)) == contents(wheel), name
 
 
+def test_a_checkout_without_symlinks_builds_the_same_wheel(checkout: Path, wheel: Path, tmp_path: Path) -> None:
+    clone = tmp_path / "clone"
+    run(["git", "clone", "--quiet", "--config", "core.symlinks=false", str(checkout), str(clone)])
+    assert (clone / "argosy" / "deploy").is_file()
+    build(clone, tmp_path, "wheel")
+    assert contents(find_wheel(tmp_path)) == contents(wheel)
+
+
 def test_wheel_has_its_data_files_and_only_argosy_at_top_level(wheel: Path, sdk: Path) -> None:
     assert {"argosy/py.typed", "argosy/pb/api_pb2.pyi", "argosy/deploy/examples/api-server.yaml"} <= set(
         contents(wheel)
