@@ -128,7 +128,9 @@ MOVED = {
     "argosy.node_agent.volumes.csi.claim_growth": "argosy.node_agent.volumes.csi.pvc_resize",
     "argosy.node_agent.volumes.csi.keeper": "argosy.node_agent.volumes.csi.reconciler",
     "argosy.node_agent.volumes.csi.use": "argosy.node_agent.volumes.csi.mount_spec",
+    "argosy.objects.booleans": "argosy.base.booleans",
     "argosy.objects.pod_peak": "argosy.objects.effective_resources",
+    "argosy.operators.merge_patch": "argosy.objects.merge_patch",
     "argosy.places": "argosy.base.well_known",
     "argosy.pod_lookup": "argosy.lookup.pod_lookup",
     "argosy.pod_network.other_cni": "argosy.pod_network.third_party_cni",
@@ -154,7 +156,6 @@ MOVED = {
     "argosy.why.rules.policies": "argosy.why.rules.networking.policies",
     "argosy.why.rules.service": "argosy.why.rules.networking.service",
     "argosy.wire.floating": "argosy.wire.floating_ip",
-    "argosy.objects.booleans": "argosy.base.booleans",
 }
 """The successors of internal modules. Both names give the same module object, whose contents may have changed."""
 PROGRAMS = ("control_plane", "deploy", "etcd", "node_agent")
