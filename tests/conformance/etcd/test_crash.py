@@ -105,7 +105,7 @@ async def _write_until(
     async def writer(at: int) -> None:
         number = 0
         while not stop.is_set():
-            key, value = b"%b/%d/%d" % (name, at, number), b"%d" % number * 50
+            key, value = b"%b/%d/%d" % (name, at, number), b"%05d" % number * 200
             try:
                 await put(channels[(at + number) % len(channels)], key, value)
             except RpcError:
@@ -139,7 +139,7 @@ async def _power_cycle(cluster: Members, rounds: int, lies: bool) -> tuple[dict[
         stop = asyncio.Event()
         writing = asyncio.ensure_future(_write_until(channels, 20, stop, acknowledged, b"%d" % turn))
         # This many fill a log segment and cause a snapshot.
-        await _wait_for_more_writes(acknowledged, 2500)
+        await _wait_for_more_writes(acknowledged, 400)
         cluster.kill(*cluster.names)
         stop.set()
         await writing

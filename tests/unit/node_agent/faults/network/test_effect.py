@@ -20,6 +20,8 @@ from argosy.node_agent.faults.workers import Workers
 from argosy.shaping.shape import MAX_HELD_PACKETS
 from tests.pod_lab import ADDRESSES, SERVICES, TIMEOUT_S, Lab, measure_bits_per_s, on_pod, open_lab, transit_s
 
+pytestmark = pytest.mark.root
+
 PARTITION: dict = {"partition": {}}
 DELAY_S = 0.03
 DELAY = {"delay": {"latency": "30ms"}}
