@@ -11,6 +11,7 @@ from argosy.deploy.lifecycle import launch
 from argosy.deploy.lifecycle.host_access import service_urls
 from argosy.deploy.lifecycle.host_access.service_urls import ServiceUrl
 from argosy.deploy.machine import preflight
+from argosy.deploy.rootless import namespaces
 from argosy.deploy.spec.cluster import ClusterConfig
 
 HINT = "curl -H 'Host: web.test' http://127.0.0.1:8080/"
@@ -33,6 +34,7 @@ def asked(monkeypatch: pytest.MonkeyPatch) -> list[tuple[str, str, bool]]:
         launch, "require_config", lambda layout: ClusterConfig(layout.name, api_only=layout.name == "small")
     )
     monkeypatch.setattr(preflight, "check_root", lambda: None)
+    monkeypatch.setattr(namespaces, "enter", lambda _layout: None)
     monkeypatch.setattr(service_urls, "find_urls", find)
     return found
 
