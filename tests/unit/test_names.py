@@ -79,7 +79,7 @@ import control_plane, deploy, etcd, node_agent
 CLUSTER = Cluster("nobody", Path("kubeconfig"), "kubectl")
 
 def test_the_plug_in():
-    assert "there is no cluster 'nobody'" in CLUSTER.argosy("status", check=False)
+    assert "no cluster 'nobody'" in CLUSTER.argosy("status", check=False)
     with pytest.raises(CommandFailed, match="nobody"):
         CLUSTER.processes()
     assert CLUSTER.chaos

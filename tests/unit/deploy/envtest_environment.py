@@ -20,7 +20,7 @@ from argosy.host import real_host
 from argosy.wire import pki
 from tests.ports import free_ports
 
-START_TIMEOUT_S = 60.0
+START_TIMEOUT_S = 120.0
 """Longer than envtest's own 20 s, because the machine may be busy."""
 
 

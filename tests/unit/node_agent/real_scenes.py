@@ -370,6 +370,8 @@ async def collected_logs(world: RealWorld) -> None:
     volumes = [{"name": name, "hostPath": {"path": path}} for name, path in paths.items()]
     volumes.append({"name": "script", "hostPath": {"path": log_collector.__file__, "type": "File"}})
     world.api.put("pods", make_pod("reader", containers=[collector], volumes=volumes, restartPolicy="Never"))
+    # Otherwise the first lines may be rotated away before the collector starts.
+    await world.wait_until(lambda: world.status("default/reader").get("phase") in ("Running", "Failed"))
     world.api.put("pods", make_pod("writer", containers=[{**SLEEPER, "command": ["sh", "-c", write]}]))
     await world.wait_until(lambda: world.status("default/reader").get("phase") in ("Succeeded", "Failed"))
     assert world.status("default/reader")["phase"] == "Succeeded", world.container("default/reader")

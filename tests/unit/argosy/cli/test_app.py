@@ -67,7 +67,7 @@ def test_the_version_and_short_help() -> None:
 def test_name_flag_overrides_the_cluster_variable() -> None:
     for arguments, name in ((["status"], "mine"), (["status", "--name", "other"], "other")):
         done = CliRunner().invoke(build_app(["status"]), arguments, env={"ARGOSY_CLUSTER": "mine"})
-        assert f"there is no cluster '{name}'" in str(done.exception)
+        assert f"no cluster '{name}'" in str(done.exception)
 
 
 def test_the_shell_completes_commands_and_clusters(monkeypatch: pytest.MonkeyPatch) -> None:

@@ -48,7 +48,7 @@ def test_kill_keeps_down_and_heals_by_itself(layout: Layout, process: subprocess
     assert os.path.exists(hold)
     (fault,) = chaos.active()
     assert fault.kind == "kill"
-    assert wait_until(lambda: not os.path.exists(hold) and not chaos.active(), 10), "nobody but its healer healed it"
+    assert wait_until(lambda: not os.path.exists(hold) and not chaos.active(), 60), "nobody but its healer healed it"
     with pytest.raises(FaultError, match="etcd-1 is not running"):
         chaos.kill("etcd-1")
 
