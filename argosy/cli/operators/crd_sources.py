@@ -34,7 +34,7 @@ def from_cluster(names: Sequence[str], kubeconfig: str, context: str) -> list[Js
 
     with SyncClient.connect(kubeconfig, context=context) as client:
         listed = client.customresourcedefinitions.list().items
-    found = {}
+    found: dict[str, JsonObject] = {}
     for name in names:
         matching = [crd for crd in listed if name.lower() in (meta.name(crd), crd["spec"]["group"])]
         if not matching:
