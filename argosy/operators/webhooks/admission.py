@@ -87,6 +87,12 @@ class AdmissionHook:
         response: JsonObject = {"allowed": True}
         if details.operation == "UPDATE" and _only_advances_deletion(old, new, details.user):
             return response
+        version = new.get("apiVersion", self.type.api_version)
+        if not fnmatchcase(version, self.type.api_version.replace("*/", "*")):
+            if details.operation == "DELETE" or self.failure_policy == "Ignore":
+                return await review_for_other_version(self.name, request)
+            message = f"this version of the operator cannot review {version}; retry when its rollout has finished"
+            return {"allowed": False, "status": {"code": 503, "reason": "ServiceUnavailable", "message": message}}
         try:
             response |= await self._decide(old, new, details)
         except Denied as error:
@@ -104,11 +110,7 @@ class AdmissionHook:
     def _is_meant(self, operation: str, old: JsonObject, new: JsonObject) -> bool:
         """Return whether this webhook asks for such a request. Another version's may have the same name."""
         selector = selectors.parse(self.labels)
-        return (
-            operation in self.operations
-            and fnmatchcase(new.get("apiVersion", self.type.api_version), self.type.api_version.replace("*/", "*"))
-            and any(selector.matches(meta.labels(each)) for each in (old or new, new))
-        )
+        return operation in self.operations and any(selector.matches(meta.labels(each)) for each in (old or new, new))
 
     async def _decide(self, old: JsonObject, new: JsonObject, details: AdmissionRequest) -> JsonObject:
         """Decode the objects and call the function. Return the response's patch, or raise Denied."""

@@ -1,6 +1,5 @@
 """Mistakes in a declaration are reported before anything runs."""
 
-
 import pytest
 
 from argosy import (

@@ -212,3 +212,8 @@ def test_requests_for_the_webhooks_of_another_version_are_allowed_with_a_warning
     labeled = {**STORED, "metadata": {"labels": {"a": "b"}}}
     for old, new in ((labeled, STORED), (STORED, labeled)):
         assert not respond(deny, "UPDATE", "a=b", object=new, oldObject=old)["allowed"]
+
+
+def test_a_write_that_both_versions_would_review_is_never_allowed_unseen() -> None:
+    response = respond(lambda _obj: None, "UPDATE", object={**STORED, "apiVersion": "operators.test/v2"})
+    assert not response["allowed"] and response["status"]["code"] == 503
