@@ -1,21 +1,25 @@
 """An API-only cluster for the operator tests, and a namespace and the Widget CRD on it."""
 
-from collections.abc import Iterator
 
 import pytest
 
 from argosy.testing import Cluster
+from tests.e2e.balanced import BalancedCluster
 from tests.e2e.operators.widgets import Widget, install
 
 
 @pytest.fixture(scope="package")
-def api(cluster_kubectl: str) -> Iterator[Cluster]:
-    started = Cluster.start(nodes=0, kubectl=cluster_kubectl, api_only=True)
-    try:
-        install(started, Widget.crd())
-        yield started
-    finally:
-        started.stop()
+def api(balanced_argosy: BalancedCluster) -> Cluster:
+    """Return Argosy without the balancer, so that clients use gRPC."""
+    install(balanced_argosy.backend, Widget.crd())
+    return balanced_argosy.backend
+
+
+@pytest.fixture(scope="package")
+def proxied(balanced: BalancedCluster) -> BalancedCluster:
+    """Return each API server behind the balancer, so that clients use REST."""
+    install(balanced, Widget.crd())
+    return balanced
 
 
 @pytest.fixture

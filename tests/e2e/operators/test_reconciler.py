@@ -9,6 +9,11 @@ from tests.e2e.operators.widgets import Widget, WidgetSpec, change, config_map, 
 LONG_AGO = "2020-01-01T00:00:00Z"
 
 
+@pytest.fixture
+def api(proxied: Cluster) -> Cluster:
+    return proxied
+
+
 class Copies(Reconciler[Widget]):
     resource = Widget
     owns = ("configmaps",)
@@ -50,7 +55,8 @@ def test_owned_objects_follow_their_owner_and_are_repaired(api: Cluster, space: 
         api.eventually(lambda: status(api, space, "a"), equals={"observedGeneration": 2, "conditions": [condition]})
 
         api.delete("widget", "a", "-n", space)
-        api.eventually(lambda: texts(api, space), equals={})
+        if not api.is_upstream:  # That one runs without a garbage collector.
+            api.eventually(lambda: texts(api, space), equals={})
 
 
 def test_apply_sends_no_request_for_changes_that_it_would_not_undo(api: Cluster, space: str) -> None:
@@ -204,3 +210,36 @@ def test_watches_are_limited_to_namespaces_and_labels(api: Cluster, space: str) 
         create(api, second, "e", {"chosen": "yes"})
         api.eventually(lambda: status(api, second, "e")["text"], equals="a c e")
     assert status(api, space, "b") == status(api, third, "d") == {}
+
+
+def test_a_metadata_only_cache_has_no_content_and_still_repairs_drift(api: Cluster, space: str) -> None:
+    class Outlined(Copies):
+        owns = (Watch("configmaps", metadata_only=True),)
+
+        async def reconcile(self, widget: Widget) -> None:
+            await super().reconcile(widget)
+            widget.status.text = " ".join(sorted(self.get("configmaps", "a-0", space) or ()))
+
+    create(api, space, "a", text="one", copies=2)
+    with running(Operator("copies", [Outlined]), api, space):
+        api.eventually(lambda: status(api, space, "a")["text"], equals="apiVersion kind metadata")
+        api.ask(lambda client: client.configmaps.patch("a-0", {"data": {"text": "drift"}}, namespace=space))
+        api.eventually(lambda: texts(api, space), equals={"a-0": "one", "a-1": "one"})
+        change(api, space, "a", copies=1)
+        api.eventually(lambda: texts(api, space), equals={"a-0": "one"})
+
+
+def test_an_object_that_lost_its_label_while_the_operator_was_down_can_be_deleted(api: Cluster, space: str) -> None:
+    class Labelled(Copies):
+        labels, finalizer = "chosen=yes", "operators.test/cleanup"
+
+        def finalize(self, widget: Widget) -> None:
+            self.client.configmaps.create(config_map("finalized", space, text=widget.name))
+
+    create(api, space, "a", {"chosen": "yes"}, copies=0)
+    with running(Operator("copies", [Labelled]), api, space):
+        api.wait("widget/a", "condition=Ready", "-n", space)
+    api.ask(lambda client: Widget.resource(client).patch("a", {"metadata": {"labels": None}}, namespace=space))
+    with running(Operator("copies", [Labelled]), api, space):
+        api.delete("widget", "a", "-n", space)
+    assert texts(api, space) == {"finalized": "a"}
