@@ -1,6 +1,5 @@
 """An API-only cluster for the operator tests, and a namespace and the Widget CRD on it."""
 
-
 import pytest
 
 from argosy.testing import Cluster

@@ -27,6 +27,7 @@ from tests.root import ROOT
 DURATION_S = float(os.environ.get("ENDURANCE_S", "60"))
 SETTLE_S = 180
 STATUS_WRITES = "PATCH .*/status"
+LEASE_WRITES = "PUT .*/leases/"
 GENTLE = ("upgrade", "restart", "reject_writes", "throttle", "lose_responses", "cut", "forget")
 HARSH = ("kill", "partition", "restart_server")
 """These can end a leader before it saves a status, so their orders carry a tag."""
@@ -138,6 +139,9 @@ class Shop:
     def restart(self, replica: Replica) -> None:
         replica.program.process.terminate()
         self.until(lambda: "stopping" in replica.program.output(), "the shutdown")
+        if self.provider.hold.exists():
+            renewals = replica.balancer.count(LEASE_WRITES)
+            self.until(lambda: replica.balancer.count(LEASE_WRITES) > renewals, "a renewal during the shutdown")
         self.release()
         assert replica.program.process.wait(SETTLE_S) == 0
 
