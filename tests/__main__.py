@@ -5,7 +5,7 @@ The other tests run at a lower priority so that the clusters do not wait for CPU
 both cores once the clusters are gone. Each output line is prefixed with its session.
 
 Any failure fails the run, and no test is rerun. Each session writes its CPU time per test file to
-.pytest_cache/SESSION/cpu-times.txt.
+.pytest_cache/SESSION/cpu-times.txt, and each failure to failures.txt beside it.
 """
 
 from __future__ import annotations
@@ -69,7 +69,7 @@ class PytestSession(LabeledProcess):
     def __init__(self, name: str, arguments: Sequence[str], cache: Path, output: threading.Lock) -> None:
         self._cache = cache / name
         reports = ("-o", f"cache_dir={self._cache}", f"--cpu-times={self._cache / 'cpu-times.txt'}")
-        command = (sys.executable, "-m", "pytest", *arguments, *reports)
+        command = (sys.executable, "-m", "pytest", *arguments, *reports, f"--failures={self._cache / 'failures.txt'}")
         shutil.rmtree(self._cache, ignore_errors=True)
         super().__init__(name, (*(NICE_COMMAND if name in LOW_PRIORITY_SESSIONS else ()), *command), output)
 

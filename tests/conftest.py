@@ -19,10 +19,26 @@ collect_ignore = ["host"]
 
 def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption("--shard", choices=PYTEST_SHARDS, metavar="NAME", help="Run one shard of `make soak`.")
+    parser.addoption("--failures", type=Path, metavar="FILE", help="Append each failure to FILE as it happens.")
     parser.addoption("--cpu-times", type=Path, metavar="FILE", help="Write the CPU time per test file to FILE.")
 
 
+class FailureLog:
+    """Saves each failure at once, so that it can be read during a long session and outlasts an interrupted one."""
+
+    def __init__(self, path: Path) -> None:
+        self._path = path
+
+    def pytest_runtest_logreport(self, report: pytest.TestReport) -> None:
+        if report.failed:
+            self._path.parent.mkdir(parents=True, exist_ok=True)
+            with self._path.open("a", errors="replace") as log:
+                log.write(f"FAILED {report.nodeid}\n{report.longreprtext}\n\n")
+
+
 def pytest_configure(config: pytest.Config) -> None:
+    if path := config.getoption("--failures"):
+        config.pluginmanager.register(FailureLog(path))
     config.pluginmanager.register(Selection(config.getoption("--shard"), is_soaking=SOAKING))
     if path := config.getoption("--cpu-times"):
         config.pluginmanager.register(CpuReport(path))
