@@ -11,7 +11,8 @@ from typing import Final
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.sdk.config import exec_plugin
-from argosy.sdk.config.server import UserConfig
+from argosy.sdk.config.server import ExecConfig, UserConfig
+from argosy.tasks import background
 
 REREAD_S: Final = 10.0
 """How long the content of a token or certificate file is used before the file is read again."""
@@ -38,8 +39,7 @@ class CredentialSource:
         self._credential = Credential("", user.certificate, user.key)
         self._token = user.token
         self._expires_at_s = -math.inf
-        self._loads = 0
-        self._loading = asyncio.Lock()
+        self._plugin_run: asyncio.Task[errors.ApiError | None] | None = None
 
     def cached(self) -> Credential | None:
         """Return the credential, or None if it must be loaded first. Any thread may call this."""
@@ -57,21 +57,38 @@ class CredentialSource:
             await self._load()
         return rejected is not self._credential
 
+    async def close(self) -> None:
+        """Stop the plugin if it is running."""
+        if self._plugin_run is not None and self._plugin_run.cancel():
+            await asyncio.wait([self._plugin_run])
+
     async def _load(self) -> None:
-        loads = self._loads
-        async with self._loading:
-            if loads != self._loads:
-                return  # Concurrent requests share one run of the plugin, which may prompt the user.
-            if self._user.exec is not None:
-                result = await exec_plugin.run(self._user.exec)
-                loaded = Credential(_bearer(result.token), result.certificate, result.key)
-                self._expires_at_s = result.expires_at_s
-            else:
-                loaded = self._read_files()
-                self._expires_at_s = self._clock.now() + REREAD_S
-            self._loads += 1
-            if loaded != self._credential:
-                self._credential = loaded
+        if self._user.exec is None:
+            self._store(self._read_files(), self._clock.now() + REREAD_S)
+            return
+        # Requests share one run of the plugin, which may prompt the user. It outlives a request that is cancelled,
+        # or else a caller with a short timeout would never get a credential from a slow plugin.
+        if self._plugin_run is None or self._plugin_run.done():
+            self._plugin_run = background.spawn(self._run_plugin(self._user.exec), "credential plugin")
+        run = self._plugin_run
+        await asyncio.wait([run])
+        if run.cancelled():
+            raise errors.unavailable("the client is closed")
+        if (failure := run.result()) is not None:
+            raise failure
+
+    async def _run_plugin(self, config: ExecConfig) -> errors.ApiError | None:
+        try:
+            result = await exec_plugin.run(config)
+            self._store(Credential(_bearer(result.token), result.certificate, result.key), result.expires_at_s)
+        except errors.ApiError as error:
+            return error
+        return None
+
+    def _store(self, loaded: Credential, expires_at_s: float) -> None:
+        if loaded != self._credential:
+            self._credential = loaded
+        self._expires_at_s = expires_at_s
 
     def _read_files(self) -> Credential:
         """Reread the kubeconfig user's token, certificate and key files, and return the resulting credential.
