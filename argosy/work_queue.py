@@ -283,7 +283,9 @@ async def _process(queue: WorkQueue, key: str, reconcile: Reconcile, name: str, 
             queue.forget(key)
             return
         pause_s = queue.add_failed(key)
-        is_race = error.reason in ("Conflict", "AlreadyExists") or error.is_of_another or error.namespace_terminating
+        is_race = (
+            error.reason in ("Conflict", "AlreadyExists") or error.is_uid_mismatch or error.namespace_terminating
+        )
         level = log.debug if is_race or report(error) else log.warning
         level("reconcile failed", queue=name, key=key, pause_s=pause_s, code=error.code, error=error.message)
     except (Exception, asyncio.CancelledError) as error:

@@ -1,12 +1,11 @@
 """Lets the sync client run `Resource`'s coroutines in the caller's own thread.
 
-Handing a request to the event loop's thread and back costs more than a small gRPC call itself. So the handle gets a
-sender whose coroutines block instead of suspending. The loop is used only for REST, credentials and retries.
+Handing a request to the event loop's thread and back costs more than a small call itself. So the handle gets a
+sender whose coroutines block instead of suspending. The loop is used for REST writes, credentials and retries.
 """
 
 from __future__ import annotations
 
-import copy
 from collections.abc import Coroutine
 from typing import Any, TypeVar, cast
 
@@ -49,7 +48,8 @@ def with_blocking_sender(loop: LoopThread, resource: Resource) -> Resource:
     The sync client can then run the copy's coroutines with `run_without_loop`, and avoid switching to the thread of
     `loop`.
     """
-    copied = copy.copy(resource)
+    copied = object.__new__(type(resource))  # Every `client.pods` gets here, and `copy.copy` is slow.
+    copied.__dict__.update(resource.__dict__)
     copied._client = cast(RequestSender, _BlockingSender(loop, resource.client))
     return copied
 

@@ -16,6 +16,7 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import targets
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
+from argosy.sdk.decoding import collector_paused
 from argosy.sdk.listing import pager
 from argosy.sdk.listing.selection import Selection, field_selector, label_selector
 from argosy.sdk.results import EVENT_TYPES, page_from_json
@@ -195,7 +196,8 @@ class Resource:
         items: list[JsonObject] = []
         for start in range(0, len(response.items), DECODE_ITEMS):
             await asyncio.sleep(0)
-            items += map(self._client.parse_json, response.items[start : start + DECODE_ITEMS])
+            with collector_paused():
+                items += map(self._client.parse_json, response.items[start : start + DECODE_ITEMS])
         return ObjectList(
             items,
             response.resource_version,

@@ -34,6 +34,11 @@ class ResourceScopes:
             return known
         return bool((await self._describe(group, version, plural)).get("namespaced", True))
 
+    def cached_is_namespaced(self, group: str, version: str, plural: str) -> bool | None:
+        """Return whether a resource is namespaced, or None if that takes a request. Any thread may call this."""
+        known = IS_NAMESPACED.get((group, plural))
+        return self._described.get((group, version, plural), {}).get("namespaced") if known is None else known
+
     async def kind(self, group: str, version: str, plural: str) -> str:
         """Return a resource's kind, or an empty string if discovery does not list it."""
         return str((await self._describe(group, version, plural)).get("kind", ""))

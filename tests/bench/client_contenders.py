@@ -1,71 +1,84 @@
 """Measures one Python client in a process of its own, and prints its figures as JSON. `client.py` runs this file.
 
-Each client reads the same ConfigMaps through its documented API, after one round that is not timed.
+Each client reads the same objects through its documented API, after one round that is not timed. The time of a list
+includes reading each object's name and freeing the result.
 """
 
 from __future__ import annotations
 
 import asyncio
+import functools
 import inspect
 import itertools
 import json
 import sys
 import time
-from collections.abc import AsyncIterator, Callable
+from collections.abc import Callable
+from dataclasses import dataclass
 from typing import Any
 
 NAMESPACE = "bench"
-NAME = "map-0"
-GETS = 1000
-Calls = tuple[Callable[[], Any], Callable[[], Any], Callable[[], Any]]
-"""Functions that get one object, list all of them, and watch them from the start."""
+NAME = "configmaps-0"
+GETS = 500
+COUNTS = {"configmaps": 10_000, "pods": 2_000}
 
 
-async def argosy() -> Calls:
-    from argosy import Client
+@dataclass
+class Calls:
+    """How to use one client."""
 
-    maps = Client.connect(namespace=NAMESPACE).configmaps
+    get: Callable[[], Any]
+    lists: dict[str, Callable[[str], Any]]
+    """Functions that list a resource, by what their results leave out."""
+    watch: Callable[[], Any]
+    name: Callable[[Any], str] = lambda obj: obj["metadata"]["name"]
 
-    async def listed() -> list[Any]:
-        return (await maps.list(namespace=NAMESPACE)).items
 
-    return lambda: maps.get(NAME), listed, lambda: maps.watch(namespace=NAMESPACE, resource_version="0")
+async def argosy(client_class: str = "Client") -> Calls:
+    import argosy
+
+    client = getattr(argosy, client_class).connect(namespace=NAMESPACE)
+    return Calls(
+        lambda: client.configmaps.get(NAME),
+        {
+            "nothing": lambda plural: getattr(client, plural).list(namespace=NAMESPACE),
+            "managedFields": lambda plural: getattr(client, plural).lean().list(namespace=NAMESPACE),
+            "all but basic metadata": lambda plural: (
+                getattr(client, plural).metadata_only().list(namespace=NAMESPACE)
+            ),
+        },
+        lambda: client.configmaps.watch(namespace=NAMESPACE, resource_version="0"),
+    )
 
 
 async def argosy_sync() -> Calls:
-    from argosy import SyncClient
-
-    maps = SyncClient.connect(namespace=NAMESPACE).configmaps
-    return (
-        lambda: maps.get(NAME),
-        lambda: maps.list(namespace=NAMESPACE).items,
-        lambda: maps.watch(namespace=NAMESPACE, resource_version="0"),
-    )
+    return await argosy("SyncClient")
 
 
 async def kr8s() -> Calls:
     from kr8s.asyncio import api as connect
-    from kr8s.asyncio.objects import ConfigMap
+    from kr8s.asyncio.objects import ConfigMap, Pod
 
     api = await connect()
     # `refresh` is one GET, while `ConfigMap.get` also asks for discovery. `raw` leaves out its objects' wrappers.
     one = await ConfigMap.get(NAME, namespace=NAMESPACE, api=api)
-    return (
+    return Calls(
         one.refresh,
-        lambda: api.get(ConfigMap, namespace=NAMESPACE, raw=True),
+        {"nothing": lambda plural: api.get(Pod if plural == "pods" else ConfigMap, namespace=NAMESPACE, raw=True)},
         lambda: api.watch(ConfigMap, namespace=NAMESPACE, since="0"),
     )
 
 
 async def lightkube(client_class: str = "AsyncClient") -> Calls:
     import lightkube
-    from lightkube.resources.core_v1 import ConfigMap
+    from lightkube.resources.core_v1 import ConfigMap, Pod
 
     client = getattr(lightkube, client_class)(namespace=NAMESPACE)
-    return (
+    return Calls(
         lambda: client.get(ConfigMap, NAME),
-        lambda: client.list(ConfigMap),
+        {"unknown fields": lambda plural: client.list(Pod if plural == "pods" else ConfigMap)},
         lambda: client.watch(ConfigMap, resource_version="0"),
+        lambda obj: obj.metadata.name,
     )
 
 
@@ -78,10 +91,12 @@ async def kubernetes() -> Calls:
 
     config.load_kube_config()
     api = client.CoreV1Api()
-    return (
+    lists = {"configmaps": api.list_namespaced_config_map, "pods": api.list_namespaced_pod}
+    return Calls(
         lambda: api.read_namespaced_config_map(NAME, NAMESPACE),
-        lambda: api.list_namespaced_config_map(NAMESPACE).items,
+        {"unknown fields": lambda plural: lists[plural](NAMESPACE)},
         lambda: watch.Watch().stream(api.list_namespaced_config_map, NAMESPACE, resource_version="0"),
+        lambda obj: obj.metadata.name,
     )
 
 
@@ -89,49 +104,49 @@ async def _result(value: Any) -> Any:
     return await value if inspect.isawaitable(value) else value
 
 
-async def _consume(source: Any, count: int, kept: list[Any] | None) -> None:
-    """Take `count` items from a list or an iterator of either kind."""
-    taken = 0
-    if hasattr(source, "__aiter__"):
-        items: AsyncIterator[Any] = aiter(source)
-        async for item in items:
-            taken += 1
-            if kept is not None:
-                kept.append(item)
-            if taken == count:
+async def _get(calls: Calls) -> None:
+    for _ in range(GETS):
+        await _result(calls.get())
+
+
+async def _list(calls: Calls, omitted: str, plural: str) -> None:
+    result = await _result(calls.lists[omitted](plural))
+    items = (
+        [item async for item in result] if hasattr(result, "__aiter__") else list(getattr(result, "items", result))
+    )
+    assert len(list(map(calls.name, items))) >= COUNTS[plural]  # A controller adds the ConfigMap with the CA.
+
+
+async def _watch(calls: Calls) -> None:
+    events = calls.watch()
+    left = COUNTS["configmaps"]
+    if hasattr(events, "__aiter__"):
+        async for _ in events:
+            left -= 1
+            if not left:
                 break
     else:
-        for item in itertools.islice(source, count):
-            taken += 1
-            if kept is not None:
-                kept.append(item)
-    assert taken == count, f"got {taken} of {count} objects"
+        left -= sum(1 for _ in itertools.islice(events, left))
+    assert not left, f"{left} events are missing"
 
 
-async def main(contender: str, count: int, rounds: int) -> None:
-    get, listed, watch = await globals()[contender]()
-
-    async def gets() -> None:
-        for _ in range(GETS):
-            await _result(get())
-
-    works = {
-        "get": gets,
-        "list": lambda: _list(listed, count),
-        "watch": lambda: _consume(watch(), count, None),
-    }
-    figures: dict[str, list[tuple[float, float]]] = {name: [] for name in works}
-    for name, work in works.items():
-        for _ in range(1 + rounds):
-            wall_s, cpu_s = time.perf_counter(), time.process_time()
+async def main(contender: str, rounds: int) -> None:
+    calls: Calls = await globals()[contender]()
+    by_default = next(iter(calls.lists))
+    works = {("get", by_default): functools.partial(_get, calls)}
+    for plural, omitted in itertools.product(COUNTS, calls.lists):
+        works[plural, omitted] = functools.partial(_list, calls, omitted, plural)
+    works["watch", by_default] = functools.partial(_watch, calls)
+    for (name, omitted), work in works.items():
+        await work()
+        wall_s = time.perf_counter()
+        cpu_s = time.process_time()
+        # The mean of consecutive rounds includes the full garbage collections, which only some rounds have.
+        for _ in range(rounds):
             await work()
-            figures[name].append((time.perf_counter() - wall_s, time.process_time() - cpu_s))
-    print(json.dumps({name: samples[1:] for name, samples in figures.items()}), flush=True)
-
-
-async def _list(listed: Callable[[], Any], count: int) -> None:
-    await _consume(await _result(listed()), count, [])
+        times = {"wall_s": (time.perf_counter() - wall_s) / rounds, "cpu_s": (time.process_time() - cpu_s) / rounds}
+        print(json.dumps({"work": name, "omitted": omitted, **times}), flush=True)
 
 
 if __name__ == "__main__":
-    asyncio.run(main(sys.argv[1], int(sys.argv[2]), int(sys.argv[3])))
+    asyncio.run(main(sys.argv[1], int(sys.argv[2])))

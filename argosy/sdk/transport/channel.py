@@ -112,17 +112,20 @@ class ClusterChannel:
         channel = await self._grpc_channel(credential)
         return await channel.unary(method, request, timeout_s=timeout_s, metadata=self._grpc_metadata(credential))
 
-    def try_blocking_call(self, method: str, request: bytes, timeout_s: float) -> bytes | None:
-        """Make a gRPC call by blocking this thread, and return the encoded response. Raises RpcError if the call
-        fails.
+    def try_blocking_call(self, method: str, request: bytes, timeout_s: float) -> Response | None:
+        """Make a call by blocking this thread, and return the response. Raises RpcError if the call fails.
 
-        Return None without sending anything if the transport is not gRPC, or if the credential or connection is not
-        ready. The caller must then use the async method `unary`.
+        Return None, having changed nothing, if the caller must use the async method `unary` instead, for example
+        because the credential or the connection is not ready.
         """
-        credential = self._credentials.cached()
-        if credential is None or (channel := self._grpc.get(self._identity(credential))) is None:
+        if (credential := self._credentials.cached()) is None:
             return None
-        if self.transport != "grpc":
+        if self.transport == "rest" and self._rest is not None:
+            try:
+                return self._rest.try_blocking_call(credential, method.removeprefix(SERVICE), request, timeout_s)
+            except errors.ApiError as error:
+                raise _rpc_error(error) from None
+        if self.transport != "grpc" or (channel := self._grpc.get(self._identity(credential))) is None:
             return None
         return channel.blocking_unary(method, request, timeout_s, self._grpc_metadata(credential))
 
@@ -178,8 +181,9 @@ class ClusterChannel:
     async def close(self) -> None:
         """Close all REST and gRPC connections to the API server."""
         self._is_closed = True
+        await self._credentials.close()
         if self._rest is not None:
-            await self._rest.http.close()
+            await self._rest.close()
         for channel in list(self._grpc.values()):
             await channel.close()
 
@@ -261,11 +265,13 @@ class ClusterChannel:
     def _rest_transport(self) -> RestTransport:
         self._check_open()
         if self._rest is None:
+            from argosy.sdk.transport.blocking_http import BlockingHttp
             from argosy.sdk.transport.http_session import HttpSession
             from argosy.sdk.transport.rest import RestTransport
 
             session = HttpSession(self._config, self._user_agent, self._tls_context, server_warnings.warn)
-            self._rest = RestTransport(session, self._scopes, self._credentials.current)
+            blocking = BlockingHttp(self._config, self._user_agent, self._tls_context, real_host().clock)
+            self._rest = RestTransport(session, blocking, self._scopes, self._credentials.current)
         return self._rest
 
     async def _grpc_channel(self, credential: Credential) -> GrpcChannel:

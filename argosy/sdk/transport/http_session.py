@@ -77,7 +77,8 @@ class WebSocketPipe:
                 return bytes(message.data)
         return b""
 
-    async def _receive(self) -> aiohttp.WSMessage | None:
+    async def _receive(self) -> Any:
+        """Return aiohttp's next message, or None if the connection is dead."""
         for missed in range(MAX_MISSED_PINGS_BEHIND_INPUT):
             if missed >= MAX_MISSED_PINGS and self._sent_bytes - self._confirmed_bytes < BLOCKING_INPUT_BYTES:
                 break

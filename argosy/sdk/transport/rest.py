@@ -19,18 +19,22 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.caller import Response
 from argosy.sdk.config.credentials import Credential
-from argosy.sdk.decoding import decode_object
+from argosy.sdk.decoding import collector_paused, decode_object
 from argosy.sdk.listing import pager
 from argosy.sdk.results import Event, EventType, ObjectList, initial_events_bookmark, page_from_json
 from argosy.sdk.scopes import ResourceScopes
 from argosy.sdk.transport import rest_requests
+from argosy.sdk.transport.blocking_http import BlockingHttp
 from argosy.sdk.transport.http_session import HttpSession, WebSocketPipe
+from argosy.sdk.transport.lean_lists import LeanListDecoder
 from argosy.sdk.transport.rest_requests import RestRequest
 from argosy.sdk.transport.rest_watch import UNVERSIONED, RestWatch, Trim
 from argosy.streaming import remotecommand
 from argosy.tasks import background
 from argosy.wire.rpc import Code, RpcError
 
+MIN_LEARNED_ITEMS: Final = 50
+"""For a shorter list, building a `LeanListDecoder` costs more than it saves."""
 LOG_PROTOCOL: Final = "binary.k8s.io"
 _SHARED_WITH_LISTS: Final = (
     *("target", "label_selector", "field_selector"),
@@ -43,11 +47,22 @@ class RestTransport:
     """Performs the SDK's API calls as Kubernetes REST requests, for servers that cannot be reached over gRPC."""
 
     def __init__(
-        self, http: HttpSession, scopes: ResourceScopes, credential: Callable[[], Awaitable[Credential]]
+        self,
+        http: HttpSession,
+        blocking: BlockingHttp,
+        scopes: ResourceScopes,
+        credential: Callable[[], Awaitable[Credential]],
     ) -> None:
         self._credential = credential
         self.http = http
         self._scopes = scopes
+        self._blocking = blocking
+        self._lean_decoders: dict[tuple[str, str], LeanListDecoder] = {}
+
+    async def close(self) -> None:
+        """Close all connections."""
+        self._blocking.close()
+        await self.http.close()
 
     async def unary(self, credential: Credential, method: str, request: bytes, timeout_s: float | None) -> Response:
         """Perform a unary API call, such as a get or a create, as a REST request and return its response."""
@@ -61,15 +76,61 @@ class RestTransport:
         try:
             body = await self.http.fetch(credential, rest.method, rest.path, rest.headers, rest.body, timeout_s)
         except errors.ApiError as error:
-            if error.code == 404 and not (error.status.get("details") or {}).get("name"):
-                self._scopes.forget(message.target.group, message.target.version, message.target.resource)
+            self._forget_if_not_served(message.target, error)
             raise
-        result = _decode_response(body)
-        if method == "List":
-            result["items"] = _typed_items(result)
-            if (trim := await self._trimmer(message)) is not None:
-                result["items"] = list(map(trim, result["items"]))
-        return result
+        return (
+            self._decode_list(message, body, await self._trimmer(message))
+            if method == "List"
+            else _decode_response(body)
+        )
+
+    def try_blocking_call(
+        self, credential: Credential, method: str, request: bytes, timeout_s: float
+    ) -> Response | None:
+        """Perform a get or a list by blocking this thread, or return None if the call needs the event loop."""
+        if method not in ("Get", "List"):
+            return None
+        message = rest_requests.MESSAGES[method].FromString(request)
+        target = message.target
+        is_namespaced = self._scopes.cached_is_namespaced(target.group, target.version, target.resource)
+        if (is_namespaced is None and target.namespace) or (
+            method == "List" and rest_requests.is_metadata_only(message)
+        ):
+            return None  # These need discovery.
+        rest = rest_requests.translate(method, message, is_namespaced=bool(is_namespaced))
+        try:
+            body = self._blocking.get(credential, rest.path, rest.accept, timeout_s)
+        except errors.ApiError as error:
+            self._forget_if_not_served(target, error)
+            raise
+        if body is None:
+            return None
+        if method == "Get":
+            return _decode_response(body)
+        return self._decode_list(message, body, _lean if message.without_managed_fields else None)
+
+    def _forget_if_not_served(self, target: pb.Target, error: errors.ApiError) -> None:
+        if error.code == 404 and not (error.status.get("details") or {}).get("name"):
+            self._scopes.forget(target.group, target.version, target.resource)
+
+    def _decode_list(self, message: pb.ListRequest, body: bytes, trim: Trim | None) -> JsonObject:
+        with collector_paused():
+            listed = _decode_response(body) if trim is None else self._decode_lean_list(message.target, body)
+            items = _typed_items(listed)
+            listed["items"] = items if trim is None or trim is _lean else list(map(trim, items))
+        return listed
+
+    def _decode_lean_list(self, target: pb.Target, body: bytes) -> JsonObject:
+        decoder = self._lean_decoders.get((target.group, target.resource))
+        if decoder is not None and (listed := decoder.decode(body)) is not None:
+            return listed
+        listed = _decode_response(body)
+        items = listed.get("items") or []
+        if len(items) >= MIN_LEARNED_ITEMS:
+            with contextlib.suppress(ValueError):
+                self._lean_decoders[target.group, target.resource] = LeanListDecoder(items, decoder)
+        listed["items"] = list(map(_lean, items))
+        return listed
 
     def stream(
         self, credential: Credential, method: str, request: bytes | AsyncIterator[bytes]
@@ -121,12 +182,11 @@ class RestTransport:
 
         Many clusters lack streaming lists, and a watch that starts without a version could not be resumed.
         """
-        shared = {name: getattr(message, name) for name in _SHARED_WITH_LISTS}
+        shared: dict[str, Any] = {name: getattr(message, name) for name in _SHARED_WITH_LISTS}
 
         async def fetch(resource_version: str, limit: int, continue_: str) -> ObjectList:
-            request = pb.ListRequest(
-                resource_version=resource_version, limit=limit, **shared | {"continue": continue_}
-            )
+            request = pb.ListRequest(resource_version=resource_version, limit=limit, **shared)
+            setattr(request, "continue", continue_)
             page = await self.unary(credential, "List", request.SerializeToString(), None)
             assert not isinstance(page, bytes)
             return page_from_json(page)

@@ -29,6 +29,8 @@ class Seen:
     headers: CIMultiDictProxy[str]
     common_name: str
     """The subject of the client certificate, if there was one."""
+    client_port: int
+    body: bytes
 
 
 class ScriptedServer:
@@ -79,8 +81,8 @@ class ScriptedServer:
     async def _handle(self, request: web.BaseRequest) -> web.StreamResponse:
         subject = (request.get_extra_info("peercert") or {}).get("subject", ())
         name = dict(part[0] for part in subject).get("commonName", "")
-        self.seen.append(Seen(request.method, request.raw_path, request.headers, name))
-        await request.read()
+        port = request.get_extra_info("peername", ("", 0))[1]
+        self.seen.append(Seen(request.method, request.raw_path, request.headers, name, port, await request.read()))
         response = self.queued.popleft() if self.queued else web.json_response({})
         return response if isinstance(response, web.Response) else await response(request)
 

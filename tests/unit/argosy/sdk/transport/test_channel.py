@@ -8,7 +8,7 @@ import pytest
 from aiohttp import web
 
 from argosy import ApiError, real_host
-from argosy.sdk.config import credentials
+from argosy.sdk.config import credentials, exec_plugin
 from argosy.streaming.pipe import StreamPipe, relay
 from argosy.wire.pki import CertificateAuthority
 from tests.scene import scene
@@ -213,3 +213,28 @@ async def test_a_changed_ca_file_is_used_unless_it_is_broken(server: ScriptedSer
         file.unlink()
         assert await pods.get("a") == {}
         file.write_bytes(other)
+
+
+@scene("server.run")
+async def test_a_slow_plugin_outlives_a_cancelled_request_but_not_its_client(
+    server: ScriptedServer, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    runs: asyncio.Queue[asyncio.Future] = asyncio.Queue()
+
+    async def run(_: object) -> exec_plugin.PluginResult:
+        runs.put_nowait(result := asyncio.Future())
+        return await result
+
+    monkeypatch.setattr(exec_plugin, "run", run)
+    client = server.connect(user=plugin(server))
+    hasty = asyncio.create_task(client.pods.get("a"))
+    first = await runs.get()
+    hasty.cancel()
+    first.set_result(exec_plugin.PluginResult("t", b"", b"", float("inf")))
+    server.queued.append(web.Response(status=401))
+    rejected = asyncio.create_task(client.pods.get("a"))
+    second = await runs.get()
+    await client.close()
+    with pytest.raises(ApiError, match="closed"):
+        await rejected
+    assert (server.authorizations(), second.cancelled()) == (["Bearer t"], True)
