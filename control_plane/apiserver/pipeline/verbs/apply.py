@@ -9,6 +9,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.update import (
     admit_and_validate_update,
     check_preconditions,
     guaranteed_update,
+    update_or_create,
 )
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
@@ -26,6 +27,10 @@ async def server_side_apply(context: HandlerContext, request: ApiRequest) -> Obj
 
     Raises ApiError on failure.
     """
+    return await update_or_create(lambda: _apply(context, request))
+
+
+async def _apply(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     served = request.resource
     compiled = context.schemas.for_kind(served.group, served.version, served.kind.kind)
     applied = await offload.run_offloaded(

@@ -33,6 +33,10 @@ MAX_GENERATE_NAME_ATTEMPTS: Final = 8
 MAX_ALLOCATION_ATTEMPTS: Final = 16
 
 
+class NameTaken(errors.ApiError):
+    """etcd refused a create because the key exists. A webhook's denial may have the same status, but is final."""
+
+
 async def create(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Create the object in the request body. Raises ApiError if it is rejected or already exists."""
     return await create_object(context, request, await _read(context, request), partial(_read, context, request))
@@ -74,7 +78,7 @@ async def create_object(
                 refusal = errors.already_exists(served.group, served.plural, name)
                 if _is_terminating(served, request, name, taken):
                     refusal.status["message"] = f"object is being deleted: {refusal.message}"
-                raise refusal from None
+                raise NameTaken(refusal.status) from None
             status = errors.already_exists(served.group, served.plural, name).status
             status["details"]["retryAfterSeconds"] = 1
             raise errors.ApiError(status) from None

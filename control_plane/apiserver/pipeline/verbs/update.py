@@ -23,7 +23,7 @@ from argosy.control_plane.apiserver.pipeline.verbs.context import (
     not_found_error,
     write_with_size_fallback,
 )
-from argosy.control_plane.apiserver.pipeline.verbs.create import create_object
+from argosy.control_plane.apiserver.pipeline.verbs.create import NameTaken, create_object
 from argosy.control_plane.apiserver.state.cache.entry import CacheEntry
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult, PatchType
 from argosy.control_plane.apiserver.state.resources import ServedResource
@@ -54,6 +54,23 @@ The caller may modify the result.
 
 async def update(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     """Handle a PUT of an object or its status. Raises ApiError if the request fails."""
+    return await update_or_create(partial(_put, context, request))
+
+
+async def update_or_create(attempt: Callable[[], Awaitable[ObjectResult]]) -> ObjectResult:
+    """Run a write that creates its object if that is missing, and repeat it if another request created it first.
+
+    Nothing was written in that case, so the request still takes effect at most once.
+    """
+    for _ in range(MAX_CONFLICT_ATTEMPTS - 1):
+        try:
+            return await attempt()
+        except NameTaken:
+            continue
+    return await attempt()
+
+
+async def _put(context: HandlerContext, request: ApiRequest) -> ObjectResult:
     served = request.resource
     first = [await _read_object(context, request)]
 

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+import asyncio
+
 from tests.scene import scene
 from tests.unit.control_plane.apiserver.api_cases import APPLY_PATCH_HEADERS, assert_rejected, config_map
 
@@ -26,3 +28,19 @@ async def test_applied_list_item_without_its_key_fails_validation(_api, http) ->
     response, status = await http.call("PATCH", path, json=body, headers=APPLY_PATCH_HEADERS)
     assert response.status == 422
     assert "spec.template.spec.containers[0].name: Required value" in status["message"]
+
+
+@scene("with_api")
+async def test_concurrent_applies_of_a_new_object_all_succeed(api) -> None:
+    applied = await asyncio.gather(
+        *(api.configmaps.apply(config_map(**{key: "1"}), field_manager=key) for key in "abc")
+    )
+    assert sorted(len(each["data"]) for each in applied) == [1, 2, 3]
+
+
+@scene("with_api")
+async def test_concurrent_updates_that_may_create_all_succeed(api) -> None:
+    limits = api.client().resource("", "v1", "limitranges")
+    obj = {"metadata": {"name": "a", "namespace": "default"}, "spec": {"limits": []}}
+    written = await asyncio.gather(*(limits.update(obj) for _ in range(3)))
+    assert len({each["metadata"]["uid"] for each in written}) == 1
