@@ -108,16 +108,21 @@ def to_json(value: object, *, defaults: bool = True, replaces: object = None) ->
     return _Writer(defaults, is_conversion).write(value, origin_of(replaces) or _NEW)
 
 
-def field_to_json(model: Tracked, name: str) -> Any:
-    """Return one field as `to_json` without defaults writes it, except that it is there even if it was absent."""
+def field_to_json(model: Tracked | JsonObject, name: str, problems: list[str] | None = None) -> Any:
+    """Return one field as `to_json` without defaults writes it, except that it is there even if it was absent.
+
+    With `problems`, a value that cannot be converted raises nothing: it is reported there and becomes None.
+    """
     place = (origin_of(model) or _NEW).fields.get(name, _NEW)
-    return _Writer(defaults=False, is_conversion=False).write(getattr(model, name, None), place)
+    value = model.get(name) if isinstance(model, dict) else getattr(model, name, None)
+    return _Writer(defaults=False, is_conversion=False, problems=problems).write(value, place)
 
 
 @dataclass(slots=True)
 class _Writer:
     defaults: bool
     is_conversion: bool
+    problems: list[str] | None = None
 
     def write(self, value: Any, place: Origin, keys: Sequence[str] = ()) -> Any:
         """Return the JSON of `value`, which stands where `place` was read. `keys` identify a list's items."""
@@ -130,13 +135,19 @@ class _Writer:
         elif (found := members.of(value)) is not None:
             return self._write_object(value, found, origin_of(value) or place)
         else:
-            plain = msgspec.to_builtins(value, enc_hook=pydantic_models.encode)
+            try:
+                plain = msgspec.to_builtins(value, enc_hook=pydantic_models.encode)
+            except TypeError as error:
+                if self.problems is None:
+                    raise
+                self.problems.append(str(error))
+                plain = None
         return msgspec.to_builtins(place.raw) if _is_unchanged(plain, place) else plain
 
     def _write_object(self, value: object, found: list[Member], origin: Origin) -> JsonObject:
         is_new = origin_of(value) is None and origin.value is not value
         # A part that a conversion reuses was edited rather than rebuilt.
-        writer = _Writer(self.defaults, self.is_conversion and is_new)
+        writer = _Writer(self.defaults, self.is_conversion and is_new, self.problems)
         unknown = {}
         if isinstance(origin.raw, dict) and origin.raw is not origin.view:
             unknown = {key: raw for key, raw in origin.raw.items() if key not in origin.fields}

@@ -36,6 +36,8 @@ MAX_BACKOFF_S: Final = 60.0
 PAUSE_S: Final = 0.25
 """The interval that limits a reconciler whose every run triggers the next."""
 RESYNC_JITTER: Final = 0.1
+QUIET_CONFLICTS: Final = 8
+"""The failures in a row after which a 409 is reported. The work queue takes it for a race, and does not warn."""
 
 
 class Step(enum.Enum):
@@ -63,7 +65,8 @@ class Attempt:
 
     def has_new_status(self) -> bool:
         """Return whether user code has changed the status so far."""
-        return status.of(self.copy) != self.initial_status
+        current, problems = status.salvage(self.copy)
+        return bool(problems) or current != self.initial_status
 
 
 class ReconcileLoop(Controller[Any]):
@@ -234,6 +237,7 @@ class ReconcileLoop(Controller[Any]):
         attempt = Attempt(step, obj, copy, status.of(copy))
         try:
             again_s = await self._call(attempt)
+            status.of(copy)  # A status that cannot be converted to JSON fails the run.
         except PermanentError as error:
             self._give_up(obj, describe_error(error))
             return await self._save_and_follow_up(attempt, wants_to_wait=True)
@@ -245,6 +249,9 @@ class ReconcileLoop(Controller[Any]):
             raise
         except Exception as error:
             if not isinstance(error, ApiError) or error.code in (400, 403, 422):
+                self.events.event(obj, "Warning", "ReconcileFailed", describe_error(error))
+            elif error.code == 409 and self.queue.failures(attempt.key) >= QUIET_CONFLICTS:
+                log.warning("reconcile keeps failing", controller=self.name, key=attempt.key, error=error.message)
                 self.events.event(obj, "Warning", "ReconcileFailed", describe_error(error))
             if attempt.has_new_status():
                 await self._try_to_save(attempt)
@@ -288,9 +295,10 @@ class ReconcileLoop(Controller[Any]):
         self._objects.unsaved.pop(attempt.key, None)
 
     def _keep_status(self, attempt: Attempt) -> None:
-        self._objects.unsaved[attempt.key] = UnsavedStatus(
-            attempt.obj, status.of(attempt.copy), attempt.initial_status
-        )
+        current, problems = status.salvage(attempt.copy)
+        if problems:
+            log.warning("cannot save a part of the status", controller=self.name, key=attempt.key, error=problems[0])
+        self._objects.unsaved[attempt.key] = UnsavedStatus(attempt.obj, current, attempt.initial_status)
 
     def _keep_new_status(self, attempt: Attempt) -> None:
         if attempt.has_new_status():

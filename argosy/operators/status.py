@@ -10,6 +10,8 @@ import functools
 import typing
 from typing import Any
 
+import orjson
+
 from argosy.custom_resources import CustomResource, lenient
 from argosy.custom_resources.round_trip import field_to_json, to_json
 from argosy.objects import conditions, meta
@@ -43,10 +45,28 @@ def _as_condition(status_class: type, condition: JsonObject) -> Any:
 
 
 def of(obj: Any) -> JsonObject:
-    """Return a copy of an object's `status` as a dictionary, which is empty if the object has no status."""
+    """Return a copy of an object's `status` as a dictionary, which is empty if the object has no status.
+
+    Raises TypeError if a value cannot be converted to JSON.
+    """
     if not isinstance(obj, CustomResource):
-        return meta.copy_object(obj.get("status") or {})
+        plain = meta.copy_object(obj.get("status") or {})
+        with contextlib.suppress(TypeError):
+            orjson.dumps(plain)  # A status that the client cannot send would stay unsaved and block the object.
+            return plain
     return field_to_json(obj, "status") or {}
+
+
+def salvage(obj: Any) -> tuple[JsonObject, list[str]]:
+    """Return the status without the values that cannot be converted to JSON, and an error message for each."""
+    problems: list[str] = []
+    try:
+        return of(obj), problems
+    except TypeError:
+        rest = field_to_json(obj, "status", problems)
+        if rest is None:  # The status itself is such a value, and an empty one would erase what is stored.
+            raise
+        return rest, problems
 
 
 def mark_observed(obj: Any) -> None:
