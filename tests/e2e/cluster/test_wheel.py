@@ -109,7 +109,7 @@ def pip(*arguments: str) -> None:
 
 def iter_dependencies(extras: Sequence[str]) -> Iterator[str]:
     """Yield the names of Argosy's direct and transitive dependencies."""
-    seen, waiting = set(), [("argosy", extra) for extra in extras]
+    seen, waiting = {"argosy"}, [("argosy", extra) for extra in extras]
     while waiting:
         name, extra = waiting.pop()
         for text in importlib.metadata.requires(name) or ():
@@ -237,7 +237,7 @@ def test_pytest_plugin_does_not_shadow_user_modules(sdk: Path, tmp_path: Path) -
     """
     alone = sdk.parent.with_name("alone")
     shutil.copytree(sdk.parent, alone, symlinks=True)
-    link_dependencies(sdk.parent, ("", "cluster", "dev"))
+    link_dependencies(sdk.parent, ("", "cluster", "check"))
     (shown,) = re.findall(
         r"^    def test_my_operator.*?\n\n", (ROOT / "README.md").read_text(), re.DOTALL | re.MULTILINE
     )
