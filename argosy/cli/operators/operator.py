@@ -108,6 +108,14 @@ def types(
         raise ValueError("--kubeconfig and --context need --from-cluster")
     crds = crd_sources.from_cluster(sources, kubeconfig, context) if from_cluster else crd_sources.from_files(sources)
     sys.stdout.buffer.write(generate(crds).encode())
+    for crd in crds:
+        served = [each for each in crd["spec"]["versions"] if each["served"]]
+        if lacking := [each["name"] for each in served if (each.get("subresources") or {}).get("status") is None]:
+            print(
+                f"warning: the CRD {crd['metadata']['name']} has no status subresource in {', '.join(lacking)}, so "
+                "a reconciler cannot save a status; if yours sets one, add `subresources: {status: {}}` there",
+                file=sys.stderr,
+            )
 
 
 def image(

@@ -9,7 +9,7 @@ from pathlib import Path
 import msgspec
 import pytest
 
-from argosy.cli.operators import crd_sources
+from argosy.cli.operators import crd_sources, operator
 from argosy.custom_resources.generator import generate
 from argosy.custom_resources.markers import INT_OR_STRING, PRESERVE_UNKNOWN
 
@@ -139,3 +139,17 @@ def test_an_unusable_source_is_rejected(tmp_path: Path, content: str | None, mes
         (tmp_path / "given.yaml").write_text(content)
     with pytest.raises(ValueError, match=message):
         crd_sources.from_files([str(tmp_path / "given.yaml")])
+
+
+@pytest.mark.parametrize("subresources", [None, {}, {"status": None}, {"status": {}}])
+def test_types_warns_about_a_version_without_the_status_subresource(subresources, tmp_path, capsys) -> None:
+    version = {"name": "v1", "served": True, "schema": {"openAPIV3Schema": {"type": "object"}}}
+    versions = [version | {"subresources": subresources}, version | {"name": "v2", "served": False}]
+    names = {"kind": "Hat", "plural": "hats"}
+    spec = {"group": "example.com", "scope": "Namespaced", "names": names, "versions": versions}
+    path = tmp_path / "crd.json"
+    path.write_text(json.dumps(crd_sources.TYPE | {"metadata": {"name": "hats.example.com"}, "spec": spec}))
+    operator.types([str(path)])
+    out, err = capsys.readouterr()
+    assert "class Hat(" in out
+    assert ("hats.example.com has no status subresource in v1, so" in err) == (subresources != {"status": {}})
