@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import dataclasses
+import math
 from collections.abc import Mapping, Sequence
 from functools import cache
 from typing import Any, NamedTuple, get_args
@@ -38,6 +39,13 @@ def of(value: Any) -> list[Member] | None:
     return None
 
 
+def _stands_for_absent(value: object, default: object) -> bool:
+    if isinstance(default, float) and not math.isfinite(default):
+        # JSON has no such number, but an absent field is read as its default. NaN does not equal itself.
+        return repr(value) == repr(default)
+    return value is None is default
+
+
 def _of_struct(struct: msgspec.Struct) -> list[Member]:
     assigned = getattr(struct, "_argosy_assigned", ())
     config = struct.__struct_config__
@@ -45,7 +53,7 @@ def _of_struct(struct: msgspec.Struct) -> list[Member]:
     for field, list_keys in _struct_fields(type(struct)):
         value = getattr(struct, field.name)
         is_assigned = field.name in assigned or bool(getattr(value, "_argosy_assigned", ()))
-        is_omitted = value is msgspec.UNSET or value is None is field.default
+        is_omitted = value is msgspec.UNSET or _stands_for_absent(value, field.default)
         found.append(Member(field.encode_name, value, is_omitted, is_assigned, list_keys))
     return found
 
@@ -68,5 +76,6 @@ def _of_pydantic(model: Any) -> list[Member]:
         key = field.serialization_alias or name
         if key in dumped:
             value = pydantic_models.field_value(getattr(model, name), dumped[key])
-            found.append(Member(key, value, value is None is field.default, name in model.model_fields_set))
+            is_omitted = _stands_for_absent(value, field.default)
+            found.append(Member(key, value, is_omitted, name in model.model_fields_set))
     return found + [Member(key, dumped[key]) for key in model.model_extra or ()]

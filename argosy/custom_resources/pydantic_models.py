@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import sys
 from typing import Any
 
@@ -43,6 +44,8 @@ def field_value(value: Any, dumped: Any) -> Any:
     if hasattr(value, "get_secret_value"):  # pydantic would store asterisks.
         secret = value.get_secret_value()
         return secret.decode() if isinstance(secret, bytes) else secret
+    if dumped is None and isinstance(value, float) and not math.isfinite(value):
+        return value  # A status reports such a number instead of dropping it.
     if is_model(type(value)) and not has_fields(value):
         return field_value(value.root, dumped)
     if isinstance(dumped, dict) and (has_fields(value) or isinstance(value, msgspec.Struct)):
@@ -50,5 +53,8 @@ def field_value(value: Any, dumped: Any) -> Any:
     if isinstance(value, list | tuple) and isinstance(dumped, list) and len(value) == len(dumped):
         return list(map(field_value, value, dumped))
     if isinstance(value, dict) and isinstance(dumped, dict):
-        return {key: field_value(value.get(key), item) for key, item in dumped.items()}
+        by_json_key = {str(key): item for key, item in value.items()} | value
+        return {key: field_value(by_json_key.get(key), item) for key, item in dumped.items()}
+    if isinstance(value, set | frozenset) and all(hasattr(item, "get_secret_value") for item in value):
+        return {field_value(item, None) for item in value}
     return set(dumped) if isinstance(value, set | frozenset) else dumped

@@ -234,7 +234,8 @@ class ReconcileLoop(Controller[Any]):
             return None
         if not self._primary.type.is_builtin:  # Some built-in kinds have no status.
             status.prepare(copy)
-        attempt = Attempt(step, obj, copy, status.of(copy))
+        before, _ = status.salvage(copy)  # The handler may yet replace a default that JSON cannot hold.
+        attempt = Attempt(step, obj, copy, before)
         try:
             again_s = await self._call(attempt)
             status.of(copy)  # A status that cannot be converted to JSON fails the run.

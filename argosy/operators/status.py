@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import contextlib
 import functools
+import math
 import typing
 from typing import Any
 
@@ -49,6 +50,26 @@ def of(obj: Any) -> JsonObject:
 
     Raises TypeError if a value cannot be converted to JSON.
     """
+    problems: list[str] = []
+    status: JsonObject = _finite(_convert(obj), "status", problems)
+    if problems:
+        raise TypeError(problems[0])
+    return status
+
+
+def _finite(value: Any, path: str, problems: list[str]) -> Any:
+    """Replace each NaN and infinity with None and report it. JSON encoders would write null without an error."""
+    if isinstance(value, dict):
+        return {key: _finite(item, f"{path}.{key}", problems) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [_finite(item, f"{path}[{index}]", problems) for index, item in enumerate(value)]
+    if isinstance(value, float) and not math.isfinite(value):
+        problems.append(f"{path} is {value}, which cannot be converted to JSON; use None or a string")
+        return None
+    return value
+
+
+def _convert(obj: Any) -> JsonObject:
     if not isinstance(obj, CustomResource):
         plain = meta.copy_object(obj.get("status") or {})
         with contextlib.suppress(TypeError):
@@ -66,7 +87,7 @@ def salvage(obj: Any) -> tuple[JsonObject, list[str]]:
         rest = field_to_json(obj, "status", problems)
         if rest is None:  # The status itself is such a value, and an empty one would erase what is stored.
             raise
-        return rest, problems
+        return _finite(rest, "status", problems), problems
 
 
 def mark_observed(obj: Any) -> None:

@@ -93,3 +93,9 @@ def test_an_annotation_becomes_a_structural_schema(annotation: object, schema: d
 def test_what_a_crd_cannot_express_is_rejected_with_its_field(annotation: object, message: str) -> None:
     with pytest.raises(TypeError, match=rf"Part\.a.*{message}"):
         spec_schema(create_model("Part", a=(annotation, ...)))
+
+
+@pytest.mark.parametrize(("annotation", "raw"), [(set[SecretStr], ["a", "b"]), (dict[int, SecretStr], {"1": "a"})])
+def test_secrets_in_collections_are_not_stored_as_asterisks(annotation: Any, raw: Any) -> None:
+    spec = create_model("Keys", keys=(annotation, ...))(keys=raw)
+    assert Store(spec=spec).to_dict()["spec"] == {"keys": raw}

@@ -1,12 +1,15 @@
 """Common mistakes in a handler are reported, and do not cost the rest of its status."""
 
 import asyncio
+import math
 from typing import Any
 
 import pytest
+from pydantic import BaseModel
 
-from argosy import PermanentError, Reconciler
+from argosy import CustomResource, Model, PermanentError, Reconciler
 from argosy.objects import errors
+from argosy.operators import status
 from tests.e2e.operators.widgets import Widget
 from tests.scene import scene, virtual_time
 from tests.unit.argosy.operators.harness import World
@@ -58,3 +61,29 @@ async def test_a_conflict_is_reported_only_if_it_persists(
     async with World().running(Creating):
         await asyncio.sleep(20)
         assert ("it already exists" in caplog.text) == is_reported
+
+
+class Training(Model):
+    text: str = ""
+    loss: Any = None
+    best: float = math.inf
+
+
+class PydanticTraining(BaseModel):
+    text: str = ""
+    loss: Any = None
+    best: float = math.inf
+
+
+@pytest.mark.parametrize("number", [math.nan, -math.inf])
+@pytest.mark.parametrize("status_class", [dict, Training, PydanticTraining])
+def test_a_number_that_is_not_finite_is_reported_unless_it_is_the_default(status_class: Any, number: float) -> None:
+    class Run(CustomResource, group="example.com", version="v1"):
+        status: Any
+
+    given = status_class(text="id", loss={"steps": [0.5, number]})
+    run = {"status": given} if status_class is dict else Run(status=given)
+    problem = f"status.loss.steps[1] is {number}, which cannot be converted to JSON; use None or a string"
+    with pytest.raises(TypeError, match="cannot be converted to JSON"):
+        status.of(run)
+    assert status.salvage(run) == ({"text": "id", "loss": {"steps": [0.5, None]}}, [problem])
