@@ -210,7 +210,9 @@ def test_older_api_server_is_restarted_when_etcd_membership_changes(layout: Layo
     before = {name: pid_of(layout, name) for name in ("supervisor", "apiserver-1")}
     for pid in before.values():
         kill(pid)
-    older = subprocess.Popen([sys.executable, "-m", "argosy.control_plane.apiserver"], start_new_session=True)
+    older = subprocess.Popen(
+        [sys.executable, "-m", "argosy.control_plane.apiserver"], cwd="/", start_new_session=True
+    )
     with open(layout.children_file, encoding="utf-8") as file:
         noted = json.load(file)
     noted["apiserver-1"] = {"pid": older.pid, "ticks": children.read_start_ticks(older.pid), "fds": {}}
