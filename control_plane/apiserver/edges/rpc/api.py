@@ -11,6 +11,7 @@ import contextlib
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextvars import ContextVar
 from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Final
 
 from google.protobuf.message import DecodeError
@@ -49,6 +50,7 @@ from argosy.control_plane.apiserver.state.request import (
     WatchResult,
     WriteOptions,
 )
+from argosy.control_plane.apiserver.types.protobuf.wire import encode_varint
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
 from argosy.pb import api_pb2 as pb
@@ -292,6 +294,8 @@ class GrpcApi:
                 watch_events.json_without_managed_fields(entry.in_version(served.conversion, version)[0])
                 for entry in result.entries
             ]
+        elif served.conversion is None:
+            items = [entry.raw for entry in result.entries]
         else:
             items = [entry.in_version(served.conversion, version)[1] for entry in result.entries]
         return _encode_page(result, items, request, max_bytes)
@@ -454,13 +458,22 @@ def _encode_page(result: ListResult, items: list[bytes], request: ApiRequest, ma
         token = encode_continue_token(int(result.resource_version), result.entries[count - 1].key)
         items = items[:count]
     response = pb.ObjectList(
-        items=items,
         resource_version=result.resource_version,
         remaining_item_count=remaining,
         warnings=request.warnings,
     )
     setattr(response, "continue", token)
-    return response.SerializeToString()
+    # protobuf would copy the items several times, into buffers that it allocates for each large page.
+    parts = [response.SerializeToString()] * (2 * len(items) + 1)
+    parts[:-1:2] = map(_item_prefix, map(len, items))
+    parts[1::2] = items
+    return b"".join(parts)
+
+
+@lru_cache(4096)
+def _item_prefix(size: int) -> bytes:
+    """Return the tag and length that precede one of an ObjectList's items."""
+    return encode_varint(pb.ObjectList.ITEMS_FIELD_NUMBER << 3 | 2) + encode_varint(size)
 
 
 def _truncate_to_message(result: ListResult) -> ListResult:
