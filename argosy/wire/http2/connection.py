@@ -341,6 +341,7 @@ class Connection(asyncio.Protocol):
             stream.receive(payload, bool(flags & frames.END_STREAM))
         else:
             self._require_opened(stream_id)
+            frames.strip_padding(flags, payload)  # Invalid padding is an error even in a discarded frame.
             if flags & frames.END_STREAM:
                 self.resets.cancel(stream_id)
             if stream_id > self.resets.highest_id:

@@ -118,3 +118,12 @@ async def test_metadata_and_gzip_are_read_whole_or_rejected(server, service) -> 
         assert (await client.read_response(stream_id))[1]["grpc-status"] == code
     assert [call.metadata["a-bin"] for call in service.calls] == [b"b"]
     client.close()
+
+
+@scene(run)
+async def test_invalid_padding_ends_the_connection_even_on_a_closed_stream(server, _service) -> None:
+    client = await RawClient.connect(server.address)
+    client.send(headers_frame(client, 1) + frames.encode_rst_stream(1, frames.CANCEL))
+    client.send(encode_frame(frames.DATA, frames.PADDED, 1, b"\6abc") + encode_frame(frames.PING, 0, 0))
+    assert b"padding" in (await client.read_until(frames.GOAWAY)).payload, "not the invalid PING that follows"
+    client.close()
