@@ -294,7 +294,7 @@ class GrpcApi:
                 watch_events.json_without_managed_fields(entry.in_version(served.conversion, version)[0])
                 for entry in result.entries
             ]
-        elif served.conversion is None:
+        elif served.is_storage_version:
             items = [entry.raw for entry in result.entries]
         else:
             items = [entry.in_version(served.conversion, version)[1] for entry in result.entries]
