@@ -58,6 +58,12 @@ class Workload(Struct, frozen=True, kw_only=True):
     label: str = ""
     """The shortest of NAME, NAMESPACE/NAME and NAMESPACE/KIND/NAME that is unique."""
     load: Load | None = None
+    pool: str = ""
+    """Workloads with the same pool, such as a Service's name, have the same `load` and share it by endpoints."""
+    max_consumers: int | None = None
+    """The most pods that get load at a time, such as the partitions of a topic."""
+    assumed: tuple[str, ...] = ()
+    """The fields of the model file that were not given, and whose defaults are guesses."""
     serves: Literal["requests", "queue"] = "requests"
     """Whether load that exceeds capacity is lost (requests) or waits (queue)."""
     cpu_per_request_s: float = 0.005
@@ -194,6 +200,8 @@ class Scenario(Struct, frozen=True, kw_only=True):
     """How often the metrics server samples pods."""
     warm_up_s: float = 1800.0
     """How long the cluster runs at the initial load before time 0, in order to reach a steady state."""
+    assumed: tuple[str, ...] = ()
+    """The settings of the model file that were not given, and whose defaults are guesses."""
     assumptions: tuple[Note, ...] = ()
     """Each default that was used, and how to override it."""
     ignored: tuple[Note, ...] = ()

@@ -84,6 +84,10 @@ class Traffic:
         self.pods.cpu_s += flow.pod_cores * duration_s
         for workload, _ in self._loaded:
             index = workload.index
+            handled = flow.served[index] + flow.errors[index]
+            workload.arrived_total += rates[index] * duration_s
+            workload.accepted_total += (handled + flow.overflow[index]) * duration_s
+            workload.handled_total += handled * duration_s
             if workload.has_queue:
                 left = (offered[index] - flow.served[index] - flow.errors[index]) * duration_s
                 workload.queue_length = left if left > NEGLIGIBLE else 0.0

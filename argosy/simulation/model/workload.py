@@ -61,6 +61,14 @@ class WorkloadState:
         self.ready = 0
         self.queue_length = 0.0
         self.served_rate = 0.0
+        self.share = 1.0
+        """The fraction of `curve` that this workload gets now. It is below 1 only in a pool."""
+        self.arrived_total = 0.0
+        """The requests that were sent to this workload. Like the next two, it includes the warm-up."""
+        self.accepted_total = 0.0
+        """The requests that reached a serving pod."""
+        self.handled_total = 0.0
+        """The requests that pods completed, with or without an error."""
         self.requests = 0.0
         self.lost: defaultdict[LossReason, float] = defaultdict(float)
         """The lost requests, apart from those of overloaded pods, which `spikes` counts."""
