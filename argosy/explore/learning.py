@@ -10,7 +10,12 @@ from typing import Final
 import msgspec
 from msgspec.structs import replace
 
+from argosy.base.verdict import Doubt
 from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.doubts import find_scenario_doubts
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.planning import plan_points
+from argosy.explore.core.points import Point
 from argosy.explore.core.trace import READS, Trace
 from argosy.explore.pool import Pool
 from argosy.explore.run.job import Job, Outcome
@@ -65,6 +70,24 @@ class Learning:
         self._adopt([first, *(_require_trace(outcome, "passed once but then failed") for outcome in outcomes)])
         for message in first.refusals:
             self._note(f"RBAC denies a request even without a fault: {message}")
+
+    def plan(self) -> list[Point]:
+        """Return the selected points, the most promising first."""
+        return [point for point in plan_points(self.baseline) if point.is_selected(self.job.settings.faults)]
+
+    def find_doubts(self) -> list[Doubt]:
+        """Return the reasons why the clean runs do not exercise the operator."""
+        return find_scenario_doubts(self.baseline.traces, is_test=not self.job.settings.operator)
+
+    async def run(
+        self,
+        build_job: Callable[[], Job | None],
+        on_suspicion: Callable[[Failure], None] = lambda _failure: None,
+        *,
+        is_urgent: bool = True,
+    ) -> Outcome | None:
+        """Test a point as `Pool.run` does, with any further runs that it must be compared with."""
+        return await self._pool.run(build_job, on_suspicion, is_urgent=is_urgent)
 
     def _wait_longer(self) -> bool:
         """Give the operator more time, by raising to `SLOW_SETTLE_S` how long the cluster must be idle before a

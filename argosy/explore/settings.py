@@ -41,6 +41,8 @@ class Settings(Struct, kw_only=True):
     """The shell command that starts the operator. It is empty if a test starts the operator."""
     service_account: str = ""
     """The operator's identity as `NAMESPACE/NAME`. It is an administrator without one."""
+    upgrade_from: str = ""
+    """The shell command that starts the operator's previous version, if upgrades are tested."""
     nodes: int = 3
     ignored: list[str] = []
     faults: list[str] = []

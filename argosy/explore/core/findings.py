@@ -7,6 +7,7 @@ from collections.abc import Iterable, Sequence
 from typing import Final, Literal
 
 from msgspec import Struct
+from msgspec.structs import replace
 
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import Ref
@@ -54,12 +55,18 @@ class Difference(Struct, frozen=True):
 class Failure(Struct):
     """Why a run failed. `detail` is a clause such as "the operator exits with code 1"."""
 
-    reason: Literal["differs", "exit", "scenario", "unsettled"]
+    reason: Literal["differs", "exit", "scenario", "unsettled", "problem"]
     step: int
     differences: list[Difference] = []
     detail: str = ""
     output: list[str] = []
     """The last lines that the failing program printed."""
+    compared_with: str = "the clean runs"
+    """What `differences` are relative to."""
+    evidence: list[str] = []
+    """Further lines for the report, such as the API server's error messages."""
+    cause: tuple[str, ...] = ()
+    """What identifies a `problem`. It has no values that vary between runs."""
 
     def summarize(self) -> str:
         """Return the failure's most important symptom as a clause for the report."""
@@ -77,6 +84,8 @@ class Failure(Struct):
         """A fingerprint of this failure, used to group similar ones. It omits values and counts that depend on the
         fault's timing.
         """
+        if self.cause:
+            return frozenset({self.cause})
         if self.reason != "differs":
             last_line = self.output[-1] if self.output and self.reason == "exit" else ""
             words = re.findall(r"\b[A-Za-z]+\b", last_line)[:3]
@@ -126,7 +135,7 @@ def subtract(failure: Failure, clean: Sequence[Failure]) -> Failure | None:
         return None if any(other.symptoms == failure.symptoms for other in clean) else failure
     usual = {(item.aspect, item.target, item.path) for other in clean for item in other.differences}
     left = [item for item in failure.differences if (item.aspect, item.target, item.path) not in usual]
-    return Failure(failure.reason, failure.step, left, failure.detail, failure.output) if left else None
+    return replace(failure, differences=left) if left else None
 
 
 def _symptom(item: Difference) -> tuple[str, ...]:

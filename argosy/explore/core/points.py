@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from typing import Final, NamedTuple
+from urllib.parse import unquote
 
 import msgspec
 from msgspec import Struct
@@ -20,6 +22,22 @@ REQUEST_FAULTS: Final[dict[str, JsonObject]] = {
 STALLS: Final = {"stall": "Resume", "drop": "Drop", "missed-events": "Expire", "missed-deletion": "Expire"}
 """The faults that hold back watch events from `step` to `until`, and how each of them ends."""
 FAULTS: Final = (*REQUEST_FAULTS, "lag", *STALLS, "reconnect", "downtime", "stale-restart")
+HOLDS: Final = (*STALLS, "downtime")
+"""The faults that keep the operator from seeing some steps when they happen."""
+CHECKS: Final[dict[str, tuple[str, ...]]] = {
+    "clean-run": ("write-loop", "denied", "rejected", "stuck-deletion", "error-status"),
+    "faults": (*FAULTS, "crash-before", "restart"),
+    "spec": ("update", "spec-change", "bad-value"),
+    "actors": (
+        *("child-deleted", "child-edited", "foreign-label", "foreign-finalizer"),
+        *("namespace-deleted", "pod-failed", "lost-lease"),
+    ),
+    "upgrade": ("upgrade",),
+}
+"""The kinds of check, each with the values of `Point.fault` that belong to it."""
+_CHECK_OF: Final = {fault: check for check, faults in CHECKS.items() for fault in faults}
+SELECTABLE: Final = tuple(name for name in {**CHECKS, **_CHECK_OF} if _CHECK_OF.get(name, name) != "clean-run")
+"""The names that `--fault` accepts. The clean run is always checked."""
 LAG_S: Final = 1.0
 THROTTLED_REQUESTS: Final = 4
 """How many requests in a row get a 429. Some HTTP libraries hide the first three by retrying."""
@@ -45,13 +63,33 @@ class Point(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True)
     """Which matching request is hit. A stale restart shows the cluster as it was before the operator's nth deletion
     in `step` if `verb` is `delete`, and otherwise as it was right after the scenario's write.
     """
+    field: str = ""
+    """The field that is changed, as a JSON pointer without its first slash."""
+    value: str = ""
+    """The field's new value as JSON. It is empty if the field is removed."""
 
     def __str__(self) -> str:
         """Format this fault as the ID that `argosy explore --replay` takes, such as
         `crash,step=1,verb=create,resource=secrets`.
         """
-        fields = msgspec.to_builtins(self)
+        fields = {
+            name: str(value).replace("%", "%25").replace(",", "%2C")
+            for name, value in msgspec.to_builtins(self).items()
+        }
         return ",".join([fields.pop("fault"), *(f"{name}={value}" for name, value in fields.items())])
+
+    @property
+    def check(self) -> str:
+        """The kind of check, which is a key of `CHECKS`."""
+        return _CHECK_OF[self.fault]
+
+    def is_selected(self, names: Collection[str]) -> bool:
+        """Return whether the point is tested if `--fault` has these names."""
+        if not names or self.check in ("clean-run", "upgrade"):
+            return True
+        # A fault that hides an update is not blamed if the update itself is wrong, so the update must be tested too.
+        implying = (*HOLDS, "faults") if self.fault == "update" else ()
+        return any(name in names for name in (self.fault, self.check, *implying))
 
     @property
     def shows_old_view(self) -> bool:
@@ -64,9 +102,9 @@ def parse_point(text: str) -> Point:
     is invalid.
     """
     fault, *pairs = text.strip().split(",")
-    if fault not in FAULTS:
-        raise ValueError(f"{fault!r} is not a fault; use one of {', '.join(FAULTS)}")
-    fields = {name: value for name, _, value in (pair.partition("=") for pair in pairs)}
+    if fault not in _CHECK_OF:
+        raise ValueError(f"{fault!r} is not a fault; use one of {', '.join(_CHECK_OF)}")
+    fields = {name: unquote(value) for name, _, value in (pair.partition("=") for pair in pairs)}
     point = msgspec.convert({**fields, "fault": fault}, Point, strict=False)
     if point.step < 0 or point.nth < 1:
         raise ValueError("step must not be negative, and nth must be at least 1")
@@ -84,7 +122,23 @@ def describe_point(point: Point, steps: list[str]) -> str:
     first, last = (f"step {index} ({steps[index]})" for index in (point.step, max(point.step, point.until)))
     span = f"during {first}" if first == last else f"from {first} through {last}"
     moment = f"before its {ordinal}deletion in" if point.verb else "at the start of"
+    subject = f"{point.resource} {target}".rstrip()
+    change = f"{format_field(point.field)} of {subject} is {f'set to {point.value}' if point.value else 'removed'}"
     return {
+        **dict.fromkeys(CHECKS["clean-run"], f"{first} runs without any fault"),
+        "crash-before": f"the operator crashes before its {request} in {first}",
+        "restart": f"the operator restarts after {first}",
+        "upgrade": f"the operator is upgraded after {first}",
+        "update": f"{first} updates {subject} without any fault",
+        "spec-change": f"{change} after {first}",
+        "bad-value": f"{change} after {first}",
+        "child-deleted": f"someone deletes {subject} after {first}",
+        "child-edited": f"someone edits {format_field(point.field)} of {subject} after {first}",
+        "foreign-label": f"someone labels the operator's objects after {first}",
+        "foreign-finalizer": f"{subject} gets another controller's finalizer after {first} and is deleted",
+        "namespace-deleted": f"the namespace of {point.resource} {point.name} is deleted after {last}",
+        "pod-failed": f"pod {target} fails after {first}",
+        "lost-lease": f"another replica takes the operator's Lease after {first}",
         "crash": f"the operator crashes after its {request} in {first}",
         "lost-response": f"the response to the operator's {request} is lost in {first}",
         "conflict": f"the operator's {request} gets a 409 conflict in {first}",
@@ -100,6 +154,11 @@ def describe_point(point: Point, steps: list[str]) -> str:
         "stale-restart": f"the operator restarts after {last} and first sees {point.resource or 'the cluster'} as "
         f"{moment} {first}",
     }[point.fault]
+
+
+def format_field(pointer: str) -> str:
+    """Return the `field` of a point with dots, as in `spec.replicas`."""
+    return pointer.replace("/", ".").replace("~1", "/").replace("~0", "~")
 
 
 class _FaultSpec(NamedTuple):
