@@ -25,7 +25,7 @@ from argosy.explore.core.findings import Failure
 from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
 from argosy.explore.settings import SetupError
 
-RUNS_PER_CPU: Final = 3
+RUNS_PER_CPU: Final = 6
 """Even a run that goes well spends most of its time making sure that nothing more happens."""
 MAX_RUNS: Final = 64
 RUN_MEMORY_BYTES: Final = 300 << 20

@@ -22,6 +22,7 @@ class StableNames:
         names = [{_without_suffix(ref.name, trace) for ref in trace.uids.values()} for trace in traces]
         words = [{word for name in run for word in _WORD.findall(name)} for run in names]
         self._stable_words = set.intersection(*words) if words else set()
+        self._masked: dict[str, str] = {}
         self._patterns = {self._mask(name) for run in names for name in run}
 
     def of_name(self, name: str, trace: Trace) -> str:
@@ -41,7 +42,9 @@ class StableNames:
         return Ref(ref.kind, ref.resource, self.of_name(ref.namespace, trace), self.of_name(ref.name, trace))
 
     def _mask(self, name: str) -> str:
-        return _WORD.sub(lambda word: word[0] if word[0] in self._stable_words else "*", name)
+        if name not in self._masked:
+            self._masked[name] = _WORD.sub(lambda word: word[0] if word[0] in self._stable_words else "*", name)
+        return self._masked[name]
 
 
 def _without_suffix(name: str, trace: Trace) -> str:

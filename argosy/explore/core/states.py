@@ -12,6 +12,7 @@ import re
 from collections import defaultdict
 from collections.abc import Callable, Collection, Iterable, Iterator
 from dataclasses import dataclass
+from functools import lru_cache
 from typing import Any, Final
 
 from argosy.explore.core.names import StableNames
@@ -48,6 +49,9 @@ _VARYING: Final = (
 )
 _UID: Final = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
 _SHORTEST_RANDOM_NAME: Final = 5
+MAX_CACHED_TEXTS: Final = 4096
+_is_history: Final = lru_cache(maxsize=MAX_CACHED_TEXTS)(_HISTORY.match)
+_to_json: Final = json.JSONEncoder(ensure_ascii=False).encode
 Values = tuple[str, ...]
 
 
@@ -66,6 +70,7 @@ class Objects:
 State = dict[Ref, Objects]
 
 
+@lru_cache(maxsize=MAX_CACHED_TEXTS)
 def mask_varying(text: str) -> str:
     """Replace the times, cluster addresses and node names in a text with placeholders."""
     for pattern, placeholder in _VARYING:
@@ -86,8 +91,8 @@ def flatten(obj: JsonObject, mask: Callable[[str], str] = mask_varying) -> Itera
         data = obj.get("data") or {}
         shown["data"] = {key: base64.b64decode(data[key] or "").decode(errors="backslashreplace") for key in data}
     for path, value in _walk("", shown):
-        if not _HISTORY.match(path):
-            yield mask(path), mask(json.dumps(value, ensure_ascii=False))
+        if not _is_history(path):
+            yield mask(path), mask(_to_json(value))
     status = obj.get("status")
     if isinstance(status, dict) and isinstance(status.get("observedGeneration"), int):
         is_current = status["observedGeneration"] == meta.generation(obj)
@@ -156,6 +161,7 @@ def _masker(trace: Trace, names: StableNames, live_uids: Collection[str]) -> Cal
         # Telling the two apart reveals a reference to an object that has since been replaced.
         return f"<UID of {'' if found[0] in live_uids else 'a deleted '}{ref.kind} {stable[ref.name]}>"
 
+    @lru_cache(maxsize=MAX_CACHED_TEXTS)
     def mask(text: str) -> str:
         if random_names is not None:
             text = random_names.sub(lambda found: stable[found[0]], text)

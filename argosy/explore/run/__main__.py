@@ -15,18 +15,25 @@ import select
 import shutil
 import signal
 import socket
+import sys
 import tempfile
 import traceback
 from pathlib import Path
-from typing import Final, NoReturn
+from typing import TYPE_CHECKING, Final, NoReturn
 
 import msgspec
 
 from argosy import logs
+from argosy.base.errors import describe_error
 from argosy.daemon import fast_imports, process_memory
 from argosy.deploy.linux import children
 from argosy.explore.core.findings import Failure
 from argosy.explore.run.job import MAX_MESSAGE_BYTES, Job, Outcome, Waiting
+from argosy.objects.errors import ApiError
+
+if TYPE_CHECKING:
+    from argosy.explore.run.sandbox import Sandbox
+    from argosy.explore.run.template import Template
 
 PREFIX: Final = "argosy-explore-"
 MAX_ROOT_CHARS: Final = 70
@@ -34,7 +41,10 @@ MAX_ROOT_CHARS: Final = 70
 REAP_INTERVAL_S: Final = 0.1
 GRACE_CHECKS: Final = 50
 """How many times to check whether the runs have ended by themselves before killing them."""
+GC_ALLOCATIONS: Final = 100_000
+"""The allocations between garbage collections. Most runs end before the first."""
 PRELOADED: Final = (
+    "_strptime",
     "uvloop",
     "argosy.explore.run.run",
     "argosy.etcd.local",
@@ -100,21 +110,56 @@ def _prepare(root: str) -> None:
 
         DefinitionCatalog.load((*BUILTIN_KINDS, *FAULT_KINDS))  # It is cached, and would cost each run 50 ms.
         sandbox.issue_certificates(root)
+    process_memory.reduce_gc_frequency(GC_ALLOCATIONS)
 
 
 def _serve(link: socket.socket, root: str, runs: set[int]) -> None:
+    from argosy.explore.run import run
+
+    template: Template | None = None
+    served = 0
     while True:
-        if select.select([link], [], [], REAP_INTERVAL_S)[0]:
+        if template is not None:
+            template.wait_readable(link, REAP_INTERVAL_S)
+        if select.select([link], [], [], 0 if template else REAP_INTERVAL_S)[0]:
             descriptors = socket.recv_fds(link, 1, 1)[1]
             if not descriptors:
                 return
             with socket.socket(fileno=descriptors[0]) as connection:
                 connection.set_inheritable(False)
+                if (job := _read_job(connection)) is None:
+                    continue
+                served += 1
+                # The first run starts its own cluster, so the clean runs reveal what depends on the cluster's UIDs.
+                if served == 2:
+                    template = _start_template(root, job)
+                with contextlib.suppress(Exception):  # This only fills a cache, and the run reports any error.
+                    run.load_baseline(job.baseline_file, *job.settings.ignored)
+                source = template if template and template.can_fork else None
                 if (pid := os.fork()) == 0:
                     link.close()
-                    _become_run(connection, f"{root}/{os.getpid()}")
+                    _become_run(connection, f"{root}/{os.getpid()}", job, source)
                 runs.add(pid)
         _reap(root, runs)
+
+
+def _read_job(connection: socket.socket) -> Job | None:
+    """Return the job that the explorer sends, or None if it has hung up."""
+    with connection.makefile("rb") as stream:
+        line = stream.readline(MAX_MESSAGE_BYTES)
+    return msgspec.json.decode(line, type=Job) if line.endswith(b"\n") else None
+
+
+def _start_template(root: str, job: Job) -> Template | None:
+    """Return a started cluster to fork, or None if each run has to start its own."""
+    from argosy.explore.run.template import Template
+
+    logs.setup("warning", f"{root}/template.log")
+    try:
+        return Template(f"{root}/template", job.settings)
+    except (AttributeError, OSError, ApiError) as error:
+        print(f"Runs will be slower, because a cluster cannot be forked: {describe_error(error)}", file=sys.stderr)
+        return None
 
 
 def _reap(root: str, runs: set[int]) -> bool:
@@ -144,7 +189,7 @@ def _kill_children(spared: set[int]) -> None:
             os.waitpid(pid, 0)
 
 
-def _become_run(connection: socket.socket, directory: str) -> NoReturn:
+def _become_run(connection: socket.socket, directory: str, job: Job, template: Template | None) -> NoReturn:
     import uvloop
 
     from argosy.explore.run import sandbox
@@ -155,12 +200,16 @@ def _become_run(connection: socket.socket, directory: str) -> NoReturn:
         children.become_subreaper()
         os.mkdir(directory)
         logs.setup("warning", f"{directory}/control-plane.log")
-        process_memory.reduce_gc_frequency()
-        with connection.makefile("rb") as stream:
-            job = msgspec.json.decode(stream.readline(MAX_MESSAGE_BYTES), type=Job)
         if job.is_isolated:
             sandbox.isolate_network()
-        uvloop.new_event_loop().run_until_complete(_perform(job, directory, connection))
+        # The directory of a recording is fixed when the API server starts.
+        if template is None or job.recording_path:
+            cluster = sandbox.Sandbox(directory, job.settings)
+            uvloop.new_event_loop().run_until_complete(_perform(job, cluster, connection))
+        else:
+            template.detach(directory)
+            template.skip_installed(job.settings)
+            template.loop.run_until_complete(_perform(job, template.sandbox, connection))
     except BaseException:
         with contextlib.suppress(OSError):
             _send(connection, Outcome(error=f"the run broke down:\n{traceback.format_exc()}"))
@@ -168,7 +217,7 @@ def _become_run(connection: socket.socket, directory: str) -> NoReturn:
         os._exit(0)
 
 
-async def _perform(job: Job, directory: str, connection: socket.socket) -> None:
+async def _perform(job: Job, sandbox: Sandbox, connection: socket.socket) -> None:
     from argosy.explore.run import run
 
     sent: list[Waiting] = []
@@ -183,7 +232,7 @@ async def _perform(job: Job, directory: str, connection: socket.socket) -> None:
         task.cancel()
 
     loop = asyncio.get_running_loop()
-    task = asyncio.create_task(run.perform(job, directory, report_idle))
+    task = asyncio.create_task(run.perform(job, sandbox, report_idle))
     loop.add_reader(connection.fileno(), cancel)  # The explorer sends nothing more, so this means that it hung up.
     outcome = await task
     loop.remove_reader(connection.fileno())

@@ -16,6 +16,8 @@ from argosy.explore.run.tracer import Tracer
 from argosy.host import RealClock
 
 TICK_S: Final = 0.025
+WAITING_TICK_S: Final = 0.1
+"""The tick while the operator starts or a longer silence is awaited, where precision would only cost CPU time."""
 SLOW_TICK_S: Final = 0.2
 SLOW_AFTER_S: Final = 3.0
 BUSY_WEIGHT: Final = 0.2
@@ -65,7 +67,11 @@ class Activity:
         """Sleep for one short interval, then update the inactivity timers. One task calls this in a loop, and others
         wait in `next_tick`.
         """
-        interval_s = SLOW_TICK_S if self.unchanged_s > SLOW_AFTER_S else TICK_S
+        interval_s = TICK_S
+        if self.unchanged_s > SLOW_AFTER_S:
+            interval_s = SLOW_TICK_S
+        elif self.quiet_s > 2 * WAITING_TICK_S or (self._operators and not self._tracer.is_connected):
+            interval_s = WAITING_TICK_S
         began_s = RealClock.monotonic()
         await asyncio.sleep(interval_s)
         tracer = self._tracer

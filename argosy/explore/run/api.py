@@ -12,7 +12,7 @@ import orjson
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType, User, WriteOptions
 from argosy.control_plane.apiserver.state.resources import ServedResource
-from argosy.objects import errors, meta
+from argosy.objects import conditions, errors, meta
 from argosy.objects.types import JsonObject
 
 OWN_USER: Final = "argosy-explore"
@@ -54,6 +54,12 @@ class Api:
         """Return a built-in resource's objects from the watch cache."""
         served = self._pipeline.context.resources.storage_resource(group, plural)
         return [entry.obj for entry in served.cache.entries()] if served else ()
+
+    def is_cluster_ready(self, nodes: int) -> bool:
+        """Return whether this many nodes accept pods, and the default service account exists."""
+        found = self.list_cached("", "nodes")
+        ready = [node for node in found if conditions.is_true(node, "Ready") and not meta.spec(node).get("taints")]
+        return len(ready) >= nodes and "default/default" in map(meta.key, self.list_cached("", "serviceaccounts"))
 
     async def wait_for_definitions(self) -> None:
         """Wait a limited time until the API server serves every CRD.

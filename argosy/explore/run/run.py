@@ -6,7 +6,7 @@ import asyncio
 import os
 import signal
 from collections.abc import Callable
-from functools import partial
+from functools import lru_cache, partial
 from pathlib import Path
 from typing import Final
 
@@ -31,7 +31,7 @@ from argosy.explore.run.steps import Steps
 from argosy.explore.run.test_link import TestLink
 from argosy.explore.run.world import RunFailed, World
 from argosy.explore.settings import Action, SetupError
-from argosy.objects import conditions, meta
+from argosy.objects import meta
 from argosy.objects.errors import ApiError
 
 BOOT_TIMEOUT_S: Final = 120.0
@@ -47,17 +47,19 @@ class _Finished(Exception):
     """Raised to end a scenario run early without reporting a failure."""
 
 
-async def perform(job: Job, directory: str, report_idle: Callable[[Failure | None], None]) -> Outcome:
-    """Run the scenario once as `job` describes, on a new control plane in `directory`, and return the outcome.
+@lru_cache(maxsize=4)
+def load_baseline(path: str, *ignored: str) -> Baseline | None:
+    """Return the baseline in a file, which never changes, or None if `path` is empty."""
+    return Baseline(msgspec.json.decode(Path(path).read_bytes(), type=list[Trace]), ignored) if path else None
+
+
+async def perform(job: Job, sandbox: Sandbox, report_idle: Callable[[Failure | None], None]) -> Outcome:
+    """Run the scenario once as `job` describes, on an unused cluster, and return the outcome.
 
     `report_idle` is called while the run is only waiting. The operator and scripts are killed before this returns or
     is cancelled.
     """
-    baseline = None
-    if job.baseline_file:
-        traces = msgspec.json.decode(await asyncio.to_thread(Path(job.baseline_file).read_bytes), type=list[Trace])
-        baseline = Baseline(traces, job.settings.ignored)
-    sandbox = Sandbox(directory, job.settings.nodes)
+    baseline = load_baseline(job.baseline_file, *job.settings.ignored)
     trace = Trace(restless=set(baseline.restless if baseline else job.restless))
     world = World(sandbox, await sandbox.start(), trace)
     try:
@@ -143,14 +145,7 @@ class _Run:
         """
         api = self._world.api
         async with asyncio.timeout(BOOT_TIMEOUT_S):
-            while True:
-                nodes = api.list_cached("", "nodes")
-                ready = [
-                    node for node in nodes if conditions.is_true(node, "Ready") and not meta.spec(node).get("taints")
-                ]
-                accounts = map(meta.key, api.list_cached("", "serviceaccounts"))
-                if len(ready) >= self._job.settings.nodes and "default/default" in accounts:
-                    break
+            while not api.is_cluster_ready(self._job.settings.nodes):  # noqa: ASYNC110
                 await asyncio.sleep(POLL_S)
         marker = {
             "apiVersion": "v1",

@@ -7,7 +7,7 @@ import fcntl
 import os
 import socket
 import struct
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 import orjson
@@ -20,6 +20,7 @@ from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
+from argosy.explore.settings import Settings
 from argosy.host import real_host
 from argosy.tasks import background
 from argosy.wire import pki
@@ -84,22 +85,36 @@ def isolate_network() -> None:
 class Sandbox:
     """The API-only cluster of one scenario run. It is never stopped, because its process exits when the run ends."""
 
-    def __init__(self, directory: str, nodes: int) -> None:
+    def __init__(self, directory: str, settings: Settings) -> None:
         self.layout = RunLayout(CLUSTER_NAME, directory)
         self._listener = socket.create_server((LOOPBACK, 0), backlog=socket.SOMAXCONN)
         self._port: int = self._listener.getsockname()[1]
-        self._config = _build_config(self._port, nodes)
+        self._config = _build_config(self._port, settings.nodes)
+        cluster.save_config(self._config, self.layout)
+        self._pipeline: RequestPipeline | None = None
+
+    def move(self, directory: str) -> None:
+        """Give the forked copy of a started cluster its own directory and port. It has no Unix sockets there."""
+        self.layout = RunLayout(CLUSTER_NAME, directory)
+        with socket.create_server((LOOPBACK, 0), backlog=socket.SOMAXCONN) as listener:
+            listener.setblocking(False)
+            os.dup2(listener.fileno(), self._listener.fileno(), inheritable=False)
+        self._port = self._listener.getsockname()[1]
+        self._config = replace(self._config, port=self._port)
         cluster.save_config(self._config, self.layout)
 
     async def start(self) -> RequestPipeline:
-        """Start the control plane and wait until it is ready. Return the API server's request pipeline, for
+        """Start the control plane, unless it is running. Return the API server's request pipeline, for
         in-process API calls.
         """
+        if self._pipeline is not None:
+            return self._pipeline
         plane = ControlPlane(self.layout, self._config, self._listener.fileno(), real_host(), Http2Network())
         self._running = background.spawn(plane.run(), "control plane")
         await background.wait_first(self._running, plane.ready.wait())
         assert plane.api_server is not None
-        return plane.api_server.pipeline
+        self._pipeline = plane.api_server.pipeline
+        return self._pipeline
 
     def write_scenario_kubeconfig(self) -> str:
         """Write the administrator's kubeconfig and return its path."""

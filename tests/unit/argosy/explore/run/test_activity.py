@@ -17,7 +17,7 @@ def count_ten_seconds(monkeypatch, *, is_busy, cpu_share):
     async def measure():
         now = asyncio.get_running_loop().time
         monkeypatch.setattr(activity, "RealClock", SimpleNamespace(monotonic=now))
-        tracer = SimpleNamespace(in_flight=Counter(), requests=0, writes=0)
+        tracer = SimpleNamespace(in_flight=Counter(), requests=0, writes=0, is_connected=True)
         operator = SimpleNamespace(is_busy=lambda: is_busy, read_cpu_s=lambda: cpu_share * now())
         timers = Activity(tracer, SimpleNamespace(version=0, refresh=set), [operator])
         while now() < 10:
