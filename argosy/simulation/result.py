@@ -29,6 +29,8 @@ LossReason = Literal[
     "no_ready_pods",
     "lost_node",
     "dead_endpoint",
+    "terminated_pod",
+    "partitions",
     "starting_pod",
     "failing_pod",
 ]
@@ -49,10 +51,13 @@ LOSS_REASONS: Final[dict[LossReason, str]] = {
     "no_ready_pods": "no pod was ready",
     "lost_node": "pods on a lost node had not been replaced yet",
     "dead_endpoint": "a pod that was gone was still listed as an endpoint",
+    "terminated_pod": "a terminating pod stopped before it was deregistered",
+    "partitions": "every partition already had a consumer",
     "starting_pod": "a pod was listed as an endpoint before its application had started",
     "failing_pod": "pods of a bad version failed",
 }
 """For each reason, the end of the sentence "Requests were lost because …"."""
+PERCENTILES: Final = {"p50": 0.5, "p90": 0.9, "p95": 0.95, "p99": 0.99}
 
 
 class Series(Struct, frozen=True):
@@ -117,6 +122,9 @@ class WorkloadResult(Struct, frozen=True, kw_only=True):
     ready_pods: Series = Series()
     pending_pods: Series = Series()
     """Pods that have no node."""
+    latency_s: dict[str, float | None] = {}
+    """The estimate for each of `PERCENTILES`, or None if too many requests were lost or met overloaded pods. It is
+    empty for a queue, and without requests."""
     restarts: int = 0
     oom_kills: int = 0
     evictions: int = 0

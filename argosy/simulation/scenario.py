@@ -46,10 +46,18 @@ class Load(Struct, frozen=True, kw_only=True):
         return first + (last - first) * (time_s - start_s) / (end_s - start_s)
 
 
+class Sidecar(Struct, frozen=True, kw_only=True):
+    """What a container beside the application uses."""
+
+    cpu_per_request_s: float = 0.0
+    idle_cpu_cores: float = 0.0
+    memory_bytes: int = 0
+
+
 class Workload(Struct, frozen=True, kw_only=True):
     """The model of how the pods of one Deployment, StatefulSet, DaemonSet, Job or similar object behave.
 
-    CPU and memory are for the whole pod.
+    CPU and memory are those of the application, which runs in the first container.
     """
 
     name: str
@@ -75,6 +83,25 @@ class Workload(Struct, frozen=True, kw_only=True):
     pod_setup_s: float = 1.0
     """The time from a pod's binding until its first container starts, which covers the sandbox and image pulls."""
     memory_bytes: int = 64 << 20
+    sidecars: dict[str, Sidecar] = {}
+    """The other containers by name. Those that are missing use nothing."""
+    startup_cpu_cores: float = 0.0
+    """What the application needs to start within `startup_s`. A lower CPU limit makes it start more slowly."""
+    startup_cpu_s: float | None = None
+    """How long it uses `startup_cpu_cores`, from the container's start. None means until it has started."""
+    shutdown_s: float = 0.0
+    """How long the application goes on serving after SIGTERM."""
+    deregistration_s: float = 0.0
+    """How long a pod still gets requests after it has begun to terminate."""
+    readiness_gate_s: float = 15.0
+    """The time from when a pod's containers are ready until its readiness gates pass."""
+    answered_probes: tuple[str, ...] = ()
+    """Those of `livenessProbe` and `readinessProbe` that wait in line with the application's requests."""
+    overload_fails: Literal["none", "liveness", "all"] = "liveness"
+    """Which of `answered_probes` time out while a pod's load is `overload_saturation` times its capacity or more."""
+    overload_saturation: float = 2.0
+    base_latency_s: float = 0.0
+    """How long a request waits for other things than CPU."""
     run_time_s: float | None = None
     """How long a pod runs before it succeeds. None means that it runs until it is stopped."""
     metrics: dict[str, Literal["rate", "queue"]] = {}
@@ -82,6 +109,13 @@ class Workload(Struct, frozen=True, kw_only=True):
     this for the others from their names and queries."""
     doubts: tuple[Doubt, ...] = ()
     """Those of the scenario's doubts that concern this workload."""
+
+    @property
+    def stalling_probes(self) -> tuple[str, ...]:
+        """The probes that time out under overload."""
+        return tuple(
+            name for name in self.answered_probes if self.overload_fails in ("all", name.removesuffix("Probe"))
+        )
 
 
 class NodeGroup(Struct, frozen=True, kw_only=True):
@@ -104,6 +138,7 @@ class NodeGroup(Struct, frozen=True, kw_only=True):
     """The time from the request for a node until it is ready."""
     price_per_hour: float = 0.2
     is_spot: bool = False
+    is_boot_assumed: bool = False
 
 
 class ZoneOutage(Struct, frozen=True, kw_only=True, tag=True):

@@ -92,6 +92,7 @@ class SimulatedKubelet:
             next(self._pod_ips),
             partial(self._report, uid),
             lambda latest, state: self._hooks.process_changed(latest, state),  # noqa: PLW0108  # it may be replaced
+            self._hooks.probe_timed_out,
         )
         running = SimulatedPod(pod, self._hooks.pod_behavior(pod), environment)
         has_run = any(item.get("containerID") for item in status.get("containerStatuses") or ())
@@ -102,6 +103,7 @@ class SimulatedKubelet:
             running.is_terminal = True
             self._writers[uid] = background.spawn(self._reject(pod, *rejection), "pod rejection")
         else:
+            self._hooks.pod_started(pod, running.stall_probes)
             running.start()
         return running
 

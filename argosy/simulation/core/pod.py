@@ -6,8 +6,9 @@ It produces the runtime state and probe results from which the real kubelet's `b
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import math
-from collections.abc import Callable, Coroutine
+from collections.abc import Callable, Collection, Coroutine
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
@@ -23,6 +24,7 @@ from argosy.objects.durations import format_go_duration
 from argosy.objects.types import JsonObject
 from argosy.simulation.core import timings
 from argosy.simulation.core.settings import PodBehavior, ProcessState
+from argosy.simulation.core.stalled_probes import StalledProbes
 from argosy.tasks import background
 
 RESTART_S: Final = 1.0
@@ -43,6 +45,7 @@ class PodEnvironment:
     pod_ip: str
     status_changed: Callable[[], None]
     process_changed: Callable[[JsonObject, ProcessState], None]
+    probe_timed_out: Callable[[JsonObject, str], None] = lambda _pod, _name: None
 
 
 @dataclass(frozen=True, order=True)
@@ -73,6 +76,7 @@ class SimulatedPod:
         self._backoff = Backoff()
         self._failure: PodFailure | None = None
         self._process = ProcessState.STOPPED
+        self._probes: StalledProbes | None = None
         self._tasks: list[asyncio.Task[None]] = []
         self._stop_began_s = self._kill_at_s = math.inf
 
@@ -96,6 +100,11 @@ class SimulatedPod:
         """End the pod at once and without a status change, as when its node loses power."""
         self._cancel_tasks()
         self._set_process(ProcessState.STOPPED)
+
+    def stall_probes(self, names: Collection[str]) -> None:
+        """Let exactly these probes of the first container time out, if it has started, until its next restart."""
+        if self._probes is not None:
+            self._probes.stall(names)
 
     def build_status(self) -> JsonObject:
         """Return the status that a kubelet would report for the pod now."""
@@ -152,7 +161,7 @@ class SimulatedPod:
                 self._begin_run(container)
                 await asyncio.sleep(self._behavior.init_s)
                 self._end_run(container["name"], _Exit(0.0))
-        others = replace(self._behavior, crash_after_s=None, memory_bytes=0)
+        others = replace(self._behavior, crash_after_s=None)
         await asyncio.wait(
             [
                 self._spawn(self._keep_running(container, others if index else self._behavior))
@@ -198,10 +207,43 @@ class SimulatedPod:
             if at_s in (probes.started_s, ready_s):
                 self._started[run_id], self._ready[run_id] = at_s >= probes.started_s, at_s >= ready_s
                 self._environment.status_changed()
-        if ending.after_s == math.inf:
-            await asyncio.get_running_loop().create_future()
-        await asyncio.sleep(ending.after_s - elapsed_s)
+        remaining_s = ending.after_s - elapsed_s
+        with contextlib.suppress(TimeoutError):
+            async with asyncio.timeout(None if remaining_s == math.inf else remaining_s):
+                await self._wait_for_liveness_failure(container, run_id, self._age_s() - elapsed_s)
+                await asyncio.sleep(self._stop_exit(container, self._grace_s()).after_s)
+                return _Exit(0.0, KILLED_EXIT_CODE)
         return ending
+
+    async def _wait_for_liveness_failure(self, container: JsonObject, run_id: str, started_s: float) -> None:
+        """Apply the results of stalled probes. For any container but the first, this never returns."""
+        failed = asyncio.Event()
+
+        def on_result(name: str, is_passing: bool) -> None:
+            if not is_passing:
+                self._environment.probe_timed_out(self.pod, name)
+            if name == "livenessProbe":
+                failed.set()
+            else:
+                self._ready[run_id] = is_passing
+                self._environment.status_changed()
+
+        if container["name"] != self._first_container:
+            await failed.wait()
+        self._probes = probes = StalledProbes(container, started_s, self._age_s, on_result)
+        try:
+            await failed.wait()
+        finally:
+            probes.close()
+            self._probes = None
+
+    def _exceeds_memory_limit(self, container: JsonObject) -> bool:
+        sidecars = self._behavior.sidecar_memory_bytes
+        is_first = container["name"] == self._first_container
+        used_bytes = self._behavior.memory_bytes if is_first else sidecars.get(container["name"], 0)
+        # If only the pod's own limit is exceeded, the application is the one that is killed.
+        others_bytes = sum(sidecars.values()) if is_first else 0
+        return used_bytes > 0 and used_bytes > timings.memory_limit_bytes(self.pod, container, others_bytes)
 
     def _first_exit(self, container: JsonObject, behavior: PodBehavior, probe_failed_s: float) -> _Exit:
         """Return the earliest of the ways in which a run of the container ends by itself or by a failed probe."""
@@ -210,7 +252,7 @@ class SimulatedPod:
             exits.append(_Exit(behavior.run_time_s))
         if behavior.crash_after_s is not None:
             exits.append(_Exit(behavior.crash_after_s, 1))
-        if behavior.memory_bytes and behavior.memory_bytes > timings.memory_limit_bytes(self.pod):
+        if self._exceeds_memory_limit(container):
             exits.append(_Exit(behavior.startup_s, KILLED_EXIT_CODE, "OOMKilled"))
         return min(exits)
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from dataclasses import dataclass, field
 from enum import Enum, Flag, auto
 from typing import Final
@@ -59,7 +59,7 @@ class ClusterSettings:
 class PodBehavior:
     """How the application in one pod behaves. Times count from the start of its container, and again after a restart.
 
-    Crashes and OOM kills affect the first container. The other times apply to every regular container.
+    Crashes and `memory_bytes` concern the first container. The other times apply to every regular container.
     """
 
     setup_s: float = 1.0
@@ -75,7 +75,9 @@ class PodBehavior:
     run_time_s: float | None = None
     """The time until the application exits with code 0. None means that it runs until it is stopped."""
     memory_bytes: int = 0
-    """The memory that the pod uses after startup. If that exceeds its limit, it is OOM-killed instead of serving."""
+    """The memory in use after startup. If that exceeds the container's limit, it is OOM-killed instead of serving."""
+    sidecar_memory_bytes: Mapping[str, int] = field(default_factory=dict, hash=False)
+    """The same for the other containers, by name."""
     shutdown_s: float = 0.0
     """The time from SIGTERM, which follows the preStop hook, until the application exits."""
 
@@ -123,6 +125,10 @@ class Hooks:
     """Called with each pod when its kubelet starts it."""
     process_changed: Callable[[JsonObject, ProcessState], None] = _ignore
     """Called with a pod whenever the state of its first container's process changes."""
+    pod_started: Callable[[JsonObject, Callable[[Collection[str]], None]], None] = _ignore
+    """Called with a pod, and with a function that sets which probes of its first container time out."""
+    probe_timed_out: Callable[[JsonObject, str], None] = _ignore
+    """Called with a pod and the name of such a probe when it reaches its failure threshold."""
     machine_changed: Callable[[str, str, str, MachineChange], None] = _ignore
     """Called with a node's name, group and zone, also for the initial nodes."""
     metrics: MetricsClient | None = None

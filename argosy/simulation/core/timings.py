@@ -49,6 +49,18 @@ def compute_probe_times(container: JsonObject, startup_s: float, pod_age_s: floa
     return ProbeTimes(started_s, ready_s, failed_s if failed_s < startup_s else math.inf)
 
 
+def next_timeout_s(probe: JsonObject, started_s: float, now_s: float, *, is_first: bool) -> float:
+    """Return when the next attempt of a probe times out. All times count from the kubelet's first sync of the pod.
+
+    `now_s` is when the application became overloaded if `is_first`, and otherwise when the last attempt timed out.
+    """
+    timeout_s = float(probe.get("timeoutSeconds") or 1)
+    if not is_first:
+        return now_s + max(_period_s(probe), timeout_s)
+    # At twice the capacity, it takes as long as the timeout until that much work is waiting.
+    return _next_run_s(probe, 0.0, max(now_s + timeout_s, started_s + initial_delay_s(probe))) + timeout_s
+
+
 def _period_s(probe: JsonObject) -> float:
     return float(probe.get("periodSeconds") or 10)
 
@@ -76,10 +88,9 @@ def pre_stop_s(container: JsonObject) -> float:
     return sum(float(number) * _UNITS_S[unit] for number, unit in _SLEEP_COMMAND.findall(command))
 
 
-def memory_limit_bytes(pod: JsonObject) -> float:
-    """Return the memory that a pod's regular containers may use together, or infinity if one has no limit."""
-    spec = meta.spec(pod)
-    return min(_memory_limit(spec), sum(map(_memory_limit, spec["containers"])))
+def memory_limit_bytes(pod: JsonObject, container: JsonObject, others_bytes: int) -> float:
+    """Return the memory that a container may use while the pod's others use `others_bytes`. It may be infinite."""
+    return min(_memory_limit(container), _memory_limit(meta.spec(pod)) - others_bytes)
 
 
 def _memory_limit(holder: JsonObject) -> float:

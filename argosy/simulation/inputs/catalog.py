@@ -73,6 +73,10 @@ class Catalog:
             raise ValueError(f"there is no workload {quote(name)}{self.suggest(name) or known}")
         return found[0]
 
+    def has_load_balancer(self, key: Key) -> bool:
+        """Return whether a Service of the type LoadBalancer selects a workload's pods."""
+        return "LoadBalancer" in self._service_types[key]
+
     def suggest(self, name: str) -> str:
         """Return `; did you mean …?` with the closest workload, or an empty string if none is close."""
         return suggest_name(name, list(self.labels.values()))

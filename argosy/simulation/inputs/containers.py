@@ -32,7 +32,7 @@ def put_application_first(key: Key, catalog: Catalog, chosen: str, assumptions: 
         return obj
     if not chosen:
         chosen = next((name for name in _list_hints(obj, catalog.scalers.get(key)) if name in names), names[0])
-        text = f"The application runs in the container {chosen}, and the others use no CPU or memory."
+        text = f"The application runs in the container {chosen}. The others use only the CPU that `sidecars` sets."
         assumptions.append(Note(label, f"{text} Change this with container in the model file."))
     obj = copy.deepcopy(obj)  # Variants share their manifests.
     containers = pod_template(obj)["spec"]["containers"]

@@ -86,6 +86,13 @@ def _convert_fraction(value: object) -> float:
     return fraction
 
 
+def _convert_saturation(value: object) -> float:
+    percent = _read_number(str(value)[:-1]) if str(value).endswith("%") else None
+    if percent is None or not 100 < percent <= 100_000:
+        raise ValueError(f"{value}: expected a percentage of a pod's capacity above 100%, such as 150%")
+    return percent / 100
+
+
 def _convert_node_share(value: object) -> dict[str, float]:
     if str(value).endswith("%"):
         return {"fraction": _convert_fraction(value)}
@@ -146,16 +153,26 @@ def _record(required: tuple[str, ...] = (), /, **fields: SchemaType) -> RecordTy
 
 _DURATION: Final = AnyType(_convert_duration)
 _CPU_TIME: Final = AnyType(_convert_cpu_time)
+_CORES: Final = _converted(_convert_cores, least=0, most=4096)
 _MEMORY: Final = AnyType(_convert_memory)
 _NODES: Final = NumberType(0, MAX_NODES)
 _LABEL_VALUE: Final = StringType(check=checks.validate_label_value)
 WORKLOAD: Final = _record(
     cpuPerRequest=_CPU_TIME,
-    idleCpu=_converted(_convert_cores, least=0, most=4096),
+    idleCpu=_CORES,
     startup=_DURATION,
     memory=_MEMORY,
     podSetup=_DURATION,
     container=StringType(),
+    sidecars=MapType(_record(cpuPerRequest=_CPU_TIME, idleCpu=_CORES, memory=_MEMORY)),
+    startupCpu=_CORES,
+    startupCpuFor=_DURATION,
+    shutdown=_DURATION,
+    deregistrationDelay=_converted(_convert_duration, most_s=3600),
+    readinessGateDelay=_DURATION,
+    overloadFails=StringType(("none", "liveness", "all")),
+    overloadAt=AnyType(_convert_saturation),
+    baseLatency=_DURATION,
     serves=StringType(("requests", "queue")),
     maxRatePerPod=NumberType(1e-6, MAX_RATE_PER_S, is_integer=False),
     runTime=_converted(_convert_duration, least_s=1),

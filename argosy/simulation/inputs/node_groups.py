@@ -135,6 +135,7 @@ def _build_group(fields: dict[str, Any], assumptions: list[Note]) -> NodeGroup:
         labels=labels,
         taints=tuple(fields.get("taints", ())),
         boot_s=fields.get("bootTime", DEFAULTS.boot_s),
+        is_boot_assumed="bootTime" not in fields,
         price_per_hour=fields.get("price", DEFAULTS.price_per_hour),
         is_spot=fields.get("spot", False),
     )

@@ -7,15 +7,19 @@ from collections import defaultdict
 from collections.abc import Sequence
 from typing import Any, Final
 
+from msgspec.structs import replace
+
 from argosy.objects import quantity
 from argosy.objects.effective_resources import effective_resources
 from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.containers import put_application_first
+from argosy.simulation.inputs.failure_modes import add_failure_modes
 from argosy.simulation.inputs.model_file import MAX_PODS, Model
 from argosy.simulation.inputs.objects import Key, dig, list_triggers, pod_template
-from argosy.simulation.inputs.values import format_duration
+from argosy.simulation.inputs.values import format_duration, list_names
 from argosy.simulation.result import Note
-from argosy.simulation.scenario import Load, ScenarioError, Workload
+from argosy.simulation.scenario import Load, ScenarioError, Sidecar, Workload
 
 DEFAULTS: Final = Workload(name="")
 DEFAULT_RUN_TIME_S: Final = 60.0
@@ -60,10 +64,14 @@ def build_workload(
     key: Key, catalog: Catalog, fields: dict[str, Any], load: Load | None, assumptions: list[Note]
 ) -> Workload:
     """Return a workload's model, and add each default that matters for it to `assumptions`."""
-    label, spec = catalog.labels[key], dig(pod_template(catalog.objects[key]), "spec", default={})
+    label = catalog.labels[key]
+    spec = dig(pod_template(put_application_first(key, catalog, fields.get("container", ""), [])), "spec", default={})
+    application = next(iter(dig(spec, "containers", default=[])), {})
+    assumed = []
 
     def choose(name: str, default: Any, text: str, flag: str = "") -> Any:
         if name not in fields:
+            assumed.append(name)
             how = f"{flag}, or {name}" if flag else name
             assumptions.append(Note(label, f"{text} Change this with {how} in the model file."))
         return fields.get(name, default)
@@ -81,13 +89,12 @@ def build_workload(
     cpu_request = (_read_amount(spec, "cpu") or 0) / 1000
     idle_cpu = min(DEFAULTS.idle_cpu_cores, cpu_request / 10 or 1)
     idle_cpu = choose("idleCpu", idle_cpu, "An idle pod uses 5m of CPU, or a tenth of its request if that is less.")
-    memory_request = (_read_amount(spec, "memory") or 0) // 1000
-    memory_bytes = memory_request // 2 or DEFAULTS.memory_bytes
+    memory_bytes = _guess_memory_bytes(application) or _guess_memory_bytes(spec) or DEFAULTS.memory_bytes
     memory_bytes = choose("memory", memory_bytes, "A pod uses half of its memory request, or 64Mi without one.")
     run_time_s = fields.get("runTime")
     if key.kind.endswith("Job") or (key.kind == "Pod" and spec.get("restartPolicy") in ("Never", "OnFailure")):
         run_time_s = choose("runTime", DEFAULT_RUN_TIME_S, f"A pod runs for {format_duration(DEFAULT_RUN_TIME_S)}.")
-    return Workload(
+    workload = Workload(
         name=key.name,
         namespace=key.namespace,
         kind=key.kind,
@@ -100,9 +107,46 @@ def build_workload(
         startup_s=startup_s,
         pod_setup_s=pod_setup_s,
         memory_bytes=memory_bytes,
+        sidecars=_build_sidecars(label, spec, fields.get("sidecars", {})),
+        startup_cpu_cores=fields.get("startupCpu", DEFAULTS.startup_cpu_cores),
+        startup_cpu_s=fields.get("startupCpuFor"),
+        shutdown_s=fields.get("shutdown", DEFAULTS.shutdown_s),
+        overload_saturation=fields.get("overloadAt", DEFAULTS.overload_saturation),
         run_time_s=run_time_s,
         metrics=fields.get("metrics", {}),
     )
+    if "startupCpuFor" in fields and "startupCpu" not in fields:
+        raise ScenarioError(
+            f"{label} has startupCpuFor but no startupCpu; add the cores that it uses while it starts"
+        )
+    workload = add_failure_modes(
+        workload, spec, application, choose, has_load_balancer=catalog.has_load_balancer(key)
+    )
+    return replace(workload, assumed=tuple(assumed))
+
+
+def _build_sidecars(label: str, spec: JsonObject, given: dict[str, dict[str, Any]]) -> dict[str, Sidecar]:
+    """Return what each container beside the application uses. Raises ScenarioError if `given` names another."""
+    containers = dig(spec, "containers", default=[])[1:]
+    containers += [each for each in dig(spec, "initContainers", default=[]) if dig(each, "restartPolicy") == "Always"]
+    sidecars = {}
+    for container in containers:
+        name = dig(container, "name", default="")
+        fields = given.get(name, {})
+        sidecars[name] = Sidecar(
+            cpu_per_request_s=fields.get("cpuPerRequest", 0.0),
+            idle_cpu_cores=fields.get("idleCpu", 0.0),
+            memory_bytes=fields.get("memory", _guess_memory_bytes(container)),
+        )
+    if unknown := sorted(given.keys() - sidecars.keys()):
+        known = f"use {list_names(sidecars)}" if sidecars else "add it to the manifest"
+        raise ScenarioError(f"{label} has no container {unknown[0]} beside its application; {known}")
+    return sidecars
+
+
+def _guess_memory_bytes(holder: JsonObject) -> int:
+    """Return half of the memory that a container, or a pod spec by itself, requests."""
+    return (_read_amount({"containers": [holder]}, "memory") or 0) // 2000
 
 
 def _read_amount(spec: JsonObject, resource: str) -> int | None:

@@ -7,13 +7,14 @@ does with cgroup weights. The pods are rows of numpy arrays, so that the cost ha
 
 from __future__ import annotations
 
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
 
-Floats = NDArray[np.float64]
+from argosy.simulation.model.latency import Floats, LatencyEstimator
 
 MIN_WEIGHT_CORES: Final = 2 / 1024
 """The weight that the kubelet gives a pod without a CPU request."""
@@ -33,6 +34,8 @@ class PodCpu:
     max_rate_per_s: float
     """What the pod can serve regardless of CPU. It may be infinite."""
     error_fraction: float = 0.0
+    warming_cores: float = 0.0
+    """What the application uses on top of that while it warms up, as far as its requests leave any CPU."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,37 +47,51 @@ class PodActivity:
     """Whether the application has finished starting. This implies `is_running`."""
     is_ready: bool = False
     is_terminating: bool = False
+    is_deregistering: bool = False
+    """Whether proxies have yet to learn that the pod is terminating, and so treat it as ready."""
+    is_warming: bool = False
 
 
 @dataclass(frozen=True)
 class Flow:
-    """Where the load goes. Each list has one rate per workload, and the first six add up to the workload's load."""
+    """Where the load goes. Each list has one rate per workload, and the first seven add up to its own load."""
 
     served: list[float]
     overflow: list[float]
     """What reached a serving pod that had no capacity for it."""
     no_endpoint: list[float]
     to_dead: list[float]
+    to_terminated: list[float]
     to_starting: list[float]
     errors: list[float]
     capacity: list[float]
     """What the workload's live endpoints could serve, given what the other workloads use."""
     is_node_bound: list[bool]
     """Whether a node gave one of the workload's pods less CPU than the pod wanted and its limit allows."""
+    share: list[float]
+    """The fraction of its pool's load that is the workload's own."""
     pod_cores: Floats
+    pod_served: Floats
+    pod_capacity: Floats
+    pod_saturation: Floats
 
 
 class PodTable:
     """The pods that are bound to nodes. `add` returns a pod's row, which is reused after `remove`."""
 
-    def __init__(self, workloads: int) -> None:
-        self._workloads = workloads
+    def __init__(
+        self, workloads: int, pools: Sequence[int] = (), max_consumers: Mapping[int, int] | None = None
+    ) -> None:
+        """`pools` has, for each workload, the first of the workloads with which it shares its load."""
+        self._pools = np.array(pools or range(workloads), np.intp)
+        self._max_consumers = max_consumers or {}
+        self.latency = LatencyEstimator(workloads)
         self._free: list[int] = []
         self._node_indexes: dict[str, int] = {}
         self._node_cores = np.zeros(0)
         self._integers = np.zeros((2, 0), np.intp)
-        self._floats = np.zeros((5, 0))
-        self._flags = np.zeros((4, 0), np.bool_)
+        self._floats = np.zeros((7, 0))
+        self._flags = np.zeros((6, 0), np.bool_)
         self.cpu_s = np.zeros(0)
         """The CPU time that each row has used."""
         self._layout: _Layout | None = None
@@ -97,13 +114,28 @@ class PodTable:
         cost_s = max(cpu.per_request_s, TOLERANCE)
         ceiling = min(cpu.limit_cores, cpu.idle_cores + cpu.max_rate_per_s * cost_s)
         weight = max(cpu.request_cores, MIN_WEIGHT_CORES)
-        self._floats[:, row] = cost_s, cpu.idle_cores, weight, ceiling, cpu.error_fraction
+        self._floats[:, row] = (
+            cost_s,
+            cpu.idle_cores,
+            weight,
+            ceiling,
+            cpu.error_fraction,
+            cpu.warming_cores,
+            cpu.limit_cores,
+        )
         self._layout = None
         return row
 
     def set_activity(self, row: int, activity: PodActivity) -> None:
         """Change whether a pod runs, serves and gets traffic."""
-        self._flags[:, row] = activity.is_running, activity.is_serving, activity.is_ready, activity.is_terminating
+        self._flags[:, row] = (
+            activity.is_running,
+            activity.is_serving,
+            activity.is_ready or activity.is_deregistering,
+            activity.is_terminating and not activity.is_deregistering,
+            activity.is_deregistering,
+            activity.is_warming,
+        )
         self._layout = None
 
     def remove(self, row: int) -> None:
@@ -112,13 +144,21 @@ class PodTable:
         self._free.append(row)
 
     def solve(self, rates: list[float]) -> Flow:
-        """Return where the load goes if each workload is offered its rate in `rates`."""
+        """Return where the load goes if each workload's pool is offered the workload's rate in `rates`."""
         if self._layout is None:
-            self._layout = _Layout(self._workloads, self._node_cores, self._integers, self._floats, self._flags)
+            self._layout = _Layout(
+                self._pools, self._max_consumers, self._node_cores, self._integers, self._floats, self._flags
+            )
         elif self._solved is not None and self._solved[0] == rates:
             return self._solved[1]
         self._solved = rates, self._layout.solve(np.array(rates, np.float64))
         return self._solved[1]
+
+    def record_latency(self, flow: Flow, duration_s: float) -> None:
+        """Count the requests of a period in which the present pods had this flow."""
+        workload, _ = self._integers
+        cost_s = self._floats[0]
+        self.latency.record(workload, flow.pod_served * duration_s, cost_s, flow.pod_capacity, flow.pod_saturation)
 
     def _grow(self) -> None:
         size = len(self.cpu_s)
@@ -134,22 +174,36 @@ class _Layout:
     """The part of the computation that depends only on the pods, and so stays valid while the load changes."""
 
     def __init__(
-        self, workloads: int, node_cores: Floats, integers: NDArray[np.intp], floats: Floats, flags: NDArray[np.bool_]
+        self,
+        pools: NDArray[np.intp],
+        max_consumers: Mapping[int, int],
+        node_cores: Floats,
+        integers: NDArray[np.intp],
+        floats: Floats,
+        flags: NDArray[np.bool_],
     ) -> None:
-        self._workloads, self._node_cores = workloads, node_cores
+        self._workloads = len(pools)
+        self._node_cores = node_cores
         self._workload, self._node = integers
-        self._cost_s, self._idle, self._weight, ceiling, self._error_fraction = floats
-        running, serving, ready, terminating = flags
+        self._cost_s, self._idle, self._weight, ceiling, self._error_fraction, warming_cores, self._limit = floats
+        running, serving, ready, terminating, deregistering, warming = flags
+        pool = pools[self._workload]
         # As in kube-proxy, terminating pods that are still ready get traffic only if no other pod is ready.
-        has_others = self._by_workload(ready & ~terminating) > 0
-        listed = ready & ~(terminating & has_others[self._workload])
-        endpoints = self._by_workload(listed)
-        part = listed / np.maximum(endpoints, 1)[self._workload]
+        has_others = np.bincount(pool, ready & ~terminating, len(pools)) > 0
+        listed = ready & ~(terminating & has_others[pool])
+        for workload, count in max_consumers.items():
+            listed[np.flatnonzero(listed & (self._workload == workload))[count:]] = False
+        endpoints = np.bincount(pool, listed, len(pools))[pools]
+        divisor = np.maximum(endpoints, 1)
+        part = listed / divisor[self._workload]
+        self._warming_cores = warming_cores * warming if warming.any() else None
         self._ceiling = np.where(running, ceiling, 0.0)
         self._accepted_part = part * serving
         self._is_available = listed & serving
-        self._no_endpoint = endpoints == 0
-        self._dead_part = self._by_workload(part * ~running)
+        self._no_endpoint = (endpoints == 0) / np.bincount(pools)[pools]
+        self._share: list[float] = (self._by_workload(listed) / divisor + self._no_endpoint).tolist()
+        self._dead_part = self._by_workload(part * ~(running | deregistering))
+        self._terminated_part = self._by_workload(part * (deregistering & ~running))
         self._starting_part = self._by_workload(part * (running & ~serving))
         _, pair = np.unique(self._workload * len(node_cores) + self._node, return_inverse=True)
         self._siblings = np.maximum(np.bincount(pair, self._is_available)[pair], 1)
@@ -160,21 +214,31 @@ class _Layout:
         accepted = rates[self._workload] * self._accepted_part
         wanted = self._idle + accepted * self._cost_s
         demand = np.minimum(wanted, self._ceiling)
+        if self._warming_cores is not None:
+            demand = np.minimum(demand + self._warming_cores, self._limit)
         used = self._share_nodes(demand)
-        done = np.where(used < wanted * (1 - TOLERANCE), self._rate_for(used), accepted)
+        useful = np.minimum(used, self._ceiling)
+        done = np.where(useful < wanted * (1 - TOLERANCE), self._rate_for(useful), accepted)
         failed = done * self._error_fraction
         spare = np.maximum(self._node_cores - self._by_node(used), 0.0)[self._node] / self._siblings
         possible = np.minimum(np.maximum(used + spare, self._guaranteed), self._ceiling)
+        capacity = self._rate_for(possible)
+        served = done - failed
         return Flow(
-            served=self._by_workload(done - failed).tolist(),
+            served=self._by_workload(served).tolist(),
             overflow=self._by_workload(accepted - done).tolist(),
             no_endpoint=(rates * self._no_endpoint).tolist(),
             to_dead=(rates * self._dead_part).tolist(),
+            to_terminated=(rates * self._terminated_part).tolist(),
             to_starting=(rates * self._starting_part).tolist(),
             errors=self._by_workload(failed).tolist(),
-            capacity=self._by_workload(self._rate_for(possible) * self._is_available).tolist(),
+            capacity=self._by_workload(capacity * self._is_available).tolist(),
             is_node_bound=(self._by_workload(used < demand) > 0).tolist(),
+            share=self._share,
             pod_cores=used,
+            pod_served=served,
+            pod_capacity=capacity,
+            pod_saturation=accepted / np.maximum(capacity, TOLERANCE),
         )
 
     def _share_nodes(self, demand: Floats) -> Floats:

@@ -15,6 +15,7 @@ from argosy.simulation.model.metrics.triggers import ModelTriggers
 from argosy.simulation.model.nodes import NodeLedger
 from argosy.simulation.model.pods import PodTracker, WorkloadIndex
 from argosy.simulation.model.problems import ProblemFinder
+from argosy.simulation.model.readiness_gates import ReadinessGates
 from argosy.simulation.model.scaling import AUTOSCALERS, FAILED_CREATE_EVENTS, REPLICATED_KINDS, ScalingTracker
 from argosy.simulation.model.traffic import Traffic
 from argosy.simulation.model.workload import WorkloadState
@@ -43,6 +44,8 @@ class Model:
         hooks = cluster.hooks
         hooks.pod_behavior = self._pods.get_behavior
         hooks.process_changed = self._pods.on_process
+        hooks.pod_started = self._pods.on_started
+        hooks.probe_timed_out = self._pods.on_probe_timeout
         hooks.machine_changed = self._on_machine
         hooks.metrics = self.metrics
         hooks.read_trigger = ModelTriggers(workloads, self.metrics, journal).read
@@ -51,6 +54,7 @@ class Model:
         """Follow the cluster's objects, of only those kinds that the scenario has."""
         cluster, scaling = self._cluster, self._scaling
         cluster.on_change(PODS, self._pods.on_pod)
+        cluster.on_change(PODS, ReadinessGates(cluster.client("load-balancer"), self._pods.get_gate_delay_s).on_pod)
         cluster.on_change(NODES, self._on_node)
         cluster.on_change(FAILED_CREATE_EVENTS, scaling.on_failed_create)
         kinds = {obj["kind"] for obj in self.scenario.objects}

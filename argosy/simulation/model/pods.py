@@ -2,13 +2,15 @@
 
 A pod gets traffic by the rule that makes it a ready endpoint in an EndpointSlice: its Ready condition is true and it
 is not terminating. Reading that from the pod also covers workloads whose Service is not among the manifests. What its
-process really does comes from the kubelet, so a dead pod gets traffic until the control plane notices.
+process really does comes from the kubelet, so a dead pod gets traffic until the control plane notices. A terminating
+pod gets traffic until its deregistration delay is over, even if its object is gone by then.
 """
 
 from __future__ import annotations
 
+import asyncio
 import math
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from typing import Final
 
 from argosy.objects import conditions, meta
@@ -65,7 +67,22 @@ class PodTracker:
     def get_behavior(self, pod: JsonObject) -> PodBehavior:
         """Return how a pod's application behaves."""
         state = self._find(pod)
-        return PodBehavior() if state is None else state.version.to_behavior()
+        return PodBehavior() if state is None else state.version.to_behavior(pod)
+
+    def get_gate_delay_s(self, pod: JsonObject) -> float:
+        """Return how long a pod's readiness gates take to pass."""
+        state = self._find(pod)
+        return 0.0 if state is None else state.version.model.readiness_gate_s
+
+    def on_started(self, pod: JsonObject, stall_probes: Callable[[Collection[str]], None]) -> None:
+        """Note that a kubelet has started a pod."""
+        if (state := self._find(pod)) is not None:
+            state.stall_probes = stall_probes
+
+    def on_probe_timeout(self, pod: JsonObject, probe: str) -> None:
+        """Note that overload has made a probe fail."""
+        if (state := self._pods.get(meta.uid(pod))) is not None:
+            state.workload.timed_out_probes.add(probe)
 
     def on_pod(self, old: JsonObject | None, new: JsonObject | None) -> None:
         """Note that a pod was created, changed or deleted."""
@@ -77,10 +94,11 @@ class PodTracker:
                     self._nodes.on_taint_eviction(self._traffic.advance(), meta.spec(new)["nodeName"])
             self._update(state)
         elif old is not None and (state := self._pods.pop(meta.uid(old), None)) is not None:
-            self._apply(state, PodActivity(), None, is_ready=False)
+            self._deregister(state)
+            self._set_warming(state, is_warming=False)
+            self._remove(state)
             del state.workload.pods[meta.uid(old)]
             if state.row is not None:
-                self._traffic.pods.remove(state.row)
                 del self._by_node[meta.spec(state.pod)["nodeName"]][meta.uid(old)]
 
     def on_process(self, pod: JsonObject, process: ProcessState) -> None:
@@ -89,6 +107,7 @@ class PodTracker:
             state.process = process
             if process is not ProcessState.SERVING:
                 state.started_s = self._traffic.advance() if process is ProcessState.STARTING else math.inf
+                self._set_warming(state, is_warming=process is ProcessState.STARTING)
             self._update(state)
 
     def on_node_power(self, node: str) -> None:
@@ -106,6 +125,36 @@ class PodTracker:
             version = find_version(pod, workload.model, self._events)
             self._pods[uid] = workload.pods[uid] = PodState(meta.name(pod), pod, workload, version)
         return self._pods[uid]
+
+    def _set_warming(self, state: PodState, *, is_warming: bool) -> None:
+        if state.warming is not None:
+            state.warming.cancel()
+            state.warming = None
+        if is_warming and state.version.model.startup_cpu_cores:
+            warming_s = state.version.get_warming_s(state.pod)
+            state.warming = asyncio.get_running_loop().call_later(warming_s, self._end_warming, state)
+
+    def _end_warming(self, state: PodState) -> None:
+        state.warming = None
+        self._update(state)
+
+    def _deregister(self, state: PodState) -> None:
+        """Begin the deregistration delay of a pod that is ending, if it was an endpoint until now."""
+        if state.is_counted_ready and (delay_s := state.version.model.deregistration_s):
+            state.is_deregistering = True
+            asyncio.get_running_loop().call_later(delay_s, self._end_deregistration, state)
+
+    def _end_deregistration(self, state: PodState) -> None:
+        state.is_deregistering = False
+        if self._pods.get(meta.uid(state.pod)) is state:
+            self._update(state)
+        else:
+            self._remove(state)
+
+    def _remove(self, state: PodState) -> None:
+        self._apply(state, PodActivity(is_deregistering=state.is_deregistering), None, is_ready=False)
+        if state.row is not None and not state.is_deregistering:
+            self._traffic.pods.remove(state.row)
 
     def _update(self, state: PodState) -> None:
         pod, node = state.pod, meta.spec(state.pod).get("nodeName", "")
@@ -129,7 +178,16 @@ class PodTracker:
             stage = "failing"
         else:
             stage = "available" if is_serving and gets_load else "starting"
-        activity = PodActivity(state.process is not ProcessState.STOPPED, is_serving, gets_load, is_terminating)
+        if is_terminating:
+            self._deregister(state)
+        activity = PodActivity(
+            is_running=state.process is not ProcessState.STOPPED,
+            is_serving=is_serving,
+            is_ready=gets_load,
+            is_terminating=is_terminating,
+            is_deregistering=state.is_deregistering,
+            is_warming=state.warming is not None,
+        )
         self._apply(state, activity, stage, is_ready=is_ready and not is_terminating)
 
     def _apply(self, state: PodState, activity: PodActivity, stage: Stage | None, *, is_ready: bool) -> None:
@@ -159,7 +217,7 @@ def _count_incidents(state: PodState, old: JsonObject, new: JsonObject) -> None:
     """Add the restarts, OOM kills and evictions between two versions of a pod to its workload's totals."""
     workload = state.workload
     workload.restarts += _count_restarts(new) - _count_restarts(old)
-    workload.oom_kills += get_oom_killed_run(new) not in ("", get_oom_killed_run(old))
+    workload.oom_kills += len(set(find_oom_kills(new).values()) - set(find_oom_kills(old).values()))
     if state.stage is not None:
         workload.evictions += conditions.is_true(new, "DisruptionTarget") > conditions.is_true(
             old, "DisruptionTarget"
@@ -171,14 +229,19 @@ def _get_disruption(pod: JsonObject) -> str:
 
 
 def _count_restarts(pod: JsonObject) -> int:
-    return sum(each.get("restartCount", 0) for each in meta.status(pod).get("containerStatuses") or ())
+    return sum(each.get("restartCount", 0) for each in _list_statuses(pod))
 
 
-def get_oom_killed_run(pod: JsonObject) -> str:
-    """Return the container ID of the latest run that the pod's status shows as OOM-killed, or ""."""
-    for status in meta.status(pod).get("containerStatuses") or ():
-        for field in ("state", "lastState"):
-            ending = (status.get(field) or {}).get("terminated") or {}
-            if ending.get("reason") == "OOMKilled":
-                return str(ending.get("containerID"))
-    return ""
+def _list_statuses(pod: JsonObject) -> list[JsonObject]:
+    status = meta.status(pod)
+    return [*(status.get("containerStatuses") or ()), *(status.get("initContainerStatuses") or ())]
+
+
+def find_oom_kills(pod: JsonObject) -> dict[str, str]:
+    """Return the ID of the latest run that the pod's status shows as OOM-killed, by the container's name."""
+    return {
+        status["name"]: str(ending.get("containerID"))
+        for status in _list_statuses(pod)
+        for field in ("lastState", "state")
+        if (ending := (status.get(field) or {}).get("terminated") or {}).get("reason") == "OOMKilled"
+    }

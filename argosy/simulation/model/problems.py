@@ -7,13 +7,16 @@ from typing import Final
 from argosy.objects import durations, meta
 from argosy.simulation.model.journal import Journal
 from argosy.simulation.model.nodes import STUCK_AFTER_S, NodeLedger, get_scheduler_message
-from argosy.simulation.model.pods import WorkloadIndex, get_oom_killed_run
+from argosy.simulation.model.pods import WorkloadIndex, find_oom_kills
 from argosy.simulation.model.scaling import ScalingTracker
+from argosy.simulation.model.traffic import BUSY
 from argosy.simulation.model.workload import PodState, WorkloadState
 from argosy.simulation.result import WorkloadResult
+from argosy.simulation.scenario import Scenario
 
 NOT_READY_AFTER_S: Final = 300.0
 """How long a pod may take to become ready, beyond its startup time, before that is a problem."""
+BUSY_FOR_S: Final = 60.0
 STEADY_FOR_S: Final = 120.0
 
 
@@ -62,7 +65,7 @@ class ProblemFinder:
             text = f"{ran}, and reached a steady state with {count} {'node' if count == 1 else 'nodes'}."
             self._journal.assume("warm-up", text, "settings.warmUp")
 
-    def check_result(self, workload: WorkloadState, result: WorkloadResult) -> None:
+    def check_result(self, workload: WorkloadState, result: WorkloadResult, scenario: Scenario) -> None:
         """Warn about what a workload's final measurements show."""
         if result.lost_rps.values and result.lost_rps.values[0] > 0:
             self._journal.warn(workload.label, "initial", "It was already losing requests at time 0.")
@@ -75,6 +78,39 @@ class ProblemFinder:
         if workload.has_queue and workload.spikes.short_since_s is not None and workload.queue_length >= 1:
             text = f"Its queue held {workload.queue_length:,.0f} messages at the end, and was still growing."
             self._journal.warn(workload.label, "queue", text)
+        if "terminated_pod" in result.lost:
+            text = (
+                "Terminating pods stopped while they still got requests. Give them a preStop hook that sleeps "
+                f"longer than the deregistration delay of {workload.model.deregistration_s:g} s, "
+                "within their grace period."
+            )
+            self._journal.warn(workload.label, "preStop", text)
+        if "metricsResolution" in scenario.assumed and "metrics" in result.lost:
+            text = (
+                "The loss depends on the resolution of the metrics, which was assumed. With metrics that are a "
+                "minute apart, it can be several times as high."
+            )
+            self._journal.warn(workload.label, "resolution", text, "settings.provider or settings.metricsResolution")
+        if not workload.has_queue:
+            self._check_overload(workload, scenario.duration_s)
+
+    def _check_overload(self, workload: WorkloadState, duration_s: float) -> None:
+        model = workload.model
+        if "livenessProbe" in workload.timed_out_probes:
+            text = "Overloaded pods failed their liveness probe and were restarted. Relax the probe, or shed load."
+            self._journal.warn(workload.label, "liveness", text)
+        if "readinessProbe" in workload.timed_out_probes:
+            text = "Overloaded pods failed their readiness probe, which moved their load to the others."
+            self._journal.warn(workload.label, "readiness", text)
+        passed = [
+            name.removesuffix("Probe") for name in model.answered_probes if name not in workload.timed_out_probes
+        ]
+        if passed and "overloadFails" in model.assumed and any(workload.spikes.lost.values()):
+            text = f"Pods were overloaded but passed their {' and '.join(passed)} probes, which real ones may fail."
+            self._journal.warn(workload.label, "probes", text, "overloadFails and overloadAt")
+        if workload.busy_s >= min(BUSY_FOR_S, duration_s / 2):
+            text = f"Its saturation stayed above {BUSY:.0%}, where latency rises steeply and a small burst is lost."
+            self._journal.warn(workload.label, "busy", text)
 
     def _has_changed(self, workload: WorkloadState, since_s: float) -> bool:
         # Jobs and the consumers of a queue come and go even in a steady state.
@@ -95,18 +131,28 @@ class ProblemFinder:
                 self._journal.warn(workload.label, "pending", f"Pods found no node{full}: {_as_clause(message)}.")
         elif state.stage not in ("starting", "failing"):
             return
-        elif get_oom_killed_run(state.pod):
-            text = f"Pods were OOM-killed, because they use {state.version.model.memory_bytes >> 20} MiB."
-            self._journal.warn(workload.label, "not ready", text, "memory")
-        elif not state.is_counted_ready and waited_s >= NOT_READY_AFTER_S + state.version.model.startup_s:
+        elif killed := next(iter(find_oom_kills(state.pod)), None):
+            model = state.version.model
+            if sidecar := model.sidecars.get(killed):
+                text = f"The container {killed} was OOM-killed, because it uses {sidecar.memory_bytes >> 20} MiB."
+            else:
+                text = f"Pods were OOM-killed, because they use {model.memory_bytes >> 20} MiB."
+            self._journal.warn(workload.label, "not ready", text, "sidecars" if sidecar else "memory")
+        elif workload.timed_out_probes:
+            return
+        elif not state.is_counted_ready and waited_s >= NOT_READY_AFTER_S + _get_startup_s(state):
             self._journal.warn(workload.label, "not ready", f"Pods never became ready: {_explain_unready(state)}.")
+
+
+def _get_startup_s(state: PodState) -> float:
+    return state.version.to_behavior(state.pod).startup_s
 
 
 def _explain_unready(state: PodState) -> str:
     if state.version.never_serves:
         return "they run the bad version"
     if any(each.get("restartCount") for each in meta.status(state.pod).get("containerStatuses") or ()):
-        return f"a probe restarts them before their startup of {state.version.model.startup_s:g} s is over"
+        return f"a probe restarts them before their startup of {_get_startup_s(state):g} s is over"
     return "a readiness gate or probe does not pass"
 
 

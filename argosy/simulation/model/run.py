@@ -15,6 +15,8 @@ from argosy.simulation.core.settings import ClusterSettings
 from argosy.simulation.model.events.runner import EventRunner
 from argosy.simulation.model.manifests import FIRST_KINDS, create_objects, sort_manifests
 from argosy.simulation.model.model import Model
+from argosy.simulation.model.omissions import warn_about_omissions
+from argosy.simulation.model.overload import OverloadWatcher
 from argosy.simulation.result import Result
 from argosy.simulation.scenario import Scenario
 
@@ -68,6 +70,7 @@ async def _simulate(
         await create_objects(client, jobs, dry_run=True)
         await sampler.run_until(0.0)
         model.problems.check_steady_state(scenario.warm_up_s)
+        OverloadWatcher(model.workloads, model.traffic).start()
         events.start()
         await create_objects(client, jobs)
         await sampler.run_until(scenario.duration_s)
@@ -109,10 +112,11 @@ def _build_result(model: Model, events: EventRunner, seed: int) -> Result:
     markers = events.finish()
     workloads = []
     for workload in model.workloads:
-        workloads.append(workload.finish())
-        model.problems.check_result(workload, workloads[-1])
+        workloads.append(workload.finish(model.traffic.pods.latency))
+        model.problems.check_result(workload, workloads[-1], scenario)
         if workload.model.kind == "Job":
             journal.assume(workload.label, "The Job is created at time 0.")
+    warn_about_omissions(list(model.workloads), scenario.objects, journal)
     return Result(
         seed=seed,
         duration_s=scenario.duration_s,

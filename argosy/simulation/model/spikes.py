@@ -25,7 +25,7 @@ SAME_SCALE_UP_S: Final = 180.0
 """Replicas that are added this soon after a rise, or after the last ones were ready, are a response to that spike."""
 PHASES: Final[dict[str, tuple[LossReason, ...]]] = {
     "metrics_s": ("metrics",),
-    "hpa_s": ("hpa", "max_replicas", "no_autoscaler", "autoscaler_failing", "target_not_reached"),
+    "hpa_s": ("hpa", "max_replicas", "no_autoscaler", "autoscaler_failing", "target_not_reached", "partitions"),
     "scheduling_s": ("scheduling", "quota", "unschedulable", "lost_node", "node_cpu"),
     "node_boot_s": ("node_boot", "max_nodes"),
     "readiness_s": ("readiness", "failing_pod"),

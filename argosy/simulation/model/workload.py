@@ -2,8 +2,10 @@
 
 from __future__ import annotations
 
+import asyncio
 import math
 from collections import defaultdict
+from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Final, Literal
 
@@ -11,6 +13,7 @@ from argosy.objects.types import JsonObject
 from argosy.simulation.core.settings import ProcessState
 from argosy.simulation.model.bottleneck import Supply
 from argosy.simulation.model.fluid import PodActivity
+from argosy.simulation.model.latency import LatencyEstimator
 from argosy.simulation.model.load_curve import LoadCurve
 from argosy.simulation.model.series import SeriesRecorder
 from argosy.simulation.model.spikes import SpikeTracker
@@ -20,7 +23,7 @@ from argosy.simulation.scenario import Workload
 
 Stage = Literal["pending", "starting", "failing", "stranded", "available"]
 """The field of `Supply` that counts a pod."""
-SERIES: Final = ("capacity_rps", "lost_rps", "queue_length", "desired_pods", "ready_pods", "pending_pods")
+SERIES: Final = ("load_rps", "capacity_rps", "lost_rps", "queue_length", "desired_pods", "ready_pods", "pending_pods")
 
 
 @dataclass(slots=True)
@@ -41,6 +44,10 @@ class PodState:
     """None if it is terminating or has finished."""
     stage_since_s: float = 0.0
     is_counted_ready: bool = False
+    is_deregistering: bool = False
+    warming: asyncio.TimerHandle | None = None
+    """The timer that ends the application's use of start-up CPU, while it does use it."""
+    stall_probes: Callable[[Collection[str]], None] = lambda _names: None
 
 
 class WorkloadState:
@@ -51,6 +58,7 @@ class WorkloadState:
         self.model = model
         self.label = model.label or model.name
         self.has_queue = model.serves == "queue"
+        self.pool = "" if self.has_queue or model.load is None else model.pool
         self.curve = LoadCurve(model.load) if model.load else None
         self.spikes = SpikeTracker(self.curve.find_spikes(duration_s) if self.curve else ())
         self.supply = Supply()
@@ -72,6 +80,10 @@ class WorkloadState:
         self.requests = 0.0
         self.lost: defaultdict[LossReason, float] = defaultdict(float)
         """The lost requests, apart from those of overloaded pods, which `spikes` counts."""
+        self.busy_s = 0.0
+        """How long the load was just below the capacity."""
+        self.timed_out_probes: set[str] = set()
+        """The probes that have reached their failure threshold because of overload."""
         self.restarts = self.oom_kills = self.evictions = 0
         self.series = {name: SeriesRecorder(duration_s) for name in SERIES}
         self._duration_s = duration_s
@@ -82,15 +94,20 @@ class WorkloadState:
         self.series["ready_pods"].record(now_s, self.ready)
         self.series["pending_pods"].record(now_s, self.supply.pending)
 
-    def finish(self) -> WorkloadResult:
+    def finish(self, latency: LatencyEstimator) -> WorkloadResult:
         """Return the measurements. This must be called only once, at the end of the run."""
         spikes = self.spikes.finish()
         lost = {reason: self.lost[reason] + self.spikes.lost[reason] for reason in LOSS_REASONS}
         series = {name: recorder.to_series() for name, recorder in self.series.items() if name.endswith("_pods")}
         if self.curve is not None:
-            series["load_rps"] = self.curve.to_series(self._duration_s)
+            series["load_rps"] = (
+                self.series["load_rps"].to_series() if self.pool else self.curve.to_series(self._duration_s)
+            )
             for name in ("capacity_rps", "lost_rps", *(["queue_length"] if self.has_queue else [])):
                 series[name] = self.series[name].to_series()
+        latency_s = {}
+        if self.requests and not self.has_queue:
+            latency_s = latency.find_percentiles(self.index, self.requests, self.model.base_latency_s)
         return WorkloadResult(
             kind=self.model.kind,
             namespace=self.model.namespace,
@@ -98,6 +115,7 @@ class WorkloadState:
             label=self.label,
             requests=self.requests,
             lost={reason: count for reason, count in lost.items() if count > 0},
+            latency_s=latency_s,
             restarts=self.restarts,
             oom_kills=self.oom_kills,
             evictions=self.evictions,

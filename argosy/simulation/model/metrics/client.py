@@ -70,13 +70,13 @@ class ModelMetrics:
     async def get_resource_metric(
         self, namespace: str, selector: str, resource: str, container: str
     ) -> dict[str, PodMetric]:
-        """Return the CPU or memory usage by pod name. All of a pod's usage is that of its first container."""
+        """Return the CPU or memory usage by pod name."""
         result: dict[str, PodMetric] = {}
         for state in self._list_sampled_pods(namespace, selector) if resource in ("cpu", "memory") else ():
             assert state.row is not None
-            milli = self._millicores[state.row] if resource == "cpu" else state.version.model.memory_bytes * 1000
-            if container and container != state.pod["spec"]["containers"][0]["name"]:
-                milli = 0
+            milli = self._millicores[state.row]
+            if container or resource != "cpu":
+                milli = state.version.get_usage_milli(state.pod, resource, container, milli)
             result[state.name] = self._samples.get(milli) or self._add_sample(milli)
         if not result:
             raise CalculationError(

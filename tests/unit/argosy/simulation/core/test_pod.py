@@ -122,3 +122,24 @@ async def test_termination_waits_for_pre_stop_and_shutdown_within_the_grace_peri
     phases = [(await run.status_at(200))["phase"] for run in (patient, strict, hurried)]
     assert phases == ["Succeeded", "Failed", "Failed"]
     assert [run.times_s[ProcessState.STOPPED] for run in (patient, strict, hurried)] == [[115], [112], [106]]
+
+
+@scene(virtual_time)
+async def test_each_container_has_its_own_memory_limit() -> None:
+    containers = [{"name": name, "resources": {"limits": {"memory": "100"}}} for name in ("app", "proxy")]
+    runs = [
+        Run(PodBehavior(startup_s=5, memory_bytes=app, sidecar_memory_bytes={"proxy": proxy}), containers=containers)
+        for app, proxy in ((150, 0), (0, 150))
+    ]
+    restarts = [[each["restartCount"] for each in (await run.status_at(8))["containerStatuses"]] for run in runs]
+    assert restarts == [[1, 0], [0, 1]]
+
+
+@scene(virtual_time)
+async def test_a_stalled_readiness_probe_follows_its_thresholds() -> None:
+    run = Run(PodBehavior(), {"readinessProbe": {"periodSeconds": 5, "successThreshold": 2}})
+    assert await run.is_ready_at(12)
+    run.pod.stall_probes(["readinessProbe"])
+    assert [await run.is_ready_at(time_s) for time_s in (25.5, 26.5)] == [True, False]
+    run.pod.stall_probes([])
+    assert [await run.is_ready_at(time_s) for time_s in (34, 37)] == [False, True]

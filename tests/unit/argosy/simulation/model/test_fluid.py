@@ -85,3 +85,14 @@ def test_every_request_goes_somewhere_and_no_node_or_pod_exceeds_its_cpu(seed: i
     assert all(flow.pod_cores[row] <= limit for row, (_, limit) in pods.items())
     for name in "abc":
         assert sum(flow.pod_cores[row] for row, (node, _) in pods.items() if node == name) <= 4 + 1e-6
+
+
+def test_a_pool_without_endpoints_loses_its_load_once() -> None:
+    assert PodTable(3, pools=[0, 0, 2]).solve([100.0, 100.0, 7.0]).no_endpoint == [50, 50, 7]
+
+
+def test_pods_beyond_the_partitions_consume_nothing() -> None:
+    table = PodTable(1, max_consumers={0: 2})
+    for _ in range(3):
+        add(table, limit_cores=1.0)
+    assert table.solve([1000.0]).served == pytest.approx([200])

@@ -52,7 +52,7 @@ class Script:
 
     def finish(self, time_s: float) -> WorkloadResult:
         self.traffic.advance_to(time_s)
-        return self.workload.finish()
+        return self.workload.finish(self.traffic.pods.latency)
 
 
 def list_phases(spike: Spike) -> tuple[float, ...]:
