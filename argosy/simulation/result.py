@@ -182,6 +182,8 @@ class Result(Struct, frozen=True, kw_only=True):
     """The scenario's assumed defaults, and those of the run."""
     ignored: tuple[Note, ...] = ()
     """The objects that were left out, each with the reason."""
+    variations: tuple[Variation, ...] = ()
+    """The same run with other values for the assumed inputs. Only a variant's first seed has any."""
 
     @property
     def requests(self) -> float:
@@ -200,6 +202,14 @@ class Result(Struct, frozen=True, kw_only=True):
         return sum(group.cost for group in self.node_groups)
 
 
+class Variation(Struct, frozen=True):
+    """A run in which some assumed inputs, named as in the model file, were all better or all worse."""
+
+    inputs: tuple[str, ...]
+    is_worse: bool
+    result: Result
+
+
 class Check(Struct, frozen=True):
     """The outcome of one `--assert` for one variant, over all its seeds."""
 
@@ -209,6 +219,8 @@ class Check(Struct, frozen=True):
     """The worst value with its unit, such as `0.42% with seed 3`."""
     doubts: tuple[Doubt, ...] = ()
     """Why the assertion did not pass although the observed value met its limit. Empty if it passed or failed."""
+    observed_if_varied: str = ""
+    """If the assertion holds but would fail with other values for the assumed inputs, what was observed then."""
 
     @property
     def verdict(self) -> Verdict:
@@ -223,6 +235,8 @@ class Variant(Struct, frozen=True):
     checks: tuple[Check, ...] = ()
     doubts: tuple[Doubt, ...] = ()
     """The scenario's doubts, which the reports show even without assertions."""
+    assumed_inputs: tuple[str, ...] = ()
+    """The assumed inputs that `--sensitivity` can vary."""
 
 
 class Study(Struct, frozen=True):

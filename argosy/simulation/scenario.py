@@ -80,6 +80,8 @@ class Workload(Struct, frozen=True, kw_only=True):
     """A limit on what one pod serves regardless of CPU, such as a fixed number of workers."""
     startup_s: float = 10.0
     """The time from a container's start until the application answers probes and requests."""
+    slow_startup_s: float = 20.0
+    """A pessimistic value for an assumed `startup_s`, which the pod's probes still allow."""
     pod_setup_s: float = 1.0
     """The time from a pod's binding until its first container starts, which covers the sandbox and image pulls."""
     memory_bytes: int = 64 << 20

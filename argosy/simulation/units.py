@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import math
+from collections.abc import Callable
 from typing import Final
 
 MAX_SATURATION: Final = 10.0
@@ -41,3 +42,17 @@ def format_time(seconds: float) -> str:
     minutes, rest = divmod(round(seconds), 60)
     parts = zip((*divmod(minutes, 60), rest), "hms", strict=True)
     return "".join(f"{amount}{unit}" for amount, unit in parts if amount) or "0s"
+
+
+def format_latency(seconds: float) -> str:
+    """Format an estimated response time."""
+    if math.isinf(seconds):
+        return "unbounded"
+    if seconds >= 60:
+        return format_time(seconds)
+    return f"{seconds * 1000:.3g}ms" if seconds < 0.9995 else f"{seconds:.3g}s"
+
+
+def format_range(lowest: float, highest: float, format_value: Callable[[float], str]) -> str:
+    """Format a range as `1 to 2`, or as one value if its ends look the same."""
+    return " to ".join(dict.fromkeys(map(format_value, (lowest, highest))))

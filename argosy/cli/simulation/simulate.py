@@ -30,7 +30,7 @@ FLAG_HEADINGS: Final = {
     "Scenario options": "--filename --namespace --load --model --hours --start --nodes --node-group "
     "--cpu-per-request --startup --flag",
     "Load file options": "--column --load-shape --values --decimal --date-order --time-unit --time-zone --duplicates",
-    "Run options": "--compare --name --assert --seed --seeds --jobs",
+    "Run options": "--compare --name --assert --seed --seeds --sensitivity --jobs",
     "Output options": "--html --json --recording --help",
 }
 Repeated = list[str] | None
@@ -88,6 +88,9 @@ class Options:
     ] = None
     seed: Annotated[int, _option("N", "Seed of the first run. Default: 1.")] = 1
     seeds: Annotated[int, _option("N", "Run this many seeds and report the spread. Default: 1.")] = 1
+    sensitivity: Annotated[
+        str, _option("MODE", "Vary the assumed inputs: together, each or off. Default: together for a small run.")
+    ] = "auto"
     jobs: Annotated[int, _option("N", "Most runs at a time. Default: one per CPU, up to 4.")] = 0
     html: Annotated[
         str, _option("FILE", f"Where to write the HTML report, or '' for none. Default: {DEFAULT_HTML}.")
@@ -150,7 +153,13 @@ def _run(options: Options) -> Study:
     for scenario in scenarios:
         for assertion in assertions:
             assertion.validate(scenario)
-    plan = Plan(scenarios, range(options.seed, options.seed + options.seeds), assertions, options.recording)
+    plan = Plan(
+        scenarios,
+        range(options.seed, options.seed + options.seeds),
+        assertions,
+        options.recording,
+        options.sensitivity,
+    )
     jobs, html = plan.list_jobs(), options.html
     recordings = [job.recording for job in jobs if job.recording]
     taken = [*flags.files, *list_side_paths(flags)]

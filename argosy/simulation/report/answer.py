@@ -6,9 +6,10 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.base.verdict import Verdict
-from argosy.simulation.report.totals import Spread, Totals, count_losses, wait_s
-from argosy.simulation.result import LOSS_REASONS, Result, Study, WorkloadResult
-from argosy.simulation.units import format_amount, format_count, format_percent, format_time
+from argosy.simulation.report.ranking import describe_ranking, rank_variants
+from argosy.simulation.report.totals import Spread, Totals, count_losses, spread_with_variations, wait_s
+from argosy.simulation.result import LOSS_REASONS, Result, Study, Variant, WorkloadResult
+from argosy.simulation.units import format_count, format_percent, format_time
 from argosy.why.rules.phrases import pluralize
 
 PHASES: Final = {
@@ -51,6 +52,9 @@ def write_answer(study: Study, totals: StudyTotals) -> list[str]:
         if len(totals[0]) > 1 and first.requests:
             sentences[0] = f"With seed {run.seed}, {sentences[0][0].lower()}{sentences[0][1:]}"
             sentences.append(_describe_spread(totals[0]))
+        sentences.append(_describe_sensitivity(study.variants[0], totals[0]))
+    if fragile := dict.fromkeys(check.assertion for check in study.checks if check.observed_if_varied):
+        sentences.append(f"Measure the assumed inputs, because {' and '.join(fragile)} would fail with other values.")
     for verdict in (Verdict.FAILED, Verdict.INCONCLUSIVE):
         if count := sum(check.verdict is verdict for check in study.checks):
             sentences.append(f"{verdict.capitalize()} assertions: {count} of {len(study.checks)}.")
@@ -129,27 +133,20 @@ def _describe_spread(runs: Sequence[Totals]) -> str:
     return f"Over {len(runs)} seeds, the loss was between {lowest} and {highest}."
 
 
+def _describe_sensitivity(variant: Variant, runs: Sequence[Totals]) -> str:
+    lowest, _, highest = map(format_percent, spread_with_variations(variant, runs, "lost_fraction"))
+    if not variant.runs[0].variations or lowest == highest:
+        return ""
+    return f"With other values for the assumed inputs, the loss is between {lowest} and {highest}."
+
+
 def _compare(study: Study, totals: StudyTotals) -> list[str]:
-    """Rank the variants by their median loss, and those with equal losses by their cost."""
-    lost = [Spread.of(runs, "lost_fraction").median for runs in totals]
-    spent = [Spread.of(runs, "cost").median for runs in totals]
-    # A difference that is too small to be shown should not change the order.
-    order = sorted(range(len(totals)), key=lambda at: (float(f"{lost[at]:.4g}"), round(spent[at], 3)))
-    losses = [format_percent(lost[at]) if lost[at] else "none" for at in order]
-    costs = [format_amount(spent[at]) for at in order]
-    variants = [study.variants[at] for at in order]
-    names = [variant.name for variant in variants]
-    if len(set(losses)) == 1:
-        has_load = any(runs[0].requests for runs in totals)
-        each_cost = "; ".join(f"{name} cost {cost}" for name, cost in zip(names, costs, strict=True))
-        sentences = [
-            f"Every variant lost {losses[0]} of the requests." if has_load else "No load was simulated.",
-            f"Each cost {costs[0]}." if len(set(costs)) == 1 else f"{each_cost}.",
-        ]
-    else:
-        best = f"the fewest requests ({losses[0]})" if min(lost) else "no requests"
-        others = "; ".join(map("{} lost {} and cost {}".format, names[1:], losses[1:], costs[1:]))
-        sentences = [f"{names[0]} lost {best} and cost {costs[0]}.", f"In comparison, {others}."]
-    if cause := _describe_cause(variants[-1].runs[0]):
-        sentences.append(f"{names[-1]} lost them {cause}.")
+    ranked = rank_variants(study.variants, totals)
+    sentences = describe_ranking(ranked)
+    if cause := _describe_cause(ranked[-1].variant.runs[0]):
+        sentences.append(f"{ranked[-1].name} lost requests {cause}.")
+        if len(totals[0]) == 1:
+            sentences.append("This is one seed; pass --seeds 5 to see whether timing changes the order.")
+    if any(each.assumed_inputs and not each.runs[0].variations for each in study.variants):
+        sentences.append("The order may depend on assumed inputs; pass --sensitivity together to check it.")
     return sentences

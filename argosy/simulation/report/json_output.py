@@ -9,21 +9,23 @@ import msgspec
 import orjson
 
 from argosy.simulation.report.answer import summarize, write_answer
+from argosy.simulation.report.notes import OMISSIONS
 from argosy.simulation.report.totals import Spread, Totals
-from argosy.simulation.result import Series, Study
+from argosy.simulation.result import Series, Study, Variation
 
 _CONTROL: Final = re.compile(r"[\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 """Matches the characters that JSON allows in a string but that a terminal would act on."""
 
 
 def render_json(study: Study) -> bytes:
-    """Return everything that a study measured, with its totals. A time to capacity that was never reached is null."""
+    """Return everything that a study measured, with its totals. An infinite wait or latency is null."""
     totals = summarize(study)
     variants = [
         {
             "name": variant.name,
             "checks": [{**msgspec.structs.asdict(check), "verdict": check.verdict} for check in variant.checks],
             "spread": {field: Spread.of(runs, field)._asdict() for field in Totals.__struct_fields__},
+            "assumed_inputs": variant.assumed_inputs,
             "runs": [
                 {"seed": run.seed, "totals": each, **msgspec.structs.asdict(run)}
                 for run, each in zip(variant.runs, runs, strict=True)
@@ -36,6 +38,7 @@ def render_json(study: Study) -> bytes:
         "passed": all(check.passed for check in study.checks),
         "verdict": study.verdict if study.checks else None,
         "doubts": study.doubts,
+        "not_modeled": OMISSIONS,
         "variants": variants,
     }
     text = orjson.dumps(document, default=_encode, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE).decode()
@@ -46,4 +49,6 @@ def _encode(value: msgspec.Struct) -> Any:
     if isinstance(value, Series):
         # One line for a series, instead of one for each of its numbers.
         return orjson.Fragment(msgspec.json.encode(value))
+    if isinstance(value, Variation):
+        return {"inputs": value.inputs, "is_worse": value.is_worse, "totals": Totals.of(value.result)}
     return msgspec.structs.asdict(value)

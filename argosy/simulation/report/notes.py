@@ -2,10 +2,20 @@
 
 from __future__ import annotations
 
-from typing import Literal, NamedTuple
+from typing import Final, Literal, NamedTuple
 
 from argosy.simulation.result import Marker, Note, Study
 from argosy.simulation.units import format_time
+
+OMISSIONS: Final = (
+    "Retries and buffers: what a pod cannot serve is lost at once, and no client tries again.",
+    "Calls between workloads, and the limits of databases and other dependencies.",
+    "Uneven load: long-lived connections as with gRPC, session affinity, and bursts between the load's points.",
+    "Changing costs: cold caches, garbage collection, and memory that grows with load.",
+    "A load balancer's own health checks, and its delay in adding a pod that has no readiness gate.",
+    "The cloud's quotas and shortages, webhooks, operators, the VPA, node pressure and control plane failures.",
+)
+"""What no run simulates. Most of these make a real cluster lose more."""
 
 
 class NoteGroup(NamedTuple):
@@ -33,6 +43,19 @@ def group_notes(study: Study, field: Literal["warnings", "assumptions", "ignored
         if note.subject:
             group.subjects.append(note.subject)
     return list(groups.values())
+
+
+def describe_variations(study: Study) -> str:
+    """Say which assumed inputs were varied, or how to vary them. Return "" if there are none."""
+    inputs = ", ".join(dict.fromkeys(name for variant in study.variants for name in variant.assumed_inputs))
+    if not inputs:
+        return ""
+    if not any(variant.runs[0].variations for variant in study.variants):
+        return f"These inputs were assumed and not varied: {inputs}. Pass --sensitivity together to see their effect."
+    return (
+        f"These inputs were assumed, so the first seed also ran with better and worse values: {inputs}. Set them in "
+        "the model file to narrow the ranges; --sensitivity each shows them one by one."
+    )
 
 
 def list_events(study: Study) -> dict[Marker, NoteGroup]:

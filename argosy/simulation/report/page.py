@@ -17,7 +17,7 @@ from markupsafe import Markup
 from argosy.simulation.report import tables
 from argosy.simulation.report.answer import PHASES, describe_scope, label_of, summarize, write_answer
 from argosy.simulation.report.charts import MAX_POINTS, collect_node_lines, collect_workload_lines
-from argosy.simulation.report.notes import group_notes, list_events
+from argosy.simulation.report.notes import OMISSIONS, describe_variations, group_notes, list_events
 from argosy.simulation.report.series import Steps, shorten
 from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
 from argosy.simulation.result import Marker, Study
@@ -58,6 +58,9 @@ def render_html(study: Study) -> str:
         has_phases=has_phases,
         longest_s=max((row.spike.total_s for row in spikes if has_phases(row.spike)), default=0.0),
         summary=tables.build_summary(study, totals),
+        sensitivity=tables.build_sensitivity(study, totals),
+        variations=describe_variations(study),
+        omissions=OMISSIONS,
         checks=tables.build_checks(study),
         losses=tables.build_losses(study),
         workloads=tables.build_workloads(study),

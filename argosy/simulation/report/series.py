@@ -29,6 +29,10 @@ class Steps(NamedTuple):
         """Return the value at each of the given times."""
         return np.concatenate(([0.0], self.values))[np.searchsorted(self.times_s, times_s, side="right")]
 
+    def mean(self, end_s: float) -> float:
+        """Return the mean value from time 0 until `end_s`."""
+        return float((self.values * np.diff(self.times_s, append=end_s)).sum() / end_s)
+
     def peak(self) -> float:
         """Return the highest value, or 0 if there is none."""
         return float(self.values.max(initial=0.0))

@@ -8,11 +8,13 @@ from typing import Final, NamedTuple
 from argosy.simulation.report.answer import StudyTotals, label_of
 from argosy.simulation.report.series import Steps
 from argosy.simulation.report.totals import Spread, Totals, count_losses
-from argosy.simulation.result import LOSS_REASONS, Study
+from argosy.simulation.result import LOSS_REASONS, Check, Study
 from argosy.simulation.units import (
     format_amount,
     format_count,
+    format_latency,
     format_percent,
+    format_range,
     format_saturation,
     format_time,
 )
@@ -23,13 +25,16 @@ _MEASURES: Final[dict[str, tuple[str, Callable[[float], str]]]] = {
     "lost_fraction": ("Lost share", format_percent),
     "time_to_capacity_s": ("Time to capacity", format_time),
     "peak_saturation": ("Peak saturation", format_saturation),
+    "p95_s": ("Estimated p95", format_latency),
     "peak_queue_length": ("Longest queue", format_count),
+    "mean_queue_length": ("Mean queue", format_count),
+    "final_queue_length": ("Queue at the end", format_count),
     "peak_pods": ("Peak ready pods", format_count),
     "peak_nodes": ("Peak nodes", format_count),
     "node_hours": ("Node hours", format_amount),
     "cost": ("Cost", format_amount),
 }
-"""The title and format of each field of `Totals`."""
+"""The title and format of the fields of `Totals` that the tables show."""
 
 
 class Row(NamedTuple):
@@ -73,6 +78,23 @@ def build_seeds(study: Study, totals: StudyTotals) -> Table:
         if len(runs) > 1
     ]
     return _by_variant(study, Table(["Variant", "Seed", *(_MEASURES[field][0] for field in fields)], rows, 2))
+
+
+def build_sensitivity(study: Study, totals: StudyTotals) -> Table:
+    """Return how far the first seed's totals move with each group of assumed inputs."""
+    shown = ("lost_fraction", "p95_s", "mean_queue_length", "peak_pods", "cost")
+    fields = [field for field in _relevant_measures(study, totals) if field in shown]
+    rows = []
+    for variant, runs in zip(study.variants, totals, strict=True):
+        groups: dict[tuple[str, ...], list[Totals]] = {}
+        for variation in variant.runs[0].variations:
+            groups.setdefault(variation.inputs, [runs[0]]).append(Totals.of(variation.result))
+        for inputs, group in groups.items():
+            spreads = {field: Spread.of(group, field) for field in fields}
+            ranges = [format_range(each.lowest, each.highest, _MEASURES[field][1]) for field, each in spreads.items()]
+            rows.append(Row([variant.name, inputs[0] if len(inputs) == 1 else "all assumed", *ranges]))
+    columns = ["Variant", "Inputs varied", *(_MEASURES[field][0] for field in fields)]
+    return _by_variant(study, Table(columns, rows, len(columns)))
 
 
 def build_losses(study: Study) -> Table:
@@ -120,7 +142,14 @@ def build_node_groups(study: Study) -> Table:
 def build_checks(study: Study) -> Table:
     """Return the outcome of each assertion."""
     rows = [
-        Row([variant.name, "passed" if check.passed else check.verdict.upper(), check.assertion, check.observed])
+        Row(
+            [
+                variant.name,
+                "passed" if check.passed else check.verdict.upper(),
+                check.assertion,
+                _describe_observed(check),
+            ]
+        )
         for variant in study.variants
         for check in variant.checks
     ]
@@ -139,6 +168,12 @@ def build_timeline(study: Study) -> Table:
     return _by_variant(study, Table(["Variant", "Time", "What happened"], rows, 3))
 
 
+def _describe_observed(check: Check) -> str:
+    if check.observed_if_varied:
+        return f"{check.observed}, but {check.observed_if_varied} with other assumed inputs"
+    return check.observed
+
+
 def _relevant_measures(study: Study, totals: StudyTotals) -> list[str]:
     """Return the fields of `Totals`, without those for requests, spikes or queues if there were none."""
     every = [each for runs in totals for each in runs]
@@ -149,7 +184,9 @@ def _relevant_measures(study: Study, totals: StudyTotals) -> list[str]:
     if not any(each.spikes for each in workloads):
         unused.add("time_to_capacity_s")
     if not any(each.peak_queue_length for each in every):
-        unused.add("peak_queue_length")
+        unused |= {"peak_queue_length", "mean_queue_length", "final_queue_length"}
+    if not any(each.p95_s for each in every):
+        unused.add("p95_s")
     return [field for field in _MEASURES if field not in unused]
 
 

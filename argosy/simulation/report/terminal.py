@@ -14,7 +14,7 @@ from rich.text import Text
 from argosy.simulation.report import tables
 from argosy.simulation.report.answer import PHASES, describe_scope, summarize, write_answer
 from argosy.simulation.report.charts import collect_node_lines, collect_workload_lines
-from argosy.simulation.report.notes import NoteGroup, group_notes, list_events
+from argosy.simulation.report.notes import OMISSIONS, NoteGroup, describe_variations, group_notes, list_events
 from argosy.simulation.report.series import Steps, find_peaks
 from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
 from argosy.simulation.result import Study
@@ -61,8 +61,13 @@ def _build_parts(study: Study, console: Console) -> Iterator[RenderableType]:
         yield from _count_omitted(len(workloads.rows[MAX_WORKLOAD_ROWS:]))
     if any(len(variant.runs[0].node_groups) > 1 for variant in study.variants):
         yield from _table_section(tables.build_node_groups(study))
+    yield from _table_section(tables.build_sensitivity(study, totals))
+    if variations := describe_variations(study):
+        yield ""
+        yield _text(variations)
     yield from _note_section("Assumed", group_notes(study, "assumptions"))
     yield from _note_section("Ignored", group_notes(study, "ignored"))
+    yield from _note_section("Not modeled", [NoteGroup(text, []) for text in OMISSIONS])
     # What needs attention comes last, where a long report leaves it on the screen.
     yield from _note_section("Warnings", group_notes(study, "warnings"), "bold yellow")
     yield from _table_section(tables.build_checks(study))

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 import math
 import statistics
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from typing import NamedTuple
 
 from msgspec import Struct
 
-from argosy.simulation.report.series import add_series, compute_saturation
-from argosy.simulation.result import LossReason, Result, Spike, WorkloadResult
+from argosy.simulation.report.series import Steps, add_series, compute_saturation
+from argosy.simulation.result import LossReason, Result, Spike, Variant, WorkloadResult
 
 
 class Totals(Struct, frozen=True, kw_only=True):
@@ -23,7 +23,15 @@ class Totals(Struct, frozen=True, kw_only=True):
     """The longest wait after a spike. It is 0 without spikes, and infinite if capacity never caught up with one."""
     peak_saturation: float
     """The highest ratio of load to capacity in any workload, up to `MAX_SATURATION`."""
+    p50_s: float
+    """Like the next three, this is the estimated latency of the slowest workload. It may be infinite."""
+    p90_s: float
+    p95_s: float
+    p99_s: float
     peak_queue_length: float
+    mean_queue_length: float
+    """Like `final_queue_length`, this counts the messages of all queues."""
+    final_queue_length: float
     peak_pods: int
     """The most pods that were ready at once."""
     peak_nodes: int
@@ -36,6 +44,7 @@ class Totals(Struct, frozen=True, kw_only=True):
         workloads = result.workloads if only is None else (only,)
         requests = sum((each.requests for each in workloads), 0.0)
         lost = sum((each.lost_requests for each in workloads), 0.0)
+        queues = [each.queue_length for each in workloads if each.queue_length.values]
         return cls(
             requests=requests,
             lost_requests=lost,
@@ -43,6 +52,12 @@ class Totals(Struct, frozen=True, kw_only=True):
             time_to_capacity_s=max((wait_s(spike) for each in workloads for spike in each.spikes), default=0.0),
             peak_saturation=max((compute_saturation(each).peak() for each in workloads), default=0.0),
             peak_queue_length=max((max(each.queue_length.values, default=0.0) for each in workloads), default=0.0),
+            mean_queue_length=sum((Steps.of(each).mean(result.duration_s) for each in queues), 0.0),
+            final_queue_length=sum((each.values[-1] for each in queues), 0.0),
+            p50_s=_find_latency_s(workloads, "p50"),
+            p90_s=_find_latency_s(workloads, "p90"),
+            p95_s=_find_latency_s(workloads, "p95"),
+            p99_s=_find_latency_s(workloads, "p99"),
             peak_pods=round(add_series(each.ready_pods for each in workloads).peak()),
             peak_nodes=round(add_series(group.nodes for group in result.node_groups).peak()),
             node_hours=result.node_hours,
@@ -62,6 +77,17 @@ class Spread(NamedTuple):
         """Return the spread of a field of `Totals`. For an even number of runs, the median is the higher one."""
         values = [getattr(totals, field) for totals in runs]
         return cls(min(values), statistics.median_high(values), max(values))
+
+
+def spread_with_variations(variant: Variant, runs: Sequence[Totals], field: str) -> Spread:
+    """Return the median of a variant's `runs`, and the range that also covers the variations of its inputs."""
+    varied = [Totals.of(each.result) for each in variant.runs[0].variations]
+    return Spread.of([*runs, *varied], field)._replace(median=Spread.of(runs, field).median)
+
+
+def _find_latency_s(workloads: Iterable[WorkloadResult], percentile: str) -> float:
+    found = (each.latency_s.get(percentile, 0.0) for each in workloads)
+    return max((math.inf if each is None else each for each in found), default=0.0)
 
 
 def wait_s(spike: Spike) -> float:

@@ -15,10 +15,10 @@ from argosy.objects.durations import parse_duration
 from argosy.simulation import units
 from argosy.simulation.inputs.values import list_names
 from argosy.simulation.report.totals import Totals
-from argosy.simulation.result import Check, Result
+from argosy.simulation.result import PERCENTILES, Check, Result
 from argosy.simulation.scenario import Scenario, ScenarioError, Workload
 
-_SYNTAX: Final = re.compile(r"(?:([^\s:<>=]+) *[:.] *)?([A-Za-z][A-Za-z_ -]*?) *(<=|>=|==|<|>|=) *([^<>=]+)")
+_SYNTAX: Final = re.compile(r"(?:([^\s:<>=]+) *[:.] *)?([A-Za-z][A-Za-z0-9_ -]*?) *(<=|>=|==|<|>|=) *([^<>=]+)")
 _COMPARISONS: Final[dict[str, Callable[[float, float], bool]]] = {
     "<": operator.lt,
     "<=": operator.le,
@@ -47,6 +47,12 @@ def _parse_count(text: str) -> float:
     return count
 
 
+def _parse_latency(text: str) -> float:
+    if not text[-1].isalpha():
+        raise ValueError(f"{text} has no unit; write a duration such as 300ms or 1.5s")
+    return parse_duration(text)
+
+
 def _parse_percent(text: str) -> float:
     if not text.endswith("%"):
         raise ValueError(f"{text!r} is not a percentage such as 80%")
@@ -64,10 +70,14 @@ class _Metric:
 
 
 _LOST_SHARE: Final = _Metric("lost_fraction", _parse_percent, units.format_percent, needs_load=True)
+_LATENCIES: Final = {
+    name: _Metric(f"{name}_s", _parse_latency, units.format_latency, needs_load=True) for name in PERCENTILES
+}
 METRICS: Final = {
     "lost": _Metric("lost_requests", _parse_count, units.format_count, needs_load=True),
     "time-to-capacity": _Metric("time_to_capacity_s", parse_duration, units.format_time, needs_load=True),
     "peak-saturation": _Metric("peak_saturation", _parse_percent, units.format_saturation, needs_load=True),
+    **_LATENCIES,
     "peak-queue": _Metric("peak_queue_length", _parse_amount, units.format_count, needs_load=True),
     "peak-pods": _Metric("peak_pods", _parse_amount, units.format_count),
     "peak-nodes": _Metric("peak_nodes", _parse_amount, units.format_count, is_per_workload=False),
@@ -96,6 +106,10 @@ class Assertion:
         has_queue = [each.serves == "queue" for each in loaded]
         if self.metric is METRICS["peak-queue"] and not any(has_queue):
             raise ScenarioError(f"--assert {self.text}: there is no queue; set `serves: queue` in the model file")
+        if self.metric in _LATENCIES.values() and all(has_queue):
+            raise ScenarioError(
+                f"--assert {self.text}: latency is not estimated for a queue; check peak-queue instead"
+            )
         if self.metric in (_LOST_SHARE, METRICS["lost"]) and all(has_queue):
             raise ScenarioError(f"--assert {self.text}: a queue loses no messages; check peak-queue instead")
 

@@ -14,6 +14,8 @@ class Job(Struct, frozen=True):
     scenario: Scenario
     seed: int
     recording: str = ""
+    sensitivity: str = "off"
+    """How the worker repeats the run with other values for the assumed inputs."""
 
 
 class Advanced(Struct, frozen=True, tag=True):

@@ -7,10 +7,14 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
-from argosy.simulation.result import Result, Study, Variant
+from msgspec.structs import replace
+
+from argosy.base.verdict import Verdict
+from argosy.simulation.result import Check, Result, Study, Variant
 from argosy.simulation.scenario import Scenario
 from argosy.simulation.study.assertions import Assertion
 from argosy.simulation.study.messages import Job
+from argosy.simulation.study.sensitivity import choose_mode, list_assumed_inputs
 from argosy.simulation.units import format_time
 
 
@@ -23,6 +27,8 @@ class Plan:
     assertions: Sequence[Assertion] = ()
     recording: str = ""
     """Where to record the base's first seed. The variants' recordings get their names as a suffix."""
+    sensitivity: str = "off"
+    """The value of `--sensitivity`."""
 
     def describe(self) -> str:
         """Return a sentence that says what is about to run."""
@@ -35,9 +41,12 @@ class Plan:
         return f"{text}."
 
     def list_jobs(self) -> list[Job]:
-        """Return one job for each scenario and seed."""
+        """Return one job for each scenario and seed. Raises ScenarioError if `sensitivity` is invalid."""
+        mode = choose_mode(self.sensitivity, self.scenarios)
         return [
-            Job(scenario, seed, self._recording_path(scenario) if seed == self.seeds[0] else "")
+            Job(scenario, seed, self._recording_path(scenario), mode)
+            if seed == self.seeds[0]
+            else Job(scenario, seed)
             for scenario in self.scenarios
             for seed in self.seeds
         ]
@@ -47,8 +56,8 @@ class Plan:
         variants = []
         for index, scenario in enumerate(self.scenarios):
             runs = tuple(results[index * len(self.seeds) : (index + 1) * len(self.seeds)])
-            checks = tuple(each.check(scenario, runs) for each in self.assertions)
-            variants.append(Variant(scenario.name, runs, checks, scenario.doubts))
+            checks = tuple(_check(each, scenario, runs) for each in self.assertions)
+            variants.append(Variant(scenario.name, runs, checks, scenario.doubts, list_assumed_inputs(scenario)))
         return Study(tuple(variants))
 
     def _recording_path(self, scenario: Scenario) -> str:
@@ -57,6 +66,15 @@ class Plan:
         path, name = Path(self.recording), re.sub(r"[/\0]", "-", scenario.name)
         stem = path.stem.removesuffix(".jsonl")
         return str(path.with_name(f"{stem}-{name}{path.name.removeprefix(stem)}"))
+
+
+def _check(assertion: Assertion, scenario: Scenario, runs: Sequence[Result]) -> Check:
+    """Check an assertion and, if it passes, note whether it fails with other values for the assumed inputs."""
+    check = assertion.check(scenario, runs)
+    for variation in runs[0].variations if check.passed else ():
+        if (varied := assertion.check(scenario, [variation.result])).verdict is Verdict.FAILED:
+            return replace(check, observed_if_varied=varied.observed)
+    return check
 
 
 def _count(number: int, noun: str) -> str:

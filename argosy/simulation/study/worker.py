@@ -8,13 +8,16 @@ from __future__ import annotations
 import os
 import sys
 import threading
+from functools import partial
 from pathlib import Path
 from typing import Final
 
 import msgspec
 
 from argosy.base.errors import UserError, describe_error
+from argosy.simulation.result import Variation
 from argosy.simulation.study.messages import Advanced, Finished, Job, Message, Rejected
+from argosy.simulation.study.sensitivity import vary_scenario
 
 PROGRESS_STEP: Final = 0.002
 
@@ -28,14 +31,15 @@ def main() -> None:
     threading.Thread(target=_exit_with_parent, daemon=True).start()
     job, reported = msgspec.json.decode(line, type=Job), 0.0
     warm_up_s = job.scenario.warm_up_s
+    varied = vary_scenario(job.scenario, job.sensitivity)
 
     def send(message: Message) -> None:
         output.write(msgspec.json.encode(message) + b"\n")
         output.flush()
 
-    def report_progress(time_s: float) -> None:
+    def report_progress(finished_runs: int, time_s: float) -> None:
         nonlocal reported
-        fraction = (warm_up_s + time_s) / (warm_up_s + job.scenario.duration_s)
+        fraction = (finished_runs + (warm_up_s + time_s) / (warm_up_s + job.scenario.duration_s)) / (1 + len(varied))
         if fraction - reported >= PROGRESS_STEP:
             reported = fraction
             send(Advanced(fraction))
@@ -43,11 +47,15 @@ def main() -> None:
     from argosy.simulation.model.run import run_scenario
 
     try:
-        send(
-            Finished(
-                run_scenario(job.scenario, job.seed, report_progress, Path(job.recording) if job.recording else None)
+        recording = Path(job.recording) if job.recording else None
+        result = run_scenario(job.scenario, job.seed, partial(report_progress, 0), recording)
+        variations = tuple(
+            Variation(
+                each.inputs, each.is_worse, run_scenario(each.scenario, job.seed, partial(report_progress, count))
             )
+            for count, each in enumerate(varied, 1)
         )
+        send(Finished(msgspec.structs.replace(result, variations=variations)))
     except UserError as error:
         send(Rejected(describe_error(error)))
 

@@ -22,7 +22,7 @@ def _files(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def invoke(*arguments: str):
-    return CliRunner().invoke(build_app(["simulate"]), [*RUN, *arguments])
+    return CliRunner().invoke(build_app(["simulate"]), [*RUN, "--sensitivity=off", *arguments])
 
 
 def test_a_comparison_fails_for_the_variant_that_breaks_an_assertion() -> None:
@@ -53,6 +53,18 @@ def test_an_assertion_is_inconclusive_if_a_misspelt_column_is_left_out() -> None
     assert done.exit_code == 3 and "did you mean checkout?" in doubt["reason"]
 
 
+def test_a_pass_that_rests_on_assumed_inputs_says_so() -> None:
+    write("load.csv", "time,rps\n0,60\n")
+    done = invoke("--sensitivity=auto", "--assert", "web:P95<300ms", "--assert", "p99<100ms", "--json")
+    report = json.loads(done.stdout)
+    checks = [(check["passed"], check["observed_if_varied"]) for check in report["variants"][0]["checks"]]
+    # With 39 requests a second to spare, p95 is 77 ms and p99 is 118 ms. At twice the cost, a pod serves 49.5.
+    assert checks == [(True, "unbounded"), (False, "")]
+    assert "the loss is between 0% and 17.5%" in report["answer"]
+    page = Path("simulation.html").read_text(encoding="utf-8")
+    assert "<td>0% to 17.5%</td>" in page and report["not_modeled"][0] in page
+
+
 @pytest.mark.soak
 def test_a_seed_gives_the_same_bytes_however_the_runs_are_spread() -> None:
     first, second = (invoke("--seeds", "3", "--json", "--jobs", jobs, "--html", jobs) for jobs in "13")
@@ -72,6 +84,8 @@ def test_a_manifest_that_the_api_server_rejects_is_bad_input() -> None:
     ("arguments", "message"),
     [
         (("--assert", "lost"), "--assert lost: expected"),
+        (("--sensitivity", "all"), "--sensitivity all: expected one of"),
+        (("--assert", "p95<300"), "--assert p95<300: 300 has no unit"),
         (("--seeds", "1000"), "--seeds 1000: must be between 1 and 100"),
         (("--html", "load.csv"), "--html load.csv: this command already reads"),
         (("--recording", "."), "--recording .: it is a directory"),

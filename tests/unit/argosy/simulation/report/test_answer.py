@@ -3,7 +3,7 @@
 from msgspec.structs import replace
 
 from argosy.simulation.report.answer import summarize, write_answer
-from argosy.simulation.result import Study, Variant, WorkloadResult
+from argosy.simulation.result import Study, Variant, Variation, WorkloadResult
 from tests.page.studies import comparison, run_of, spiking_workload, steps, study_of
 
 
@@ -50,7 +50,7 @@ def test_variants_are_ranked_by_their_median_loss() -> None:
     assert answer(comparison()) == [
         "spare lost the fewest requests (1.67%) and cost 0.80.",
         "In comparison, base lost 4.44% and cost 0.50.",
-        "base lost them mostly because new pods were waiting for nodes to boot.",
+        "base lost requests mostly because new pods were waiting for nodes to boot.",
         "Failed assertions: 1 of 2.",
     ]
 
@@ -59,3 +59,20 @@ def test_variants_with_the_same_loss_are_ranked_by_cost() -> None:
     safe = replace(spiking_workload(), lost={})
     study = Study((Variant("big", (run_of(safe, cost=2),)), Variant("small", (run_of(safe, cost=1),))))
     assert answer(study) == ["Every variant lost none of the requests.", "small cost 1.00; big cost 2.00."]
+
+
+def test_a_cheap_variant_that_never_drains_its_queue_comes_last() -> None:
+    def variant(name: str, lengths: dict[float, float], cost: float) -> Variant:
+        return Variant(name, (run_of(replace(spiking_workload(), lost={}, queue_length=steps(lengths)), cost=cost),))
+
+    first, lengths, *_ = answer(Study((variant("small", {0: 900}, 1), variant("big", {0: 2000, 60: 0}, 2))))
+    assert first == "big had the smallest backlog."
+    assert lengths.endswith("900 on average and 900 at the end for small.")
+
+
+def test_no_variant_wins_if_an_assumed_input_makes_the_ranges_overlap() -> None:
+    base, spare = comparison().variants
+    varied = replace(spare.runs[0], variations=(Variation(("bootTime",), True, base.runs[1]),))
+    first, ranges, *_ = answer(Study((base, replace(spare, runs=(varied,)))))
+    assert first == "The simulation cannot tell whether spare or base loses the fewest requests."
+    assert ranges.endswith("to 4.44% for spare; 4.17% to 4.72% for base.")
