@@ -12,17 +12,19 @@ from msgspec.structs import replace
 
 from argosy.base.verdict import Doubt
 from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks.clean_run import describe_work, find_clean_doubts, list_rejections, plan_clean_points
+from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.doubts import find_scenario_doubts
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.planning import plan_points
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import READS, Trace
 from argosy.explore.pool import Pool
+from argosy.explore.references import SLOW_SETTLE_S, References
 from argosy.explore.run.job import Job, Outcome
 from argosy.explore.settings import Settings, SetupError
 
-SLOW_SETTLE_S: Final = 6.0
-"""The silence that the slow clean run waits for. It exceeds the five seconds after which many operators requeue."""
+MAX_DESCRIBED_STEPS: Final = 12
 MAX_LISTED: Final = 5
 _NOT_FOUND: Final = ("code 126", "code 127")
 
@@ -40,13 +42,16 @@ class Learning:
         self._note = note
         self.job = Job(settings=settings)
         self._runs = 0
+        self._references: dict[str, References] = {}
+        """The reference runs by baseline file, since a point may outlast the baseline that it began with."""
 
     async def learn(self) -> None:
         """Run the scenario three times without faults to learn its expected results. Raises SetupError unless the
         runs pass and agree.
         """
         first = await self._run_first()
-        if not any(call.is_change for call in first.calls):
+        is_refused = any(call.step > 0 for call in list_rejections(first.calls))
+        if not is_refused and not any(call.is_change for call in first.calls):
             if not self._wait_longer():
                 raise SetupError(_explain_idle_operator(first))
             await self.learn()
@@ -70,14 +75,29 @@ class Learning:
         self._adopt([first, *(_require_trace(outcome, "passed once but then failed") for outcome in outcomes)])
         for message in first.refusals:
             self._note(f"RBAC denies a request even without a fault: {message}")
+        for index, step in enumerate(first.steps[:MAX_DESCRIBED_STEPS]):
+            if work := describe_work(first, index):
+                self._note(f"In step {index} ({step}), the operator {work}.")
+        for doubt in find_clean_doubts(self.baseline):
+            self._note(doubt.reason)
+
+    @property
+    def _has_assertions(self) -> bool:
+        """Whether the scenario itself says which states are right."""
+        return any(action.verb == "test" for action in self.job.settings.actions)
 
     def plan(self) -> list[Point]:
         """Return the selected points, the most promising first."""
-        return [point for point in plan_points(self.baseline) if point.is_selected(self.job.settings.faults)]
+        settings = self.job.settings
+        checks = plan_clean_points(self.baseline, has_assertions=self._has_assertions)
+        checks += plan_checks(self.baseline, (), has_upgrade=bool(settings.upgrade_from))
+        points = plan_points(self.baseline, checks, has_scripts=any(action.command for action in settings.actions))
+        return [point for point in points if point.is_selected(settings.faults)]
 
     def find_doubts(self) -> list[Doubt]:
         """Return the reasons why the clean runs do not exercise the operator."""
-        return find_scenario_doubts(self.baseline.traces, is_test=not self.job.settings.operator)
+        doubts = find_scenario_doubts(self.baseline.traces, is_test=not self.job.settings.operator)
+        return doubts if self._has_assertions else doubts + find_clean_doubts(self.baseline)
 
     async def run(
         self,
@@ -87,7 +107,21 @@ class Learning:
         is_urgent: bool = True,
     ) -> Outcome | None:
         """Test a point as `Pool.run` does, with any further runs that it must be compared with."""
-        return await self._pool.run(build_job, on_suspicion, is_urgent=is_urgent)
+        started: list[tuple[References, Job, Job]] = []
+
+        def build_first() -> Job | None:
+            job = build_job()
+            if job is None or (references := self._references.get(job.baseline_file)) is None:
+                return job
+            first = references.choose_first_run(job)
+            started.append((references, job, first))
+            return first
+
+        outcome = await self._pool.run(build_first, on_suspicion, is_urgent=is_urgent)
+        if outcome is None or not started:
+            return outcome
+        references, job, first = started[0]
+        return await references.finish(job, first, outcome, on_suspicion)
 
     def _wait_longer(self) -> bool:
         """Give the operator more time, by raising to `SLOW_SETTLE_S` how long the cluster must be idle before a
@@ -156,6 +190,7 @@ class Learning:
         path = f"{self._pool.directory}/baseline-{self._runs}.json"
         Path(path).write_bytes(msgspec.json.encode(traces))
         self.job = replace(self.job, baseline_file=path)
+        self._references[path] = References(self._pool, self.baseline)
 
 
 def _agrees(baseline: Baseline, trace: Trace) -> bool:

@@ -29,15 +29,15 @@ class Baseline:
 
     `ignored` holds the user's patterns, `KIND` or `KIND:PATH`, for what not to compare. The first trace's steps are
     the reference: a step has an expected state only if every clean run took the same steps up to it. The last step
-    always has one.
+    always has one. If the traces are those of reference runs, `usual` is the baseline of the scenario itself.
     """
 
-    def __init__(self, traces: Sequence[Trace], ignored: Sequence[str] = ()) -> None:
+    def __init__(self, traces: Sequence[Trace], ignored: Sequence[str] = (), usual: Baseline | None = None) -> None:
         self.traces = traces
         self.steps = traces[0].steps
-        self.names = StableNames(traces)
+        self.names: StableNames = StableNames(traces, usual.names if usual else None)
         self.is_polling = any(trace.is_polling for trace in traces)
-        self.restless = {item for trace in traces for item in trace.restless}
+        self.restless: set[tuple[str, str]] = {item for trace in traces for item in trace.restless}
         self._ignored = [(kind.lower(), path) for kind, _, path in (item.partition(":") for item in ignored)]
         self._written = {self.names.of(ref, trace) for trace in traces for ref in trace.written}
         calls = [call for trace in traces for call in trace.calls if call.verb not in READS]
@@ -50,7 +50,8 @@ class Baseline:
             index: [self._normalize(trace.steps[index].objects, trace) for trace in traces]
             for index in (*range(self.shared_steps), -1)
         }
-        self._varying = {field for states in self._states.values() for field in _varying_fields(states)}
+        self._varying: set[Field] = {field for states in self._states.values() for field in _varying_fields(states)}
+        self._varying |= usual._varying if usual else set()
 
     def match_step(self, index: int, step: Step, trace: Trace, *, is_last: bool = False) -> int | None:
         """Return the index of the baseline step whose expected state applies to step number `index` of another run.
@@ -65,12 +66,20 @@ class Baseline:
     def list_unstable_objects(self) -> list[str]:
         """Return the objects that exist at the end of some clean runs but not of others."""
         states = self._states[-1]
-        refs = {ref for state in states for ref in state if not self._is_ignored(ref)}
+        refs = {ref for state in states for ref in state if not self.is_ignored(ref)}
         return sorted(str(ref) for ref in refs if len({_count_of(state, ref) for state in states}) > 1)
 
     def list_varying_fields(self) -> list[str]:
         """Return the fields that are not compared because they differ between the clean runs."""
         return sorted(f"{ref}: {path}" for ref, path in self._varying)
+
+    def has_generated_data(self, stable: Ref, path: str = "data") -> bool:
+        """Return whether a Secret or ConfigMap has a random value, such as a password, at or below `path`."""
+        return any(ref == stable and _is_within(varying, path) for ref, varying in self._varying)
+
+    def has_new_objects(self, trace: Trace) -> bool:
+        """Return whether another run wrote an object that the clean runs did not."""
+        return not {self.names.of(ref, trace) for ref in trace.written} <= self._written
 
     def exists_after(self, index: int, stable: Ref) -> bool:
         """Return whether an object exists after scenario step `index` in every fault-free run.
@@ -92,7 +101,7 @@ class Baseline:
         found: list[Difference] = []
         for ref in sorted({*actual, *states[0]}):
             counts = {_count_of(state, ref) for state in states}
-            if self._is_ignored(ref):
+            if self.is_ignored(ref):
                 continue
             if not min(counts) <= _count_of(actual, ref) <= max(counts):
                 found.append(Difference("count", ref, "", str(min(counts)), str(_count_of(actual, ref))))
@@ -116,9 +125,11 @@ class Baseline:
         found = []
         for (action, ref), count in sorted(counts.items()):
             most = usual[action, ref]
-            if count <= most or self._is_ignored(ref):
+            if count <= most or self.is_ignored(ref):
                 continue
             if point is not None and point.shows_old_view:
+                if action == "rolled out":
+                    continue
                 # A correct operator that is shown an old view may restore an object and delete it again. If the name
                 # is generated, it can avoid that by remembering its writes, but not across a restart.
                 is_restored = counts["created", ref] > usual["created", ref] > 0
@@ -138,7 +149,7 @@ class Baseline:
             return {(self.names.of(ref, trace), path) for ref, path in trace.overwritten}
 
         fields = (overwritten(trace) & self._varying).difference(*map(overwritten, self.traces))
-        return [Difference("replaced", *field, "", "") for field in sorted(fields) if not self._is_ignored(*field)]
+        return [Difference("replaced", *field, "", "") for field in sorted(fields) if not self.is_ignored(*field)]
 
     def _deleted_needed_object(self, ref: Ref, trace: Trace) -> bool:
         """Return whether the operator deleted an object during a scenario step at whose end the object should exist.
@@ -165,7 +176,7 @@ class Baseline:
         for path in sorted({*expected, *actual.fields}):
             wanted = expected.get(path, ())
             found = actual.fields.get(path, ())
-            if wanted == found or self._is_ignored(ref, path) or (ref.resource, path) in self.restless:
+            if wanted == found or self.is_ignored(ref, path) or (ref.resource, path) in self.restless:
                 continue
             if (ref, path) in varying and (found or not all(path in objects.fields for objects in clean)):
                 continue
@@ -189,10 +200,11 @@ class Baseline:
         for original, *others in copies.values():
             for ref, path in others:
                 values = _values_of(actual, original), _values_of(actual, (ref, path))
-                if all(values) and values[0] != values[1] and not self._is_ignored(ref, path):
+                if all(values) and values[0] != values[1] and not self.is_ignored(ref, path):
                     yield Difference("copy", ref, path, f"{original[1]} of {original[0]}", "")
 
-    def _is_ignored(self, ref: Ref, path: str = "") -> bool:
+    def is_ignored(self, ref: Ref, path: str = "") -> bool:
+        """Return whether `--ignore` excludes an object or one of its fields."""
         kinds = ("*", ref.kind.lower(), ref.resource, ref.resource.partition(".")[0])
         return any(kind in kinds and _is_within(path, ignored) for kind, ignored in self._ignored)
 

@@ -14,7 +14,7 @@ from argosy.explore.core.trace import Ref
 from argosy.objects.types import JsonObject
 
 MAX_VALUE_CHARS: Final = 100
-EFFECTS: Final = ("created", "deleted", "replaced")
+EFFECTS: Final = ("created", "deleted", "replaced", "rolled out")
 """The differences that record something the operator did, which no later retry can undo."""
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
@@ -28,7 +28,7 @@ class Difference(Struct, frozen=True):
     It is either a field's value, the number of objects, or how often the operator created or deleted an object.
     """
 
-    aspect: Literal["count", "field", "copy", "created", "deleted", "replaced"]
+    aspect: Literal["count", "field", "copy", "created", "deleted", "replaced", "rolled out"]
     target: Ref
     path: str
     expected: str
@@ -46,7 +46,8 @@ class Difference(Struct, frozen=True):
             return f"{self.target} has {self.path} {actual} instead of {expected}"
         if self.aspect != "count":
             usual = f"instead of {_times(self.expected)}" if self.expected != "0" else "but never in a clean run"
-            return f"the operator {self.aspect} {self.target} {_times(self.actual)} {usual}"
+            action = "replaced the pods of" if self.aspect == "rolled out" else self.aspect
+            return f"the operator {action} {self.target} {_times(self.actual)} {usual}"
         if {self.expected, self.actual} == {"0", "1"}:
             return f"{self.target} {'is missing' if self.actual == '0' else 'exists but should not'}"
         return f"there are {self.actual} of {self.target} instead of {self.expected}"
@@ -63,6 +64,8 @@ class Failure(Struct):
     """The last lines that the failing program printed."""
     compared_with: str = "the clean runs"
     """What `differences` are relative to."""
+    wording: str = "{}"
+    """The summary, in which `{}` stands for the main difference."""
     evidence: list[str] = []
     """Further lines for the report, such as the API server's error messages."""
     cause: tuple[str, ...] = ()
@@ -70,7 +73,9 @@ class Failure(Struct):
 
     def summarize(self) -> str:
         """Return the failure's most important symptom as a clause for the report."""
-        return self.detail or self.list_differences()[0].removesuffix(f"; {_KOPF_BACKOFF}")
+        return self.detail or self.wording.replace(
+            "{}", self.list_differences()[0].removesuffix(f"; {_KOPF_BACKOFF}")
+        )
 
     def list_differences(self) -> list[str]:
         """Return each difference from the fault-free runs as a clause for the report, most important first."""

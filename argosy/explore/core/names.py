@@ -18,12 +18,16 @@ class StableNames:
     `generateName`. Any other word counts as random if it is missing from the names in some run.
     """
 
-    def __init__(self, traces: Sequence[Trace]) -> None:
+    def __init__(self, traces: Sequence[Trace], usual: StableNames | None = None) -> None:
+        """Learn from `traces`. If they vary a scenario, `usual` has what was learned from its clean runs."""
         names = [{_without_suffix(ref.name, trace) for ref in trace.uids.values()} for trace in traces]
         words = [{word for name in run for word in _WORD.findall(name)} for run in names]
-        self._stable_words = set.intersection(*words) if words else set()
+        self._stable_words: set[str] = set.intersection(*words) if words else set()
+        if usual is not None:  # A single run cannot tell which words are random.
+            self._stable_words = usual._stable_words | (self._stable_words if len(traces) > 1 else set())
         self._masked: dict[str, str] = {}
-        self._patterns = {self._mask(name) for run in names for name in run}
+        self._patterns: set[str] = {self._mask(name) for run in names for name in run}
+        self._patterns |= usual._patterns if usual else set()
 
     def of_name(self, name: str, trace: Trace) -> str:
         """Return an object name from the run in `trace` with its random parts replaced by `*`.

@@ -6,11 +6,14 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks.health import is_custom
+from argosy.explore.core.ordering import Promise, order_points
 from argosy.explore.core.points import Point
-from argosy.explore.core.trace import READS, Call, Step, Trace
+from argosy.explore.core.trace import DEFINITIONS, READS, Call, Step, Trace
 from argosy.objects import meta
 
 MAX_REPEATS: Final = 3
@@ -20,13 +23,6 @@ A polling operator makes any number of them.
 MAX_SPAN: Final = 3
 """The most steps whose events one fault holds back."""
 MAX_STALE_DELETIONS: Final = 3
-_DEFINITIONS: Final = ("customresourcedefinitions.apiextensions.k8s.io", "namespaces")
-"""Resources that frameworks watch to discover what else to watch. They get faults only if the scenario edits them."""
-_ORDER: Final = (
-    *("crash", "lost-response", "missed-events", "lag", "conflict", "error", "stale-restart"),
-    *("throttle", "downtime", "missed-deletion", "reconnect", "stall", "drop"),
-)
-"""The faults in order of how many bugs they tend to find."""
 
 
 class _RequestKind(NamedTuple):
@@ -37,29 +33,31 @@ class _RequestKind(NamedTuple):
     resource: str
 
 
-class _Rank(NamedTuple):
-    """A point's place in the plan. Lower values come first, and earlier fields matter more."""
+def plan_points(baseline: Baseline, checks: Iterable[Point] = (), *, has_scripts: bool = False) -> list[Point]:
+    """Return the fault points to test, each being one fault at one moment of the scenario, in order with `checks`.
 
-    repeats: int
-    """How many earlier points have the same fault, verb, resource and span."""
-    turn: int
-    """The point's position among those with the same fault."""
-    fault_order: int
-
-
-def plan_points(baseline: Baseline) -> list[Point]:
-    """Return the fault points to test, each being one fault at one moment of the scenario.
-
-    Different kinds of faults and requests come first, so that an exploration that stops early has still covered a
-    wide variety.
+    `has_scripts` says that the scenario may check what the operator does outside the cluster.
     """
-    points = [point for trace in baseline.traces for point in _request_points(baseline, trace)]
-    points += _watch_points(baseline)
-    points += _stale_points(baseline)
-    return _interleave(dict.fromkeys(points))
+    promises: dict[Point, Promise] = {}
+    for trace in baseline.traces:
+        for point, promise in _request_points(baseline, trace, has_scripts):
+            promises.setdefault(point, promise)
+    return order_points([*promises, *_watch_points(baseline), *_stale_points(baseline), *checks], promises)
 
 
-def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
+def _rate_changes(trace: Trace) -> dict[int, Promise]:
+    """Return how promising a fault is on each request that changed something, by the request's position."""
+    changes = [(position, call) for position, call in enumerate(trace.calls) if call.is_change]
+    promises = {position: Promise.CHANGE for position, _ in changes}
+    effects = {(effect.step, effect.target) for effect in trace.effects}
+    for (position, call), (_, following) in pairwise(changes):
+        if call.step == following.step and (call.verb in ("create", "delete") or (call.step, call.target) in effects):
+            is_pair = call.target.resource == following.target.resource
+            promises[position] = Promise.HALF_OF_PAIR if is_pair else Promise.UNFINISHED
+    return promises
+
+
+def _request_points(baseline: Baseline, trace: Trace, has_scripts: bool) -> Iterator[tuple[Point, Promise]]:
     """Yield the faults that can be injected into each API request that the operator made in a fault-free run.
 
     If an object's name is random, the fault selects the request by its position among the requests for any name.
@@ -67,7 +65,8 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
     earlier: dict[_RequestKind, list[Call]] = defaultdict(list)
     repeats: Counter[tuple[object, ...]] = Counter()
     throttled_changes: set[tuple[str, str]] = set()
-    for call in trace.calls:
+    promises = _rate_changes(trace)
+    for position, call in enumerate(trace.calls):
         if call.step >= baseline.shared_steps:
             break
         resource = "/".join(filter(None, (call.target.resource, call.subresource)))
@@ -93,8 +92,15 @@ def _request_points(baseline: Baseline, trace: Trace) -> Iterator[Point]:
             counts |= {"crash": len(matching), "lost-response": sum(c.code < 400 for c in matching)}
         if call.can_conflict and call.code < 400:
             counts["conflict"] = sum(c.can_conflict for c in matching)
+        promise = promises.get(position, Promise.OTHER)
         for fault, nth in counts.items():
-            yield Point(fault, call.step, verb=call.verb, resource=resource, namespace=namespace, name=name, nth=nth)
+            point = Point(
+                fault, call.step, verb=call.verb, resource=resource, namespace=namespace, name=name, nth=nth
+            )
+            yield point, promise
+        # This differs from a crash after the previous write only by what happened outside the cluster in between.
+        if call.is_change and (has_scripts or is_custom(call.target)):
+            yield Point("crash-before", call.step, verb=call.verb, resource=resource, nth=len(similar)), promise
 
 
 def _watch_points(baseline: Baseline) -> Iterator[Point]:
@@ -105,7 +111,7 @@ def _watch_points(baseline: Baseline) -> Iterator[Point]:
     steps = baseline.steps[: baseline.shared_steps]
     scripted = {ref.resource for step in steps for ref in step.written}
     changed = scripted | {ref.resource for ref in trace.written}
-    ignored = set(_DEFINITIONS) - changed
+    ignored = set(DEFINITIONS) - changed
     actions = [index for index, step in enumerate(steps) if step.written and not step.is_start and index]
     for index in actions:
         watched = sorted(steps[index - 1].watches - ignored)
@@ -182,23 +188,3 @@ def _stale_points(baseline: Baseline) -> Iterator[Point]:
         for until in dict.fromkeys((*later[:2], *later[-1:], index)):
             others += [Point("stale-restart", index, until, resource=name) for name in resources]
     yield from others
-
-
-def _interleave(points: Iterable[Point]) -> list[Point]:
-    """Sort fault points so that the fault types alternate.
-
-    Each type is tried once on every combination of verb and resource before any combination is repeated.
-    """
-    seen: Counter[tuple[object, ...]] = Counter()
-    repeats: dict[Point, int] = {}
-    for point in points:
-        span = point.until - point.step if point.until else 0
-        combination = (point.fault, point.verb, point.resource, span)
-        repeats[point] = seen[combination]
-        seen[combination] += 1
-    turns: Counter[str] = Counter()
-    ranks: dict[Point, _Rank] = {}
-    for point in sorted(repeats, key=lambda point: (repeats[point], point.step == 0)):
-        ranks[point] = _Rank(repeats[point], turns[point.fault], _ORDER.index(point.fault))
-        turns[point.fault] += 1
-    return sorted(ranks, key=lambda point: ranks[point])

@@ -83,6 +83,11 @@ class Point(Struct, frozen=True, omit_defaults=True, forbid_unknown_fields=True)
         """The kind of check, which is a key of `CHECKS`."""
         return _CHECK_OF[self.fault]
 
+    @property
+    def is_injected(self) -> bool:
+        """Whether the point is a fault during the scenario's steps, and not a check that begins after one."""
+        return self.fault in (*FAULTS, "crash-before")
+
     def is_selected(self, names: Collection[str]) -> bool:
         """Return whether the point is tested if `--fault` has these names."""
         if not names or self.check in ("clean-run", "upgrade"):

@@ -21,6 +21,8 @@ from argosy.kinds import KINDS
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
+FOREIGN_KEY: Final = "explore.argosy.dev/other"
+"""The label and the finalizer that a run adds as another actor."""
 _KEPT_METADATA: Final = ("labels", "annotations", "finalizers", "ownerReferences", "deletionTimestamp")
 _HISTORY: Final = re.compile(
     r"""metadata\.annotations\.(
@@ -30,7 +32,7 @@ _HISTORY: Final = re.compile(
     )$
     | status\.(.*\.)?conditions\[[^\]]*\]\.(message|reason)$
     | metadata\.annotations\.(pv|volume|volume\.beta)\.kubernetes\.io/ | spec\.(claimRef\.|volumeName$)
-    | status\.kopf\.dummy$
+    | status\.kopf\.dummy$ | metadata\.labels\.explore\.argosy\.dev/other$
     | spec\.(ports\[[^\]]*\]\.nodePort|healthCheckNodePort)$
     | (status\.|metadata\.annotations\.)(.*[./])?(?i:
         [\w-]*(retries|attempts?|failures|generation|resource[-_]?version|reconciles|reconciliations)

@@ -8,9 +8,11 @@ from msgspec import Struct, field
 
 from argosy.objects.types import JsonObject
 
-EffectKind = Literal["created", "deleted"]
+EffectKind = Literal["created", "deleted", "rolled out"]
 READS: Final = ("get", "list", "watch")
 LEASES: Final = "leases.coordination.k8s.io"
+DEFINITIONS: Final = ("customresourcedefinitions.apiextensions.k8s.io", "namespaces")
+"""The resources that frameworks watch to discover what else to watch."""
 _BOOKKEEPING: Final = ("events", "events.events.k8s.io", LEASES)
 _BOOKKEEPING_GROUPS: Final = (
     "kopf.dev",
@@ -59,10 +61,22 @@ class Call(Struct, frozen=True):
     """Whether the request is a write that requires a certain resourceVersion."""
     can_be_stale: bool = False
     """Whether the request is a read that accepts any resourceVersion, which a lagging API server may serve."""
+    message: str = ""
+    """Why the API server refused the request. It is empty for a dry run and for routine errors, such as NotFound."""
+
+
+class Edit(Struct, frozen=True):
+    """One write of the scenario. The verb `other` stands for a write to a subresource."""
+
+    verb: Literal["create", "update", "delete", "other"]
+    step: int
+    target: Ref
+    content: JsonObject
+    """The new object, or else the object's apiVersion, kind and name with the change as a merge patch."""
 
 
 class Effect(Struct, frozen=True):
-    """A record that the operator created or deleted an object during a scenario step."""
+    """A record that the operator created or deleted an object, or changed a pod template, during a step."""
 
     action: EffectKind
     step: int
@@ -102,6 +116,11 @@ class Trace(Struct):
     steps: list[Step] = []
     calls: list[Call] = []
     effects: list[Effect] = []
+    edits: list[Edit] = []
+    leader_leases: set[str] = set()
+    """The keys of the Leases that the operator acquired while it started."""
+    logged_errors: list[str] = []
+    """The latest lines of the operator's output that look like errors."""
     overwritten: set[tuple[Ref, str]] = set()
     """The paths in Secrets and ConfigMaps whose values the operator has replaced."""
     written: set[Ref] = field(default_factory=set)

@@ -45,6 +45,16 @@ class Api:
         """Delete an object and its dependents as kubectl does, without waiting for finalizers. Raises ApiError."""
         await self._send("delete", obj, delete_options={"propagationPolicy": "Background"})
 
+    async def patch(self, obj: JsonObject, patch: JsonObject, subresource: str = "") -> None:
+        """Change an object with a JSON merge patch. Raises ApiError."""
+        await self._send("patch", obj, body=orjson.dumps(patch), patch_type=PatchType.MERGE, subresource=subresource)
+
+    async def remove_finalizer(self, obj: JsonObject, name: str) -> None:
+        """Remove one of an object's finalizers. Raises ApiError if it has moved in the list since `obj` was read."""
+        path = f"/metadata/finalizers/{meta.finalizers(obj).index(name)}"
+        operations = [{"op": "test", "path": path, "value": name}, {"op": "remove", "path": path}]
+        await self._send("patch", obj, body=orjson.dumps(operations), patch_type=PatchType.JSON)
+
     async def delete_if_present(self, obj: JsonObject) -> None:
         """Delete an object and its dependents, ignoring any API error, such as NotFound."""
         with contextlib.suppress(errors.ApiError):

@@ -7,7 +7,10 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped
+from argosy.control_plane.apiserver.state.request import ApiRequest
 from argosy.explore.core.points import LAG_S, STALLS, Point, build_api_faults
+from argosy.explore.run.objects import resource_name
 from argosy.explore.run.world import World
 from argosy.host import RealClock
 from argosy.objects import meta
@@ -51,7 +54,8 @@ class Injection:
 
     def __init__(self, world: World, point: Point | None) -> None:
         self._world = world
-        self._point = point
+        self._point = point if point and point.is_injected else None
+        self._matched = 0
         self.faults: list[JsonObject] = []
         """The ApiFaults that were created."""
         self.fired_s = 0.0
@@ -93,13 +97,29 @@ class Injection:
             return
         self._phase = _Phase.HOLDING if point.fault in (*STALLS, "downtime") else _Phase.ARMED
         if point.fault == "downtime":
-            self._note_firing()
+            self.note_firing()
             if self._has_webhooks():
                 self._phase = _Phase.SERVING_WEBHOOKS
                 point = replace(point, fault="stall")
             else:
                 await self._world.kill_operators()
         await self._create_faults(point)
+
+    def before_request(self, request: ApiRequest) -> None:
+        """Raise ConnectionDropped if the operator is to crash before this request, or has just crashed that way."""
+        point = self._point
+        if point is None or point.fault != "crash-before":
+            return
+        resource = "/".join(filter(None, (resource_name(request.resource), request.subresource)))
+        if self._phase is _Phase.ARMED and (request.verb, resource) == (point.verb, point.resource):
+            self._matched += 1
+            if self._matched == point.nth:
+                self.note_firing()
+                self._phase = _Phase.CRASHING
+                for program in self._world.operators:  # It must not get to handle the error.
+                    program.kill()
+        if self.is_crashing:
+            raise ConnectionDropped(point.fault)
 
     def _has_webhooks(self) -> bool:
         """Return whether the cluster has an admission or conversion webhook, which the operator may be serving."""
@@ -180,10 +200,10 @@ class Injection:
 
         This is called periodically, and a crash takes several calls because it waits for requests in flight.
         """
-        if self._point is None or not self.faults:
+        if self._point is None or not (self.faults or self.is_crashing):
             return
         if not self.fired_s and self._has_fired():
-            self._note_firing()
+            self.note_firing()
             if self._point.fault == "crash":
                 self._phase = _Phase.CRASHING
         if not self.is_crashing:
@@ -206,7 +226,8 @@ class Injection:
             meta.status(item).get("fired") for item in self._world.api.list_cached("chaos.argosy.dev", "apifaults")
         )
 
-    def _note_firing(self) -> None:
+    def note_firing(self) -> None:
+        """Record that the fault has fired, or that a check has begun."""
         self.fired_s = RealClock.now()
         self._disturbed_step = self._world.tracer.step
 
@@ -217,7 +238,7 @@ class Injection:
 
     async def _delete_faults(self) -> None:
         if not self.fired_s and self._has_fired():
-            self._note_firing()
+            self.note_firing()
         for fault in self.faults:
             await self._world.api.delete_if_present(fault)
 

@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import asyncio
+from pathlib import Path
 from typing import Final
 
+import msgspec
 from msgspec import Struct
 
 from argosy.explore.core.findings import Failure
@@ -26,6 +29,10 @@ class Job(Struct, kw_only=True):
     baseline_file: str = ""
     """A JSON file with the traces of the clean runs."""
     point: Point | None = None
+    merged_steps: tuple[int, int] | None = None
+    """For a reference run: the first and last of the steps whose net effect it writes before it ends."""
+    reference_file: str = ""
+    """A JSON file with the traces of the point's reference runs."""
     restless: set[tuple[str, str]] = set()
     """The constantly changing fields that earlier clean runs found."""
     revision_offset: int = 0
@@ -60,6 +67,11 @@ class Outcome(Struct, tag=True):
     has_fired: bool = True
     """False if the run ended before any fault had fired, so that a failure cannot be due to one."""
     trace: Trace | None = None
-    """The trace of a clean run."""
+    """The trace of a clean run or a reference run."""
     faults: list[JsonObject] = []
     recording: str = ""
+
+
+async def read_traces(path: str) -> list[Trace]:
+    """Read a job's `baseline_file` or `reference_file`."""
+    return msgspec.json.decode(await asyncio.to_thread(Path(path).read_bytes), type=list[Trace])

@@ -21,6 +21,8 @@ from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Step, Trace
 from argosy.explore.run.api import POLL_S, Api
+from argosy.explore.run.checks.branch import Branch
+from argosy.explore.run.checks.takeover import Takeover
 from argosy.explore.run.injection import Injection
 from argosy.explore.run.job import Job, Outcome
 from argosy.explore.run.programs import Program
@@ -29,7 +31,7 @@ from argosy.explore.run.sandbox import SCENARIO_USER, Sandbox
 from argosy.explore.run.settling import Settling
 from argosy.explore.run.steps import Steps
 from argosy.explore.run.test_link import TestLink
-from argosy.explore.run.world import RunFailed, World
+from argosy.explore.run.world import RunFailed, RunFinished, World
 from argosy.explore.settings import Action, SetupError
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -41,10 +43,6 @@ MAX_STARTUP_RESTARTS: Final = 5
 """How often an operator that a fault stops at startup is restarted. No fault fails more requests than this."""
 CLEANUP_TICKS: Final = 200
 """How many times to check whether an interrupted script or test has finished its cleanup."""
-
-
-class _Finished(Exception):
-    """Raised to end a scenario run early without reporting a failure."""
 
 
 @lru_cache(maxsize=4)
@@ -97,7 +95,14 @@ class _Run:
         self._injection = Injection(world, job.point)
         self.tasks = asyncio.TaskGroup()
         settling = Settling(world, job, self._injection, report_idle)
-        self._steps = Steps(world, job, baseline, self._injection, settling, self.tasks)
+        self._is_upgrade = job.point is not None and job.point.fault == "upgrade"
+        # The previous version need not reach the same states.
+        self._steps = Steps(world, job, None if self._is_upgrade else baseline, self._injection, settling, self.tasks)
+        self._takeover: Takeover | None = None
+        if baseline is not None and job.point is not None and not job.point.is_injected:
+            branch = Branch(world, job, job.point, baseline, settling, report_idle)
+            self._takeover = Takeover(branch, self.tasks, self._injection.note_firing)
+            self._steps.between_steps = self._takeover.between_steps
         self._scenario_api = Api(world.pipeline, SCENARIO_USER)
         self._is_conclusive = True
         self._startup_restarts = 0
@@ -120,13 +125,15 @@ class _Run:
                 self.tasks.create_task(self._play())
         except ExceptionGroup as ended:
             cause = ended.exceptions[0]
-            if not isinstance(cause, RunFailed | _Finished):
+            if not isinstance(cause, RunFailed | RunFinished):
                 raise cause from None
             failure = cause.failure if isinstance(cause, RunFailed) else None
+            self._is_conclusive = isinstance(cause, RunFailed) or cause.is_conclusive
         fired_s = self._injection.fired_s
         is_tested = self._is_conclusive and fired_s > 0
         outcome = Outcome(failure, is_tested=is_tested, has_fired=fired_s > 0, faults=self._injection.faults)
-        if self._baseline is None:
+        if self._baseline is None or job.merged_steps:
+            world.trace.logged_errors = world.list_logged_errors()
             pauses = (pause_s for pause_s, changes in world.activity.pauses if changes - world.trace.restless)
             world.trace.longest_pause_s = max(pauses, default=0.0)
             world.trace.refusals = list(world.tracer.refusals)
@@ -167,6 +174,7 @@ class _Run:
 
         async def intercept(request: ApiRequest) -> PipelineResult:
             if request.user.name in world.operator_users:
+                self._injection.before_request(request)
                 return await world.tracer.handle_operator(request)
             if request.user.name == SCENARIO_USER:
                 return await self._steps.handle_scenario(request)
@@ -185,7 +193,7 @@ class _Run:
             await world.activity.tick()
             await self._injection.on_tick()
             self._steps.on_tick()
-            for program in world.operators:
+            for program in () if self._takeover and self._takeover.branch.allows_exit else world.operators:
                 if program.poll() is not None and not self._injection.is_crashing and not await self._restart():
                     detail = f"the operator {program.describe_exit()}"
                     raise RunFailed(Failure("exit", world.tracer.step, [], detail, program.last_lines()))
@@ -222,11 +230,14 @@ class _Run:
             else:
                 send = partial(self._send_objects, action, self._scenario_api)
                 await steps.take(Step(f"{action.verb} {action.name}"), send, is_last=is_last)
-        raise _Finished
+        if self._takeover is not None and self._world.operators:
+            await self._takeover.between_steps()
+        raise RunFinished
 
     async def _start_operator(self) -> None:
         settings = self._job.settings
-        self._world.add_operator(["/bin/sh", "-c", settings.operator], settings.service_account)
+        command = (self._is_upgrade and settings.upgrade_from) or settings.operator
+        self._world.add_operator(["/bin/sh", "-c", command], settings.service_account)
         await self._steps.start_operators()
 
     async def _send_objects(self, action: Action, api: Api) -> None:
@@ -286,8 +297,9 @@ class _Run:
         If it may have failed only because the operator was still recovering from the fault, the run is inconclusive.
         Otherwise raise RunFailed.
         """
+        if self._takeover is not None:
+            await self._takeover.wait()
         if self._job.point is not None and (was_unsettled or self._steps.saw_unsettled_cluster):
             await self._steps.finish()
-            self._is_conclusive = False
-            raise _Finished
+            raise RunFinished(is_conclusive=False)
         raise RunFailed(Failure("scenario", self._world.tracer.step, [], detail, output))

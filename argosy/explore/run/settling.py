@@ -11,6 +11,7 @@ from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Difference, Failure
+from argosy.explore.core.points import THROTTLED_REQUESTS
 from argosy.explore.run.injection import RECOVERY_QUIET_S, Injection
 from argosy.explore.run.job import Job
 from argosy.explore.run.world import RunFailed, World
@@ -99,8 +100,15 @@ class Settling:
         deadline_s = activity.elapsed_s + self._patience_s
         fewest = 0
         calm_at_s = 0.0
+        throttled = self._world.tracer.throttled
+        extensions = 0
         while True:
             await activity.next_tick()
+            if throttled != self._world.tracer.throttled and extensions < THROTTLED_REQUESTS:
+                # The operator cannot recover before the fault has fired for the last time.
+                throttled = self._world.tracer.throttled
+                extensions += 1
+                deadline_s = activity.elapsed_s + self._patience_s
             if not self._is_calm(baseline, self._injection.required_quiet_s):
                 # `_is_ready` can wait beyond the deadline, and a timer that fires meanwhile is no endless activity.
                 if activity.elapsed_s > min(max(deadline_s, calm_at_s), deadline_s + 2 * SLOW_CHANGE_S) + RECONNECT_S:

@@ -65,6 +65,8 @@ class Steps:
         self.script: Program | None = None
         """The running script, which is paused if a step takes longer than a response can be held back."""
         self.before_first_write: Callable[[], Awaitable[None]] | None = None
+        self.between_steps: Callable[[], Awaitable[None]] | None = None
+        """Called before each step, once the previous one is over."""
         self.saw_unsettled_cluster = False
         """Whether the scenario had to wait for an operator that the fault kept from reacting."""
 
@@ -160,6 +162,8 @@ class Steps:
 
     async def _begin(self) -> None:
         await self.wait()
+        if self.between_steps is not None:
+            await self.between_steps()
         world = self._world
         world.tracer.step = len(world.trace.steps)
         self._written = []

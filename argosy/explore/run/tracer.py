@@ -10,19 +10,28 @@ from dataclasses import replace
 from typing import Final
 
 import orjson
+from msgspec import structs
 
 from argosy.control_plane.apiserver.pipeline.faults.hooks import ConnectionDropped
 from argosy.control_plane.apiserver.pipeline.pipeline import PipelineResult, RequestPipeline
 from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, ObjectResult, WatchItem, WatchResult
-from argosy.explore.core.trace import LEASES, READS, Call, Effect, Ref, Trace, is_bookkeeping
+from argosy.explore.core.checks.clean_run import is_denial
+from argosy.explore.core.trace import LEASES, READS, Call, Edit, Effect, Ref, Trace, is_bookkeeping
 from argosy.explore.run.objects import ClusterObjects, ref_of, resource_name
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import apply_merge_patch, create_merge_patch
 from argosy.objects.types import JsonObject
+from argosy.recording.text_redaction import redact_text
 
 MAX_CALLS: Final = 20_000
 MAX_EFFECTS: Final = 20_000
 MAX_REFUSALS: Final = 5
+MAX_MESSAGE_CHARS: Final = 600
+MAX_LEADER_TERM_S: Final = 300
+"""A Lease that lasts longer is taken for a lock on something else."""
+_ROLLING: Final = ("deployments.apps", "statefulsets.apps", "daemonsets.apps")
+_INPUT_METADATA: Final = ("name", "namespace", "labels", "annotations", "finalizers", "ownerReferences")
 _VERSION_FIELD: Final = re.compile(rb'resourceVersion"?\s*:\s*"?\d')
 
 
@@ -42,6 +51,10 @@ class Tracer:
         """Whether the operator has made a request since it was last started."""
         self.requests = self.writes = 0
         """The number of the operator's requests and writes that have ended, without Events and Leases."""
+        self.throttled = 0
+        """The number of requests that got a 429."""
+        self.changes: Counter[Ref] = Counter()
+        """How often the operator has changed each object."""
         self.in_flight: Counter[str] = Counter()
         """The number of requests in progress, by verb."""
         self.watches: Counter[str] = Counter()
@@ -60,7 +73,11 @@ class Tracer:
         """
         before = _cached(request)
         result = await self._handle(request)
-        return result, [ref for ref, _ in self._note_changes(request, before, result)]
+        changed = self._note_changes(request, before, result)
+        for ref, obj in changed:
+            if ref.kind != "CustomResourceDefinition" and len(self._trace.edits) < MAX_EFFECTS:
+                self._trace.edits.append(_describe_edit(request, self.step, ref, before, obj))
+        return result, [ref for ref, _ in changed]
 
     async def handle_operator(self, request: ApiRequest) -> PipelineResult:
         """Pass an API request from the operator under test to the API server, record it in the trace, and return the
@@ -69,14 +86,12 @@ class Tracer:
         self.is_connected = True
         self._trace.user_agent = self._trace.user_agent or request.user_agent
         if is_bookkeeping(resource_name(request.resource)):
-            result = await self._handle(request)
-            if resource_name(request.resource) == LEASES and request.verb not in READS:
-                self.leases |= {(request.namespace, meta.name(obj)) for obj in _objects_of(result)}
-            return result
+            return await self._handle_bookkeeping(request)
         before = _cached(request)
         revision = self._feeder.revision
         step = self.step
         code = 500
+        message = ""
         applied: PipelineResult | None = None
         self.in_flight[request.verb] += 1
         try:
@@ -87,21 +102,42 @@ class Tracer:
             raise
         except ApiError as error:
             code = error.code
-            if code == 403 and len(self.refusals) < MAX_REFUSALS:
-                self.refusals[error.message] = None
+            self._note_refusal(error)
+            if code not in (404, 409) and not request.write_options.dry_run:
+                message = _shorten(redact_text(error.message))
             raise
         finally:
             changed = [] if applied is None else self._note_changes(request, before, applied)
             self._note_effects(request, before, changed, revision)
             self.in_flight[request.verb] -= 1
             self.requests += 1
+            self.throttled += code == 429
+            self.changes.update(ref for ref, _ in changed)
             self.writes += request.verb not in READS
             self.awaits_retry = code in (409, 429) or code >= 500
             if len(self._trace.calls) < MAX_CALLS:
-                self._trace.calls.append(_describe_call(request, step, code, [obj for _, obj in changed]))
+                call = _describe_call(request, step, code, [obj for _, obj in changed])
+                self._trace.calls.append(structs.replace(call, message=message))
         if isinstance(result, WatchResult):
             return replace(result, batches=self._follow_watch(resource_name(request.resource), result.batches))
         return result
+
+    async def _handle_bookkeeping(self, request: ApiRequest) -> PipelineResult:
+        try:
+            result = await self._handle(request)
+        except ApiError as error:
+            self._note_refusal(error)
+            raise
+        if resource_name(request.resource) == LEASES and request.verb not in READS:
+            for lease in _objects_of(result):
+                self.leases.add((request.namespace, meta.name(lease)))
+                if self.step == 0 and 0 < (meta.spec(lease).get("leaseDurationSeconds") or 0) <= MAX_LEADER_TERM_S:
+                    self._trace.leader_leases.add(meta.key(lease))
+        return result
+
+    def _note_refusal(self, error: ApiError) -> None:
+        if error.code == 403 and is_denial(error.message) and len(self.refusals) < MAX_REFUSALS:
+            self.refusals[error.message] = None
 
     async def _follow_watch(
         self, resource: str, batches: AsyncIterator[Sequence[WatchItem]]
@@ -151,10 +187,43 @@ class Tracer:
                 if is_orphan := bool(owners) and all(map(self._objects.is_gone, owners)):
                     self._orphans.add(meta.uid(obj))
                 self._trace.effects.append(Effect("created", self.step, ref, is_orphan))
+            elif before is not None and ref.resource in _ROLLING and not request.subresource:
+                if _replaces_pods(before, obj):
+                    self._trace.effects.append(Effect("rolled out", self.step, ref))
             elif before is not None and ref.resource in ("secrets", "configmaps"):
                 old = before.get("data") or {}
                 new = obj.get("data") or {}
                 self._trace.overwritten |= {(ref, f"data.{key}") for key in old if new.get(key, old[key]) != old[key]}
+
+
+def _replaces_pods(old: JsonObject, new: JsonObject) -> bool:
+    spec = meta.spec(new)
+    is_manual = spec.get("paused") or (spec.get("updateStrategy") or {}).get("type") == "OnDelete"
+    return spec.get("template") != meta.spec(old).get("template") and spec.get("replicas") != 0 and not is_manual
+
+
+def _shorten(message: str) -> str:
+    """Cut out the middle of a long error, which quotes the invalid value between the field and the reason."""
+    half = MAX_MESSAGE_CHARS // 2
+    return message if len(message) <= MAX_MESSAGE_CHARS else f"{message[:half]}…{message[-half:]}"
+
+
+def _describe_edit(request: ApiRequest, step: int, ref: Ref, before: JsonObject | None, obj: JsonObject) -> Edit:
+    def keep_input(stored: JsonObject) -> JsonObject:
+        assigned = dict.fromkeys(meta.metadata(stored).keys() - _INPUT_METADATA)
+        return apply_merge_patch(stored, {"metadata": assigned, "status": None})
+
+    names = {"name": ref.name} | ({"namespace": ref.namespace} if ref.namespace else {})
+    identity = {"apiVersion": obj.get("apiVersion"), "kind": ref.kind, "metadata": names}
+    if _is_deletion(request):
+        return Edit("delete", step, ref, identity)
+    # The cache has the storage version, which cannot be compared with another.
+    if request.subresource or (before and before.get("apiVersion") != obj.get("apiVersion")):
+        return Edit("other", step, ref, identity)
+    if before is None:
+        return Edit("create", step, ref, keep_input(obj))
+    patch = create_merge_patch(keep_input(before), keep_input(obj))
+    return Edit("update", step, ref, apply_merge_patch(patch, identity))
 
 
 def _is_deletion(request: ApiRequest) -> bool:

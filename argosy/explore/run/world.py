@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 from collections.abc import Mapping, Sequence
 from typing import Final
 
@@ -17,9 +18,22 @@ from argosy.explore.run.sandbox import Sandbox
 from argosy.explore.run.tracer import Tracer
 from argosy.explore.settings import SetupError
 from argosy.objects import meta
+from argosy.recording.text_redaction import redact_text
 
 _IN_CLUSTER: Final = ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT")
 """The variables that would send a program to the cluster in which a CI job runs."""
+MAX_LOGGED_ERRORS: Final = 30
+MAX_ERROR_CHARS: Final = 700
+_ERROR_LINE: Final = re.compile(r"(?i:\berror\b)|\w(Error|Exception):|^E\d{4} ")
+_ROUTINE_ERROR: Final = re.compile(r"has been modified|already exists|Operation cannot be fulfilled|leaderelection")
+
+
+class RunFinished(Exception):
+    """Raised to end a scenario run without reporting a failure."""
+
+    def __init__(self, *, is_conclusive: bool = True) -> None:
+        super().__init__()
+        self.is_conclusive = is_conclusive
 
 
 class RunFailed(Exception):
@@ -89,6 +103,12 @@ class World:
         self.operators.append(program)
         self.programs.append(program)
         return program
+
+    def list_logged_errors(self) -> list[str]:
+        """Return the operator's latest output lines that look like errors, with credentials redacted."""
+        lines = (text for program in self.operators for _, text in program.lines if _ERROR_LINE.search(text))
+        errors = list(dict.fromkeys(text for text in lines if not _ROUTINE_ERROR.search(text)))
+        return [redact_text(text)[:MAX_ERROR_CHARS] for text in errors[-MAX_LOGGED_ERRORS:]]
 
     def start_operators(self) -> None:
         """Start the operators that are not running."""

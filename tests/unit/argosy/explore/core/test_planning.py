@@ -7,7 +7,7 @@ from argosy.explore.core.planning import plan_points
 from argosy.explore.core.points import FAULTS, Point, build_api_faults, describe_point, parse_point
 from argosy.explore.core.trace import Call, Effect, Trace
 from argosy.kinds.chaos.api_fault_rules import validate
-from tests.unit.argosy.explore.core.traces import make, ref, trace_of
+from tests.unit.argosy.explore.core.traces import make, ref, ref_of, trace_of
 
 APP = ref("App", "web")
 
@@ -96,7 +96,7 @@ def test_an_operator_that_reads_consistently_gets_no_stale_restart() -> None:
 
 
 def test_the_first_points_cover_every_fault() -> None:
-    assert {point.fault for point in POINTS[: len(FAULTS)]} == set(FAULTS)
+    assert {point.fault for point in POINTS[: len(FAULTS) + 1]} == {*FAULTS, "crash-before"}
 
 
 def test_every_point_has_an_id_a_description_and_valid_faults() -> None:
@@ -116,3 +116,16 @@ def test_a_point_is_described_with_its_request_and_step() -> None:
     point = Point("crash", 1, verb="create", resource="secrets", namespace="shop", name="key", nth=2)
     expected = "the operator crashes after its 2nd creation of secrets shop/key in step 1 (apply a.yaml)"
     assert describe_point(point, ["start", "apply a.yaml"]) == expected
+
+
+def test_a_crash_between_two_objects_of_one_resource_comes_first_and_repeated_writes_last() -> None:
+    objects = [make("Service", "web"), make("Secret", "cert"), make("Secret", "key")]
+    calls = [Call(step, "create", ref_of(obj), is_change=True) for step in (1, 3) for obj in objects]
+    points = plan_points(Baseline([trace_of(objects, [], objects, calls=calls)]))
+    crashes = [(point.step, point.name) for point in points if point.fault == "crash"]
+    assert crashes[:4] == [(1, "cert"), (1, "web"), (1, "key"), (3, "cert")]
+
+
+def test_an_id_keeps_the_commas_and_percent_signs_of_a_value() -> None:
+    point = Point("spec-change", 1, field="spec/a", value='{"b":"5%2C","c":"d=e"}')
+    assert parse_point(str(point)) == point

@@ -1,0 +1,58 @@
+"""Waits to see whether a problem of the clean runs lasts."""
+
+from __future__ import annotations
+
+from typing import Final
+
+from argosy.explore.core.checks.clean_run import Problem, find_problems
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.trace import READS
+from argosy.explore.run.checks.branch import Branch
+from argosy.explore.run.world import RunFailed
+from argosy.host import RealClock
+
+LOOP_WRITES_PER_S: Final = 2.5
+"""Slower writes count as a heartbeat."""
+LOOP_WINDOW_S: Final = 3.0
+MAX_LOOP_WAIT_S: Final = 20.0
+
+
+async def check_problem(branch: Branch) -> None:
+    """Fail if a rejection, a stuck deletion or an error status outlasts the patience."""
+    point = branch.point
+
+    def list_problems() -> list[Problem]:
+        found = find_problems(branch.world.trace, point.step, branch.objects)
+        return [item for item in found if (item.fault, item.target.resource) == (point.fault, point.resource)]
+
+    await branch.let_react()
+    try:
+        await branch.require(lambda: branch.describe_problems(list_problems()))
+    except RunFailed:
+        # A read that is denied once and never repeated only probed for an optional permission.
+        problems = list_problems()
+        if len(set(problems)) < len(problems) or any(problem.part not in READS for problem in problems):
+            raise
+
+
+async def check_write_loop(branch: Branch) -> None:
+    """Fail if the operator keeps changing an object several times a second."""
+    world = branch.world
+
+    def count_writes() -> int:
+        return sum(count for ref, count in world.tracer.changes.items() if branch.is_target(ref))
+
+    ref, _ = branch.find_target()
+    began_s = RealClock.monotonic()
+    first = count_writes()
+    while (waited_s := RealClock.monotonic() - began_s) < min(MAX_LOOP_WAIT_S, max(1, branch.patience_s)):
+        before = count_writes()
+        await branch.pause(LOOP_WINDOW_S)
+        if count_writes() - before < LOOP_WRITES_PER_S * LOOP_WINDOW_S:
+            return
+    # The operator's time runs slowly on a loaded machine, where a heartbeat would otherwise look like a loop.
+    if (writes := count_writes() - first) >= LOOP_WRITES_PER_S * waited_s:
+        detail = f"the operator never stops writing {ref}"
+        evidence = [f"It changed the object {writes} times in {waited_s:.0f} s; each write may trigger the next."]
+        cause = ("write-loop", ref.resource)
+        raise RunFailed(Failure("problem", branch.point.step, detail=detail, evidence=evidence, cause=cause))

@@ -1,0 +1,105 @@
+"""Checks that "A, then B" equals "B alone", and that the operator returns to A afterwards, even if B is bad."""
+
+from __future__ import annotations
+
+from msgspec.structs import replace
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks import history
+from argosy.explore.core.checks.history import Expected
+from argosy.explore.core.checks.inputs import find_input, is_target, merge_steps
+from argosy.explore.core.checks.spec_changes import Change
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.trace import Ref, Step
+from argosy.explore.run.checks.branch import Branch, NotApplicable
+from argosy.explore.run.job import read_traces
+from argosy.objects import meta
+from argosy.objects.errors import ApiError
+from argosy.objects.merge_patch import create_merge_patch
+from argosy.objects.types import JsonObject
+
+
+async def play_reference(branch: Branch) -> None:
+    """Write the net effect of some steps, with the point's change if it has one, and add the result to the trace."""
+    assert branch.job.merged_steps is not None
+    edits = merge_steps(branch.baseline.traces[0], *branch.job.merged_steps)
+    if edits is None:
+        raise NotApplicable
+    await branch.write(
+        replace(edit, content=change_object(branch, edit.content))
+        if branch.point.field and is_target(branch.point, edit.target)
+        else edit
+        for edit in edits
+    )
+    await branch.settle()
+    objects = [(ref, meta.without_managed_fields(obj)) for ref, obj in branch.objects.items()]
+    branch.world.trace.steps.append(Step("reference", objects=objects))
+
+
+async def check_update(branch: Branch) -> None:
+    """Fail if the scenario's own update has another result than creating the object with the new spec."""
+    ref, _ = branch.find_target()
+    earlier = Expected(branch.baseline, branch.point.step - 1)
+    if not branch.job.reference_file or ref not in earlier.objects:
+        raise NotApplicable
+    await _require_applied(branch, ref, earlier)
+
+
+async def check_change(branch: Branch) -> None:
+    """Change one field and change it back, and fail if either has the wrong result."""
+    sample = find_input(branch.baseline.traces[0], branch.point)
+    if sample is None:
+        raise NotApplicable
+    usual = Expected(branch.baseline, branch.point.step)
+    changed = change_object(branch, sample.content)
+    if not await _update(branch, sample.content, changed):
+        return
+    alone = await _require_applied(branch, sample.target, usual) if branch.job.reference_file else None
+    before = branch.objects.get(sample.target, {})
+    if not await _update(branch, changed, sample.content):
+        return
+
+    def find_failure() -> Failure | None:
+        if history.is_refused(branch.objects.get(sample.target, {}), before):
+            return None
+        found = history.find_unapplied(branch.objects, branch.world.trace, usual, alone)
+        return branch.describe_differences(found, "the clean runs", "undoing that does not restore the state: {}")
+
+    await branch.require(find_failure)
+
+
+def change_object(branch: Branch, obj: JsonObject) -> JsonObject:
+    """Return a copy of an object with the point's change. Raises NotApplicable if it has no such field."""
+    try:
+        return Change.parse(branch.point.field, branch.point.value).apply(obj)
+    except (LookupError, TypeError, ValueError):
+        raise NotApplicable from None
+
+
+async def _update(branch: Branch, old: JsonObject, new: JsonObject) -> bool:
+    """Update an object and wait for the operator. Return False if validation rejects the update, as it may."""
+    try:
+        await branch.world.api.patch(old, create_merge_patch(old, new))
+    except ApiError as error:
+        if error.code == 404 or "failed calling webhook" in error.message:
+            raise
+        return False
+    await branch.settle()
+    return True
+
+
+async def _require_applied(branch: Branch, ref: Ref, earlier: Expected) -> Expected | None:
+    """Wait for the state of the reference runs and return it. Return None if their spec does not work at all."""
+    traces = await read_traces(branch.job.reference_file)
+    alone = Expected(Baseline(traces, branch.job.settings.ignored, branch.baseline), -1)
+    if not history.is_workable(ref, alone, earlier):
+        return None
+
+    def find_failure() -> Failure | None:
+        if history.is_refused(branch.objects.get(ref, {}), earlier.objects[ref]):
+            return None
+        found = history.find_unapplied(branch.objects, branch.world.trace, alone, earlier)
+        return branch.describe_differences(found, f"creating {ref} with the new spec", "the update is wrong: {}")
+
+    await branch.require(find_failure)
+    return alone

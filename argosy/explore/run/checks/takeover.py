@@ -1,0 +1,77 @@
+"""Stops the scenario after the step that a point names, and hands the run over to the point's check."""
+
+from __future__ import annotations
+
+import asyncio
+import signal
+from collections.abc import Awaitable, Callable
+from typing import Final
+
+from argosy.explore.core.points import CHECKS
+from argosy.explore.run.checks import actors, clean_run, restarts, spec
+from argosy.explore.run.checks.branch import Branch, NotApplicable
+from argosy.explore.run.world import RunFinished
+from argosy.objects.errors import ApiError
+
+_CHECKS: Final[dict[str, Callable[[Branch], Awaitable[None]]]] = {
+    **dict.fromkeys(CHECKS["clean-run"], clean_run.check_problem),
+    "write-loop": clean_run.check_write_loop,
+    "update": spec.check_update,
+    "spec-change": spec.check_change,
+    "bad-value": spec.check_change,
+    "child-deleted": actors.delete_child,
+    "child-edited": actors.edit_child,
+    "foreign-finalizer": actors.hold_deletion,
+    "namespace-deleted": actors.delete_namespace,
+    "pod-failed": actors.fail_pod,
+    "lost-lease": actors.take_lease,
+    "restart": restarts.restart,
+    "upgrade": restarts.upgrade,
+}
+
+
+class Takeover:
+    """Runs a check between two steps. `on_start` is called when the check begins."""
+
+    def __init__(self, branch: Branch, tasks: asyncio.TaskGroup, on_start: Callable[[], None]) -> None:
+        self.branch = branch
+        self.tasks = tasks
+        self._on_start = on_start
+        self._labelled: set[str] | None = None
+        self._task: asyncio.Task[None] | None = None
+
+    async def between_steps(self) -> None:
+        """Run the check if its step is over. Every check but `foreign-label` ends the run, and never returns."""
+        merged = self.branch.job.merged_steps
+        if len(self.branch.world.trace.steps) < (merged[0] if merged else self.branch.point.step + 1):
+            return
+        # The caller may be serving a script's request, where an exception would not end the run.
+        if self._task is None or self._task.done():
+            self._task = self.tasks.create_task(self._check())
+        await self.wait()
+
+    async def wait(self) -> None:
+        """Wait until no check is keeping the scenario from going on."""
+        if self._task is not None:
+            await asyncio.wait([self._task])
+            if self._task.cancelled() or self._task.exception():
+                await asyncio.Event().wait()
+
+    async def _check(self) -> None:
+        branch = self.branch
+        try:
+            if branch.point.fault == "foreign-label":
+                if self._labelled is None:
+                    self._on_start()
+                    self._labelled = await actors.add_labels(branch)
+                actors.check_labels(branch, self._labelled)
+                return
+            for program in branch.world.programs:
+                if program.name != "operator":
+                    program.send_signal(signal.SIGSTOP)
+            branch.world.tracer.step = len(branch.world.trace.steps) - 1
+            self._on_start()
+            await (spec.play_reference if branch.job.merged_steps else _CHECKS[branch.point.fault])(branch)
+        except (NotApplicable, ApiError):
+            raise RunFinished(is_conclusive=False) from None
+        raise RunFinished

@@ -1,0 +1,99 @@
+"""Test what counts as a problem of a run without faults, and what a correct operator could not avoid."""
+
+import pytest
+
+from argosy.explore.core.baseline import Baseline
+from argosy.explore.core.checks.clean_run import describe_work, find_clean_doubts, plan_clean_points
+from argosy.explore.core.trace import Call, Edit, Effect, Ref, Trace
+from tests.unit.argosy.explore.core.traces import make, ref, trace_of
+
+APP = ref("App", "web")
+SERVICE = ref("Service", "web")
+WRITE = Call(1, "patch", APP, "status", is_change=True)
+INVALID = Call(1, "update", SERVICE, code=422, message="field is immutable")
+DENIAL = 'User "op" cannot list resource "namespaces"'
+
+
+def check(trace: Trace, *ignored: str) -> list[str]:
+    baseline = Baseline([trace], ignored)
+    faults = [point.fault for point in plan_clean_points(baseline, has_assertions=False)]
+    return faults + ["doubt"] * len(find_clean_doubts(baseline))
+
+
+def condition(name: str, status: str, message: str = "") -> dict:
+    return {"conditions": [{"type": name, "status": status, "message": message}]}
+
+
+@pytest.mark.parametrize(
+    ("calls", "found"),
+    [
+        ([INVALID], ["rejected"]),
+        ([INVALID, Call(1, "get", SERVICE)], ["rejected"]),
+        ([INVALID, Call(1, "delete", SERVICE, is_change=True)], []),
+        ([Call(1, "create", SERVICE, code=403, message="namespace a is being terminated")], []),
+        ([Call(1, "create", SERVICE, code=403, message=DENIAL)], ["denied"]),
+        ([Call(1, "create", SERVICE, code=409)], []),
+    ],
+)
+def test_a_refusal_counts_unless_the_operator_works_around_it(calls: list[Call], found: list[str]) -> None:
+    assert check(trace_of([], calls=calls)) == found
+
+
+@pytest.mark.parametrize(("user_agent", "found"), [("kopf/1.37", []), ("manager", ["denied"])])
+def test_kopf_needs_no_permission_to_list_namespaces(user_agent: str, found: list[str]) -> None:
+    trace = trace_of([], calls=[Call(0, "list", Ref("Namespace", "namespaces", "", ""), code=403, message=DENIAL)])
+    trace.user_agent = user_agent
+    assert check(trace) == found
+
+
+@pytest.mark.parametrize(
+    ("status", "found"),
+    [
+        ({"state": "Error"}, ["error-status"]),
+        ({"state": "error", "message": "dial tcp 10.244.0.1:3306"}, ["doubt"]),
+        ({"phase": "Failover", "conditions": 3}, []),
+        (condition("Degraded", "True"), ["error-status"]),
+        (condition("Degraded", "False"), []),
+        (condition("NoErrors", "True"), []),
+        (condition("Ready", "False", "failed to render"), ["error-status"]),
+        (condition("Ready", "False", 'error: secret "key" not found'), ["doubt"]),
+        ("text", []),
+    ],
+)
+def test_an_error_status_counts_unless_the_cluster_lacks_something(status: object, found: list[str]) -> None:
+    trace = trace_of([make("App", "web", status=status)], [], calls=[WRITE])
+    assert check(trace) == found
+    assert check(trace, "App:status") == []
+
+
+def test_an_error_that_a_later_step_resolves_is_no_problem() -> None:
+    app = make("App", "web", status={"state": "Error"})
+    assert check(trace_of([app], [app | {"status": {}}], calls=[WRITE])) == []
+
+
+def test_a_deletion_is_stuck_if_the_operators_finalizer_stays_until_the_end() -> None:
+    app = make("App", "web", {"deletionTimestamp": "2026-01-01T00:00:00Z", "finalizers": ["example.com/a"]})
+    assert check(trace_of([app], [])) == []
+    trace = trace_of([app], [app])
+    assert check(trace) == ["stuck-deletion"]
+    trace.edits = [Edit("create", 1, APP, app)]
+    assert check(trace) == ["doubt"]
+
+
+def test_many_writes_are_suspicious_only_if_they_do_not_end() -> None:
+    trace = trace_of([make("App", "web")], calls=[WRITE] * 50)
+    assert check(trace) == []
+    trace.is_polling = True
+    assert check(trace) == ["write-loop"]
+
+
+def test_an_unready_pod_is_named_with_its_reason() -> None:
+    pod = make("Pod", "db", spec={"restartPolicy": "Always"}, status=condition("PodScheduled", "False", "no GPU"))
+    (doubt,) = find_clean_doubts(Baseline([trace_of([pod], [])]))
+    assert "Pod default/db (no GPU)" in doubt.reason
+    assert check(trace_of([pod], [pod | {"status": condition("Ready", "True")}])) == []
+
+
+def test_a_step_is_described_by_what_the_operator_did() -> None:
+    trace = trace_of([], calls=[WRITE], effects=[Effect("created", 1, ref("Secret", name)) for name in "ab"])
+    assert describe_work(trace, 1) == "creates Secret (2); updates App"
