@@ -1,31 +1,22 @@
-"""Runs a test scenario once for each planned fault, confirms the failures by replaying them, and groups them by
-cause.
-"""
+"""Leads an exploration: learns from the clean runs, plans the points, spends the budget and saves the results."""
 
 from __future__ import annotations
 
 import asyncio
-import hashlib
-from collections.abc import Coroutine
-from typing import Any, Final
+from typing import Final
 
-from msgspec.structs import replace
-
-from argosy.explore.core.doubts import find_scenario_doubts
-from argosy.explore.core.findings import EFFECTS, Failure, Finding, find_group, have_same_cause, subtract
-from argosy.explore.core.planning import plan_points
+from argosy.base.errors import describe_error
+from argosy.base.verdict import Doubt
+from argosy.explore import checkpoint
+from argosy.explore.core.coverage import TRIED
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report
 from argosy.explore.learning import Learning
 from argosy.explore.pool import Pool, open_pool
-from argosy.explore.run.job import Job, Outcome
 from argosy.explore.settings import PATIENCE_S, Settings, SetupError
+from argosy.explore.trials import Trials
 from argosy.host import RealClock
 
-MAX_REPLAYS: Final = 3
-"""How often a failure is replayed before it is dismissed. Some bugs are races that the fault only makes likely."""
-MAX_EARLY_REPLAYS: Final = 6
-"""How many failures are replayed while their first run still waits, which halves the time until they are reported."""
 MIN_PATIENCE_S: Final = 10.0
 PROGRESS_INTERVAL_S: Final = 0.5
 
@@ -55,7 +46,13 @@ def explore(
     If `replay` is given, only that fault is tried. Ctrl-C returns what was found so far. Raises SetupError if the
     scenario fails even without a fault.
     """
-    report = Report(is_judged=not plan_only)
+    report = Report(is_judged=not plan_only, is_replay=replay is not None)
+    report.accepted = settings.accepted
+    report.min_coverage = settings.min_coverage
+    if not replay:
+        report.shard = settings.shard
+    if settings.results_dir and not plan_only:
+        report.html_path = f"{settings.results_dir}/{'replay' if replay else 'report'}{report.shard.suffix}.html"
     try:
         with open_pool(settings.jobs) as pool:
             asyncio.run(_Exploration(pool, settings, listener, report).run(replay, plan_only))
@@ -73,196 +70,152 @@ class _Exploration:
         self._began_s = RealClock.monotonic()
         self._learning = Learning(pool, settings, self._note)
         self.tasks = asyncio.TaskGroup()
-        self._controls: dict[int | None, asyncio.Task[Outcome]] = {}
-        """The runs without a fault that failures are checked against, by the step after which they linger."""
-        self._suspected: list[Failure] = []
-        self._confirming: list[tuple[Failure, asyncio.Event]] = []
+        self._budget_began_s = 0.0
+        self._owed: set[Point] = set()
+        """The points that run whatever the budget."""
+        self._provisional: set[Point] = set()
+        """The points that were started. They are provisional until the slow clean run has confirmed the baseline."""
+        self._is_baseline_final = False
+        self._inputs: dict[str, str] = {}
+        """The digests for the checkpoint, or nothing if none is written."""
 
     def _note(self, text: str) -> None:
         self._report.notes.append(text)
         self._listener.on_note(text)
 
     async def run(self, replay: Point | None, plan_only: bool) -> None:
+        settings = self._settings
+        if settings.results_dir and not replay and not plan_only:
+            self._inputs = checkpoint.digest_inputs(settings)
+        resumes = settings.resumes and self._inputs
+        saved = checkpoint.load(checkpoint.locate(settings), self._inputs) if resumes else None
         await self._learning.learn()
+        if saved is not None:
+            self._restore(saved)
+        elif resumes:
+            self._note("There is no checkpoint to resume from, so the exploration starts from the beginning.")
         self._plan(replay)
         if plan_only:
             return
         try:
             async with self.tasks:
                 progress = self.tasks.create_task(self._show_progress())
-                # The slow clean run rarely changes anything, so the faults need not wait for it.
-                testing = self.tasks.create_task(self._test_points())
-                if await self._check_slowly(testing):
-                    testing.cancel()
-                    await asyncio.wait([testing])
-                    self._plan(replay)
-                    testing = self.tasks.create_task(self._test_points())
-                await testing
-                for task in (progress, *self._controls.values()):
-                    task.cancel()
+                await self._test_while_learning(replay)
+                progress.cancel()
         except ExceptionGroup as errors:
             raise _first_error(errors) from None
         finally:
             self._update_totals()
+            self._save()
 
-    async def _check_slowly(self, testing: asyncio.Task[None]) -> bool:
-        """Check for an operator that reacts late, by running the scenario without a fault and with long pauses.
+    async def _test_while_learning(self, replay: Point | None) -> None:
+        """Test the points. The slow clean run rarely changes the baseline, so they do not wait for it."""
+        testing = self.tasks.create_task(self._test_points())
+        settle_s = self._learning.job.settings.settle_s
+        try:
+            has_changed = await self._learning.check_slowly()
+        except SetupError as error:
+            self._note(f"With longer pauses, {describe_error(error)}")
+            self._report.scenario_doubts.append(Doubt("A clean run with longer pauses failed.", "The notes say why."))
+        else:
+            if has_changed:
+                testing.cancel()
+                await asyncio.wait([testing])
+                self._reopen_points(keeps_passes=self._learning.job.settings.settle_s == settle_s)
+                self._plan(replay)
+                testing = self.tasks.create_task(self._test_points())
+            self._is_baseline_final = True
+        await testing
 
-        Return True if that run changed the expected results. `testing` is the concurrent task that runs the scenario
-        with faults. If that task has finished and the time budget is spent, cancel the check and return False.
-        """
-        checking = self.tasks.create_task(self._learning.check_slowly())
-        await asyncio.wait((checking, testing), return_when=asyncio.FIRST_COMPLETED)
-        remaining_s = self._began_s + self._settings.budget_s - RealClock.monotonic()
-        await asyncio.wait([checking], timeout=max(0.0, remaining_s) if self._settings.budget_s else None)
-        return not checking.cancel() and checking.result()
+    def _reopen_points(self, *, keeps_passes: bool) -> None:
+        """Have the points that ran against a premature baseline tested again. Findings stay until then."""
+        report = self._report
+        self._owed = {point for point in self._provisional if report.results.get(point) != "passed"}
+        reopened = self._owed if keeps_passes else self._provisional
+        for point in reopened.intersection(report.results):
+            report.results[point] = "outdated"
+        for finding in report.findings:
+            finding.is_outdated |= finding.point in reopened
+            finding.similar = [point for point in finding.similar if point not in reopened]
+        report.runs_without_fault.clear()
+        self._note("The expected results have changed. Suspicious points are tested again first, with a new budget.")
 
     def _plan(self, replay: Point | None) -> None:
-        """Fill the report with the faults to try, planned from the fault-free runs, and discard any earlier results.
-
-        If `replay` is given, it is the only fault to try.
-        """
+        """Fill the report with the points to test, and start the budget."""
         baseline = self._learning.baseline
         report = self._report
         settings = self._settings
-        for task in self._controls.values():
-            task.cancel()
-        self._controls = {}
-        self._suspected = []
         if replay is not None and max(replay.step, replay.until) >= len(baseline.steps):
             raise SetupError(f"--replay {replay}: the scenario's last step is {len(baseline.steps) - 1}")
-        points = [replay] if replay else plan_points(baseline)
-        report.points = [point for point in points if replay or point.fault in (settings.faults or [point.fault])]
+        planned = [replay] if replay else [point for point in self._learning.plan() if point in report.shard]
+        found = [point for finding in report.findings for point in (finding.point, *finding.similar)]
+        self._owed |= {finding.point for finding in report.findings if finding.is_outdated}
+        report.points = list(dict.fromkeys([*planned, *found, *sorted(self._owed, key=str)]))
         report.steps = [str(step) for step in baseline.steps]
-        report.scenario_doubts = find_scenario_doubts(baseline.traces, is_test=not settings.operator)
+        report.scenario_doubts = self._learning.find_doubts()
         report.varying_fields = baseline.list_varying_fields()
-        report.results = {}
-        report.findings = []
-        report.is_replay = replay is not None
-        report.runs_without_fault.clear()
         report.patience_s = settings.patience_s or PATIENCE_S
         if settings.budget_s and not settings.patience_s and "kopf" not in baseline.traces[0].user_agent:
             report.patience_s = min(PATIENCE_S, max(MIN_PATIENCE_S, settings.budget_s / 3))
+        self._budget_began_s = RealClock.monotonic()
         self._listener.on_plan(report)
 
+    async def _test_points(self) -> None:
+        report = self._report
+        waiting = [point for point in report.points if report.results.get(point) not in TRIED]
+        waiting.sort(key=lambda point: (point not in self._owed, point in report.results))
+        self._owed.update(waiting[:1])  # So a replay works, and resuming makes progress, with any budget.
+        trials = Trials(self._pool, self._learning, report, self.tasks, self._note)
+        try:
+            async with asyncio.TaskGroup() as group:
+                for point in waiting:
+                    group.create_task(trials.test(point, self._admit))
+        finally:
+            trials.close()
+
+    def _admit(self, point: Point) -> bool:
+        """Return whether the budget lets a point start now."""
+        if 0 < self._settings.budget_s < RealClock.monotonic() - self._budget_began_s and point not in self._owed:
+            return False
+        self._provisional.add(point)
+        return True
+
     async def _show_progress(self) -> None:
+        saved = dict(self._report.results)
         while True:
             await asyncio.sleep(PROGRESS_INTERVAL_S)
             self._update_totals()
+            if saved != self._report.results:
+                saved = dict(self._report.results)
+                self._save()
             self._listener.on_progress(self._report, self._pool.idle)
 
     def _update_totals(self) -> None:
         self._report.runs = self._pool.finished
         self._report.duration_s = RealClock.monotonic() - self._began_s
 
-    async def _test_points(self) -> None:
-        async with asyncio.TaskGroup() as group:
-            for point in self._report.points:
-                if point not in self._report.results:
-                    group.create_task(self._test(point))
+    def _restore(self, saved: checkpoint.Checkpoint) -> None:
+        report = self._report
+        report.results = dict(saved.results)
+        report.findings = saved.findings
+        self._provisional = saved.provisional
+        for finding in report.findings:  # Other findings may be accepted now.
+            if not finding.is_outdated:
+                report.results |= dict.fromkeys((finding.point, *finding.similar), report.result_of(finding))
+        self._note(f"Resuming with the results of {len(report.results)} points.")
 
-    async def _test(self, point: Point) -> None:
-        """Run the scenario with one fault and store the result in the report. A failure is first checked by
-        `_confirm`.
-        """
-        early_replays: list[asyncio.Task[Outcome]] = []
-
-        def build_job() -> Job | None:
-            is_late = 0 < self._settings.budget_s < RealClock.monotonic() - self._began_s
-            # The first point always runs, so that a replay works with any budget.
-            return None if is_late and point != self._report.points[0] else self._build_job(point)
-
-        def replay_early(failure: Failure) -> None:
-            is_known = any(have_same_cause(failure, other) for other in self._suspected)
-            if not is_known and len(self._suspected) < MAX_EARLY_REPLAYS and self._pool.max_runs > 1:
-                self._suspected.append(failure)
-                early_replays.append(self.tasks.create_task(self._replay(point)))
-                self._start_control(failure)
-
+    def _save(self) -> None:
+        if not self._inputs:
+            return
+        report = self._report
+        state = checkpoint.Checkpoint(checkpoint.FORMAT, self._inputs, list(report.results.items()), report.findings)
+        if not self._is_baseline_final:
+            state.provisional = self._provisional
         try:
-            outcome = await self._pool.run(build_job, replay_early, is_urgent=False)
-            if outcome is not None and outcome.error:
-                outcome = await self._replay(point)
-            if outcome is None:
-                return
-            if outcome.error:
-                raise SetupError(f"the run of {point} failed twice: {outcome.error}")
-            if outcome.failure is None:
-                self._report.results[point] = "passed" if outcome.is_tested else "not reached"
-            elif not outcome.has_fired:
-                self._note_failure_without_fault(outcome.failure)
-                self._report.results[point] = "not confirmed"
-            else:
-                is_confirmed = await self._confirm(point, outcome.failure, early_replays)
-                self._report.results[point] = "failed" if is_confirmed else "not confirmed"
-        finally:
-            for task in early_replays:
-                task.cancel()
-
-    def _note_failure_without_fault(self, failure: Failure) -> None:
-        """Record the failure of a run whose fault had not fired, and tell the user about the first of its kind."""
-        if not self._report.runs_without_fault[failure.symptoms]:
-            self._note(
-                f"A run failed in step {failure.step} although no fault had fired: {failure.summarize()}. "
-                "The operator or the scenario may have a race."
-            )
-        self._report.runs_without_fault[failure.symptoms] += 1
-
-    async def _confirm(self, point: Point, failure: Failure, early_replays: list[asyncio.Task[Outcome]]) -> bool:
-        """Record a run's failure as a finding, and return whether the failure was confirmed.
-
-        It joins an existing finding with the same cause. Otherwise a replay must fail in the same way, and a
-        fault-free run must not. `early_replays` are replays that have already been started.
-        """
-        while busy := next((done for other, done in self._confirming if have_same_cause(failure, other)), None):
-            await busy.wait()
-        if finding := find_group(failure, self._report.findings):
-            finding.similar.append(point)
-            return True
-        entry = failure, asyncio.Event()
-        self._confirming.append(entry)
-        try:
-            control = self._start_control(failure)
-            for _ in range(MAX_REPLAYS):
-                replay = await (early_replays.pop() if early_replays else self._replay(point))
-                if replay.failure is None or not replay.is_tested or not have_same_cause(failure, replay.failure):
-                    continue
-                clean = await asyncio.shield(control)
-                confirmed = subtract(replay.failure, [clean.failure] if clean.failure else [])
-                if confirmed is not None and (finding := find_group(confirmed, self._report.findings)):
-                    finding.similar.append(point)
-                elif confirmed is not None:
-                    self._report.findings.append(Finding(point, confirmed, replay.faults, replay.recording))
-                return confirmed is not None
-            return False
-        finally:
-            self._confirming.remove(entry)
-            entry[1].set()
-
-    def _start_control(self, failure: Failure) -> asyncio.Task[Outcome]:
-        """Return the task that runs the scenario without a fault, to check whether `failure` also happens then.
-
-        This control run waits as long as the failing run did. Failures that need the same wait share one task, which
-        is started on first use.
-        """
-        has_waited = failure.reason == "differs" and all(item.aspect not in EFFECTS for item in failure.differences)
-        step = failure.step if has_waited else None
-        if step not in self._controls:
-            self._controls[step] = self.tasks.create_task(self._run(replace(self._build_job(None), linger_step=step)))
-        return self._controls[step]
-
-    def _replay(self, point: Point) -> Coroutine[Any, Any, Outcome]:
-        name = f"{point.fault}-{hashlib.sha256(str(point).encode()).hexdigest()[:8]}"
-        return self._run(replace(self._build_job(point), recording_path=f"{self._settings.results_dir}/{name}"))
-
-    async def _run(self, job: Job) -> Outcome:
-        outcome = await self._pool.run(lambda: job)
-        assert outcome is not None
-        return outcome
-
-    def _build_job(self, point: Point | None) -> Job:
-        job = self._learning.job
-        return replace(job, point=point, settings=replace(job.settings, patience_s=self._report.patience_s))
+            checkpoint.save(checkpoint.locate(self._settings), state)
+        except OSError as error:
+            self._inputs = {}
+            self._note(f"The results cannot be saved for resuming: {describe_error(error)}")
 
 
 def _first_error(error: Exception) -> Exception:

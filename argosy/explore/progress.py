@@ -5,6 +5,7 @@ from __future__ import annotations
 import shutil
 from typing import Final, Self, TextIO
 
+from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, describe_finding
 from argosy.explore.explorer import Listener
 
@@ -20,7 +21,7 @@ class TerminalProgress(Listener):
         self._stream = stream
         self._clear = _CLEAR_LINE if stream.isatty() else ""
         self._logged_s = 0.0
-        self._announced = 0
+        self._announced: set[Point] = set()
 
     def __enter__(self) -> Self:
         self.on_note("Running the scenario without faults to learn what the operator does.")
@@ -35,7 +36,6 @@ class TerminalProgress(Listener):
 
     def on_plan(self, report: Report) -> None:
         """Print the scenario's steps, and either the number of planned faults or the one fault being replayed."""
-        self._announced = 0
         for index, step in enumerate(report.steps[:MAX_STEPS_SHOWN]):
             self.on_note(f"  step {index}: {step}")
         if len(report.steps) > MAX_STEPS_SHOWN:
@@ -50,10 +50,12 @@ class TerminalProgress(Listener):
         On a terminal the progress line is redrawn in place. Elsewhere it is printed only every `LOG_INTERVAL_S`
         seconds.
         """
-        for finding in report.findings[self._announced :]:
-            self.on_note(f"Found: {describe_finding(finding, report)}")
-        self._announced = len(report.findings)
-        line = f"[{report.duration_s:3.0f} s] {report.tested}/{len(report.points)} points, {self._announced} found"
+        found = report.new_findings
+        for finding in found:
+            if finding.point not in self._announced:
+                self._announced.add(finding.point)
+                self.on_note(f"Found: {describe_finding(finding, report)}")
+        line = f"[{report.duration_s:3.0f} s] {report.tested}/{len(report.points)} points, {len(found)} found"
         if waiting_runs:
             line += f", {waiting_runs} waiting up to {report.patience_s:g} s for the operator"
         if self._clear:

@@ -7,6 +7,7 @@ from typing import Final, Literal
 from msgspec import Struct
 
 from argosy.base.errors import UserError
+from argosy.explore.core.coverage import FULL_COVERAGE, Shard
 from argosy.objects.types import JsonObject
 
 PATIENCE_S: Final = 75.0
@@ -54,3 +55,11 @@ class Settings(Struct, kw_only=True):
     budget_s: float = 0.0
     jobs: int = 0
     results_dir: str = ""
+    checkpoint_dir: str = ""
+    """Where results are saved for resuming, if not in `results_dir`."""
+    resumes: bool = False
+    shard: Shard = Shard()
+    min_coverage: float = FULL_COVERAGE
+    """The percentage of each check's points that must be tried for a pass."""
+    accepted: dict[str, str] = {}
+    """Why each known finding is accepted, by its ID."""

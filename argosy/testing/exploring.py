@@ -11,9 +11,11 @@ from typing import Final
 
 import pytest
 
-from argosy.base.errors import UserError
+from argosy.base.errors import UserError, describe_error
 from argosy.base.verdict import Doubt, Verdict
-from argosy.explore import explorer
+from argosy.explore import explorer, html_report
+from argosy.explore.core.coverage import parse_coverage, parse_shard
+from argosy.explore.core.identity import parse_ids
 from argosy.explore.core.points import Point, parse_point
 from argosy.explore.core.report import format_report, format_summary
 from argosy.explore.progress import TerminalProgress
@@ -25,6 +27,7 @@ from argosy.testing.options import PluginOptions
 SUMMARY_PROPERTY: Final = "argosy_explore"
 """The report property for an exploration's summary, which reaches JUnit XML and passes through pytest-xdist."""
 VERDICT_PROPERTY: Final = "argosy_explore_verdict"
+_FLAG: Final = "--argosy-explore"
 _NOTHING_EXPLORED: Final = Doubt(
     "Nothing was explored.",
     "A test must pass, start its operator with `cluster.spawn`, and need neither containers nor faults of its own.",
@@ -50,6 +53,17 @@ class Exploring:
             self._replay = parse_point(replay) if replay else None
         except ValueError as error:
             raise pytest.UsageError(f"--argosy-explore-replay {replay}: {error}") from None
+        self._is_requested = any(str(word).startswith(_FLAG) for word in config.invocation_params.args)
+        # A budget in `addopts` adds a sample of the points to every test run, which is not meant to cover them all.
+        coverage = config.getoption("argosy_explore_min_coverage") or ("" if self._is_requested else "0")
+        try:
+            self._min_coverage = parse_coverage(coverage, f"{_FLAG}-min-coverage")
+            self._shard = parse_shard(config.getoption("argosy_explore_shard"), f"{_FLAG}-shard")
+            self._accepted = parse_ids(config.getoption("argosy_explore_accept") or (), f"{_FLAG}-accept")
+        except ValueError as error:
+            raise pytest.UsageError(describe_error(error)) from None
+        if config.getoption("argosy_explore_resume") and not config.pluginmanager.has_plugin("cacheprovider"):
+            raise pytest.UsageError(f"{_FLAG}-resume needs pytest's cache; remove `-p no:cacheprovider`")
 
     def _read_duration(self, name: str) -> float:
         text = self._config.getoption(f"argosy_explore_{name}")
@@ -81,6 +95,8 @@ class Exploring:
         self._explore(item)
 
     def _explore(self, item: pytest.Item) -> None:
+        directory = results.directory_for_test(self._options.results, item.nodeid)
+        cache = getattr(self._config, "cache", None)  # Unlike the test's directory, it survives the next test run.
         settings = Settings(
             actions=[
                 Action(
@@ -94,7 +110,12 @@ class Exploring:
             patience_s=self._patience_s,
             budget_s=self._budget_s,
             jobs=self._jobs,
-            results_dir=f"{results.directory_for_test(self._options.results, item.nodeid)}/explore",
+            results_dir=f"{directory}/explore",
+            checkpoint_dir=str(cache.mkdir("argosy-explore") / directory.name) if cache else "",
+            resumes=self._config.getoption("argosy_explore_resume"),
+            shard=self._shard,
+            min_coverage=self._min_coverage,
+            accepted=dict.fromkeys(self._accepted, ""),
         )
         capture = self._config.pluginmanager.get_plugin("capturemanager")
         try:
@@ -104,18 +125,27 @@ class Exploring:
                     report = explorer.explore(settings, progress, replay=self._replay)
         except UserError as error:
             raise pytest.fail.Exception(f"cannot explore this test: {error}", pytrace=False) from None
-        if report.is_interrupted and not report.findings:
+        if report.is_interrupted and not report.new_findings:
             raise KeyboardInterrupt
         if report.is_interrupted:
             item.session.shouldstop = "interrupted"
         item.user_properties.append((SUMMARY_PROPERTY, format_summary(report)))
         item.user_properties.append((VERDICT_PROPERTY, str(report.verdict)))
         if report.verdict is not Verdict.PASSED:
-            pytest.fail(format_report(report, partial(self._build_replay_command, item)), pytrace=False)
+            replay_command = partial(self._build_replay_command, item)
+            problem = html_report.save_report(report, replay_command)
+            pytest.fail(f"{format_report(report, replay_command)}\n{problem}".rstrip(), pytrace=False)
 
     def _list_options(self) -> list[str]:
-        """Return the command-line arguments of the running pytest, without the test paths and node IDs."""
-        return [word for word in self._config.invocation_params.args if word not in self._config.args]
+        """Return pytest's arguments without the tests and the options for exploring, which may differ on resuming."""
+        kept = []
+        words = map(str, self._config.invocation_params.args)
+        for word in words:
+            if not word.startswith(_FLAG):
+                kept.append(word)
+            elif "=" not in word and word not in (_FLAG, f"{_FLAG}-resume"):
+                next(words, None)
+        return [word for word in kept if word not in self._config.args]
 
     def _build_test_command(self, item: pytest.Item) -> list[str]:
         """Return the command that runs only this test, in one process and with a cache of its own."""
@@ -142,9 +172,8 @@ class Exploring:
         With the option in `addopts`, running only a project's other tests is no failure.
         """
         config = self._config
-        is_requested = any(str(word).startswith("--argosy-explore") for word in config.invocation_params.args)
         runs_tests = not config.getoption("collectonly") and not config.getoption("setuponly", False)
-        return is_requested and runs_tests and not self._has_explored and not hasattr(config, "workerinput")
+        return self._is_requested and runs_tests and not self._has_explored and not hasattr(config, "workerinput")
 
     def pytest_sessionfinish(self, session: pytest.Session) -> None:
         """Fail an inconclusive session. In pytest, exit code 3 would mean an internal error."""

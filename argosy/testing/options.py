@@ -103,9 +103,19 @@ def _add_explore_options(group: pytest.OptionGroup) -> None:
     for name, metavar, text in (
         ("budget", "DURATION", "Start no further fault points for a test after this time."),
         ("patience", "DURATION", "How long the operator may take to recover from a fault. Default: 75s."),
+        (
+            "min-coverage",
+            "PERCENT",
+            "Share of each check's points that must be tried. Default: 100, or 0 if only `addopts` explores.",
+        ),
+        ("shard", "K/N", "Test only the Kth of N parts of each test's points."),
         ("replay", "POINT", "Test only this fault point. Implies --argosy-explore."),
     ):
         group.addoption(f"--argosy-explore-{name}", default="", metavar=metavar, help=text)
+    group.addoption(
+        "--argosy-explore-resume", action="store_true", help="Continue from the results in pytest's cache."
+    )
+    group.addoption("--argosy-explore-accept", action="append", metavar="ID", help="Accept this known finding.")
     group.addoption("--argosy-explore-jobs", type=int, default=0, metavar="N", help="Most busy runs at a time.")
     group.addoption(
         "--argosy-explore-ignore", action="append", metavar="KIND[:PATH]", help="Do not compare this kind or field."

@@ -30,6 +30,7 @@ MAX_NODES: Final = 100
 FLAG_HEADINGS: Final = {
     "Scenario options": "--operator --scenario --setup --service-account --nodes",
     "Exploration options": "--budget --jobs --fault --ignore --patience --settle --replay --list",
+    "CI options": "--min-coverage --accept --shard --resume",
     "Output options": "--results --junit --json --help",
 }
 
@@ -82,7 +83,17 @@ class Options:
     nodes: Annotated[int, _option("N", "Number of nodes, which only simulate containers. Default: 3.")] = 3
     replay: Annotated[str, _option("POINT", "Test only this fault point, as printed with a finding.")] = ""
     list_points: Annotated[bool, typer.Option("--list", help="List the fault points without testing them.")] = False
-    results: Annotated[str, _option("DIR", "Directory for recordings. Default: argosy-results/explore.")] = ""
+    min_coverage: Annotated[
+        str, _option("PERCENT", "Share of each check's points that must be tried for a pass. Default: 100.")
+    ] = ""
+    accept: Annotated[list[str] | None, _option("ID", "Do not fail because of this known finding. Repeatable.")] = (
+        None
+    )
+    shard: Annotated[str, _option("K/N", "Test only the Kth of N parts of the points, such as 2/4.")] = ""
+    resume: Annotated[bool, typer.Option("--resume", help="Continue the exploration saved in --results.")] = False
+    results: Annotated[
+        str, _option("DIR", "Directory for the report and recordings. Default: argosy-results/explore.")
+    ] = ""
     junit: Annotated[str, _option("FILE", "Also write the results as JUnit XML.")] = ""
     as_json: Annotated[bool, typer.Option("--json", help="Print the results as JSON.")] = False
 
@@ -130,7 +141,7 @@ def _run(options: Options) -> Report:
 
     require_linux("`argosy explore`")
     require_cluster_extra()
-    from argosy.explore import explorer
+    from argosy.explore import explorer, html_report
     from argosy.explore.core.points import parse_point
     from argosy.explore.progress import TerminalProgress
 
@@ -140,12 +151,17 @@ def _run(options: Options) -> Report:
         raise ValueError(f"--replay {options.replay}: {error}; `--list` prints the fault points") from None
     settings = _read_settings(options)
     with TerminalProgress(sys.stderr) as progress:
-        return explorer.explore(settings, progress, replay=replay, plan_only=options.list_points)
+        report = explorer.explore(settings, progress, replay=replay, plan_only=options.list_points)
+    if problem := html_report.save_report(report, partial(_build_replay_command, options)):
+        print(f"argosy: {problem}", file=sys.stderr)
+    return report
 
 
 def _read_settings(options: Options) -> Settings:
     """Validate the flags and read the files. Raises UserError, ValueError or OSError."""
     from argosy.explore import scenario
+    from argosy.explore.core.coverage import parse_coverage, parse_shard
+    from argosy.explore.core.identity import parse_ids
     from argosy.explore.core.points import FAULTS
     from argosy.explore.settings import SETTLE_S, Settings
 
@@ -171,6 +187,10 @@ def _read_settings(options: Options) -> Settings:
         patience_s=_parse_positive_duration(options.patience, "--patience"),
         budget_s=_parse_positive_duration(options.budget, "--budget"),
         jobs=options.jobs,
+        min_coverage=parse_coverage(options.min_coverage, "--min-coverage"),
+        accepted=dict.fromkeys(parse_ids(options.accept or (), "--accept"), ""),
+        shard=parse_shard(options.shard, "--shard"),
+        resumes=options.resume,
         results_dir=os.path.abspath(options.results or "argosy-results/explore"),
     )
 

@@ -12,21 +12,6 @@ from argosy.objects import meta
 INTERRUPTED: Final = Doubt("The exploration was interrupted.", "Let it finish, or set a budget.")
 
 
-def find_coverage_doubts(*, planned: int, tried: int, passed: int) -> list[Doubt]:
-    """Return the doubts about an exploration without findings, given its numbers of fault points."""
-    if not planned:
-        reason = "Nothing was tested, because no selected fault applies to the operator's requests."
-        return [Doubt(reason, "Select other faults, or add steps that change and delete objects.")]
-    # The first point runs whatever the budget, so it alone does not show that there was time to explore.
-    if tried < planned and passed <= 1:
-        reason = f"The budget ran out after {tried} of {planned} fault points."
-        return [Doubt(reason, "Raise the budget, which also has to cover the clean runs.")]
-    if not passed:
-        reason = "No fault point has a result: its fault did not fire, or its failure could not be confirmed."
-        return [Doubt(reason, "Make the scenario repeatable, and replay only points that are still planned.")]
-    return []
-
-
 def find_scenario_doubts(traces: Sequence[Trace], *, is_test: bool) -> list[Doubt]:
     """Return the doubts that the clean runs raise. A test may create its objects before it starts the operator."""
     if any(_reacts_to_steps(trace) or (is_test and _reconciles_at_startup(trace)) for trace in traces):

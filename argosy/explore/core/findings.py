@@ -6,10 +6,11 @@ import re
 from collections.abc import Iterable, Sequence
 from typing import Final, Literal
 
-from msgspec import Struct
+from msgspec import Struct, field
 from msgspec.structs import replace
 
 from argosy.explore.core.points import Point
+from argosy.explore.core.timeline import Timeline
 from argosy.explore.core.trace import Ref
 from argosy.objects.types import JsonObject
 
@@ -80,7 +81,7 @@ class Failure(Struct):
     def list_differences(self) -> list[str]:
         """Return each difference from the fault-free runs as a clause for the report, most important first."""
         telling = [item for item in self.differences if not _PROGRESS.match(item.path)]
-        lines = [str(item) for item in sorted(telling, key=_rank)]
+        lines = [str(item) for item in sorted(telling, key=rank_difference)]
         unfinished = sorted({item.target for item in self.differences if item not in telling})
         return lines + [f"kopf has not finished its handlers for {ref}; {_KOPF_BACKOFF}" for ref in unfinished]
 
@@ -115,6 +116,10 @@ class Finding(Struct):
     recording: str = ""
     """The path of the replay's recording as an HTML page."""
     similar: list[Point] = []
+    id: str = ""
+    timeline: Timeline = field(default_factory=Timeline)
+    is_outdated: bool = False
+    """Whether the baseline has changed since, so that the point is yet to be tested again."""
 
 
 def have_same_cause(first: Failure, second: Failure) -> bool:
@@ -151,7 +156,8 @@ def _symptom(item: Difference) -> tuple[str, ...]:
     return item.aspect, direction, item.target.resource, re.sub(r"\d+", "", item.target.name), item.path
 
 
-def _rank(item: Difference) -> tuple[int, bool, bool]:
+def rank_difference(item: Difference) -> tuple[int, bool, bool]:
+    """Return a key that sorts the most important difference first."""
     order = (*EFFECTS, "count", "copy", "field").index(item.aspect)
     is_secondary = item.path.startswith(("metadata.", "status."))
     return order, is_secondary, item.path.endswith("message")

@@ -124,7 +124,10 @@ def describe_point(point: Point, steps: list[str]) -> str:
     ordinal = "" if point.nth == 1 else f"{point.nth}{({2: 'nd', 3: 'rd'}).get(point.nth, 'th')} "
     request = f"{ordinal}{_VERBS.get(point.verb, f'{point.verb} of')} {point.resource} {target}".rstrip()
     watch = f"the watch of {point.resource}" if point.resource else "every watch"
-    first, last = (f"step {index} ({steps[index]})" for index in (point.step, max(point.step, point.until)))
+    first, last = (
+        f"step {index} ({steps[index] if index < len(steps) else 'not reached'})"
+        for index in (point.step, max(point.step, point.until))
+    )
     span = f"during {first}" if first == last else f"from {first} through {last}"
     moment = f"before its {ordinal}deletion in" if point.verb else "at the start of"
     subject = f"{point.resource} {target}".rstrip()

@@ -6,19 +6,29 @@ import re
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import asdict, dataclass, field
-from typing import Final, Literal
+from typing import Final
 from xml.etree import ElementTree
 
 from argosy.base.verdict import Doubt, Verdict
-from argosy.explore.core.doubts import INTERRUPTED, find_coverage_doubts
+from argosy.explore.core.coverage import (
+    FULL_COVERAGE,
+    TRIED,
+    Coverage,
+    Result,
+    Shard,
+    count_coverage,
+    find_coverage_doubts,
+)
+from argosy.explore.core.doubts import INTERRUPTED
 from argosy.explore.core.findings import Finding, Symptoms
+from argosy.explore.core.identity import split_ids
 from argosy.explore.core.points import Point, describe_point
+from argosy.explore.core.timeline import describe_call
 from argosy.objects.types import JsonObject
 
 MAX_SHOWN: Final = 12
 _UNPRINTABLE: Final = re.compile(r"\x1b\[[0-9;]*[A-Za-z]|[\x00-\x08\x0b-\x1f\x7f-\x9f\ud800-\udfff\ufffe\uffff]")
 """Matches terminal escapes and the characters that XML forbids, which an operator's output may contain."""
-Result = Literal["passed", "failed", "not reached", "not confirmed"]
 ReplayCommand = Callable[[Point], str]
 
 
@@ -45,31 +55,75 @@ class Report:
     is_judged: bool = True
     """False if the points were only listed, or if the setup is broken."""
     scenario_doubts: list[Doubt] = field(default_factory=list)
+    accepted: dict[str, str] = field(default_factory=dict)
+    """Why each known finding is accepted, by its ID."""
+    min_coverage: float = FULL_COVERAGE
+    shard: Shard = field(default_factory=Shard)
+    html_path: str = ""
+
+    def accepts(self, finding_id: str) -> bool:
+        """Return whether the user has accepted every symptom of a finding."""
+        return split_ids([finding_id]) <= split_ids(self.accepted)
+
+    def explain_acceptance(self, finding: Finding) -> str:
+        """Return the user's reasons for accepting a finding."""
+        parts = split_ids([finding.id])
+        return "; ".join(reason for known, reason in self.accepted.items() if reason and parts & split_ids([known]))
+
+    def result_of(self, finding: Finding) -> Result:
+        """Return the result of a finding's points."""
+        return "accepted" if self.accepts(finding.id) else "failed"
+
+    def list_caveats(self, finding: Finding) -> list[str]:
+        """Return the reasons why a finding's fault may not be to blame."""
+        found = []
+        if count := self.runs_without_fault[finding.failure.symptoms]:
+            runs = "1 run" if count == 1 else f"{count} runs"
+            found.append(
+                f"This is probably a race that needs no fault: it also happened in {runs} before any had fired."
+            )
+        if finding.is_outdated:
+            found.append("The expected results have changed since this was found, and it was not tested again.")
+        return found
+
+    @property
+    def new_findings(self) -> list[Finding]:
+        """The findings that the user has not accepted."""
+        return [finding for finding in self.findings if not self.accepts(finding.id)]
+
+    @property
+    def coverage(self) -> list[Coverage]:
+        """The results by kind of check."""
+        return count_coverage(self.points, self.results)
 
     @property
     def doubts(self) -> list[Doubt]:
-        """The reasons why the absence of findings proves nothing."""
-        if self.findings or not self.is_judged:
+        """The reasons why the absence of new findings proves nothing."""
+        if self.new_findings or not self.is_judged:
             return []
         if self.is_interrupted:
             return [INTERRUPTED]
-        passed = sum(result == "passed" for result in self.results.values())
-        return self.scenario_doubts + find_coverage_doubts(planned=len(self.points), tried=self.tested, passed=passed)
+        return self.scenario_doubts + find_coverage_doubts(self.coverage, self.min_coverage, self.shard)
 
     @property
     def verdict(self) -> Verdict | None:
         """The overall result, or None if there is nothing to judge."""
-        return Verdict.of(has_failed=bool(self.findings), doubts=self.doubts) if self.is_judged else None
+        return Verdict.of(has_failed=bool(self.new_findings), doubts=self.doubts) if self.is_judged else None
 
     @property
     def tested(self) -> int:
         """The number of planned fault points (one fault at one moment) that have been tried."""
-        return sum(point in self.results for point in self.points)
+        return sum(self.results.get(point) in TRIED for point in self.points)
+
+
+def describe_step(index: int, report: Report) -> str:
+    """Name a step of the scenario, as in "step 1 (apply web.yaml)"."""
+    return f"step {index} ({report.steps[index]})" if index < len(report.steps) else "the end"
 
 
 def describe_finding(finding: Finding, report: Report) -> str:
     """Describe an operator bug that `argosy explore` found, in one sentence."""
-    return _printable(f"When {describe_point(finding.point, report.steps)}, {finding.failure.summarize()}.")
+    return printable(f"When {describe_point(finding.point, report.steps)}, {finding.failure.summarize()}.")
 
 
 def format_finding(finding: Finding, report: Report, replay_command: ReplayCommand) -> str:
@@ -77,12 +131,9 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
     it.
     """
     failure = finding.failure
-    lines = [describe_finding(finding, report)]
+    lines = [describe_finding(finding, report), *failure.evidence]
     if differences := failure.list_differences():
-        step = (
-            f"step {failure.step} ({report.steps[failure.step]})" if failure.step < len(report.steps) else "the end"
-        )
-        lines.append(f"Compared with the clean runs after {step}:")
+        lines.append(f"Compared with {failure.compared_with} after {describe_step(failure.step, report)}:")
         lines += [f"  - {text}" for text in differences[:MAX_SHOWN]]
         lines += [f"  - and {len(differences) - MAX_SHOWN} more"] * (len(differences) > MAX_SHOWN)
     if failure.output:
@@ -91,11 +142,11 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
         counts = Counter(point.fault for point in finding.similar).most_common()
         others = ", ".join(f"{count} {fault}" for fault, count in counts)
         lines.append(f"Other points with the same effect: {others}.")
-    if count := report.runs_without_fault[failure.symptoms]:
-        runs = "1 run" if count == 1 else f"{count} runs"
-        lines.append(f"This is probably a race that needs no fault: it also happened in {runs} before any had fired.")
+    if blamed := finding.timeline.blamed:
+        lines.append(f"{blamed.blame}: {describe_call(blamed.call)} in step {blamed.step}.")
+    lines += [*report.list_caveats(finding), f"ID:        {finding.id}"]
     lines += [f"Recording: {finding.recording}", f"Replay:    {replay_command(finding.point)}"]
-    return _printable("\n   ".join(lines))
+    return printable("\n   ".join(lines))
 
 
 def format_report(report: Report, replay_command: ReplayCommand) -> str:
@@ -106,24 +157,44 @@ def format_report(report: Report, replay_command: ReplayCommand) -> str:
     """
     parts = [
         f"{number}. {format_finding(finding, report, replay_command)}\n"
-        for number, finding in enumerate(report.findings, start=1)
+        for number, finding in enumerate(report.new_findings, start=1)
     ]
+    accepted = [finding for finding in report.findings if report.accepts(finding.id)]
+    parts += [f"Accepted {finding.id}: {describe_finding(finding, report)}" for finding in accepted]
     if "not confirmed" in report.results.values():
         parts.append("These points failed once, but not in a replay, or also without a fault:")
         parts += [f"   {point}" for point, result in report.results.items() if result == "not confirmed"][:MAX_SHOWN]
+    if report.points and not report.is_replay:
+        parts.append(f"Coverage ({report.min_coverage:g}% of each check required):")
+        for item in report.coverage:
+            share = f"{item.tried} of {item.planned} tried: " if item.planned else ""
+            parts.append(f"   {item.check:<10} {share}{item.describe()}")
+    if report.html_path:
+        parts.append(f"Report: {report.html_path}")
     return "\n".join([*parts, format_summary(report)])
 
 
 def format_summary(report: Report) -> str:
-    """Return the numbers of bugs found, faults tried and scenario runs, and any doubts."""
-    found = {0: "No findings", 1: "1 finding"}.get(len(report.findings), f"{len(report.findings)} findings")
-    results = ", ".join(f"{count} {result}" for result, count in Counter(report.results.values()).most_common())
+    """Return the totals and any doubts."""
+    return "\n".join([format_totals(report), *map(str, report.doubts)])
+
+
+def format_totals(report: Report) -> str:
+    """Return the numbers of bugs found, faults tried and scenario runs."""
+    new = len(report.new_findings)
+    found = {0: "No findings", 1: "1 finding"}.get(new, f"{new} findings")
+    if accepted := len(report.findings) - new:
+        found += f" besides {accepted} accepted"
+    counts = Counter(report.results[point] for point in report.points if point in report.results)
+    results = ", ".join(f"{count} {result}" for result, count in counts.most_common())
     summary = f"{found} at {report.tested} of {len(report.points)} fault points{f' ({results})' if results else ''}"
+    if report.shard.count > 1:
+        summary += f" in shard {report.shard.number}/{report.shard.count}"
     summary += f"; {report.runs} runs in {report.duration_s:.0f} s."
-    if report.tested < len(report.points):
+    if report.tested + counts["error"] < len(report.points):
         reason = "the exploration was interrupted" if report.is_interrupted else "the budget ran out"
         summary += f" The other points were not tested, because {reason}."
-    return "\n".join([summary, *map(str, report.doubts)])
+    return summary
 
 
 def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
@@ -133,11 +204,15 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
         "doubts": [asdict(doubt) for doubt in report.doubts],
         "findings": [
             {
+                "id": finding.id,
+                "accepted": report.accepts(finding.id),
+                "check": finding.point.check,
                 "summary": describe_finding(finding, report),
                 "point": str(finding.point),
                 "reason": finding.failure.reason,
                 "step": finding.failure.step,
                 "differences": finding.failure.list_differences(),
+                "evidence": finding.failure.evidence,
                 "output": finding.failure.output,
                 "similar_points": [str(point) for point in finding.similar],
                 "runs_without_fault": report.runs_without_fault[finding.failure.symptoms],
@@ -147,6 +222,13 @@ def build_json(report: Report, replay_command: ReplayCommand) -> JsonObject:
             }
             for finding in report.findings
         ],
+        "coverage": {
+            item.check: {"planned": item.planned, "tried": item.tried, "results": dict(item.results)}
+            for item in report.coverage
+        },
+        "min_coverage": report.min_coverage,
+        "shard": f"{report.shard.number}/{report.shard.count}",
+        "report": report.html_path or None,
         "steps": report.steps,
         "points": {str(point): report.results.get(point, "not run") for point in report.points},
         "varying_fields": report.varying_fields,
@@ -164,17 +246,17 @@ def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") 
     too, because CI systems count skipped cases as success.
     """
     suite = ElementTree.Element("testsuite", name="argosy explore", time=f"{report.duration_s:.1f}")
-    findings = {point: finding for finding in report.findings for point in (finding.point, *finding.similar)}
+    findings = {point: finding for finding in report.new_findings for point in (finding.point, *finding.similar)}
     if error:
         case = ElementTree.SubElement(suite, "testcase", classname="explore", name="clean run")
-        ElementTree.SubElement(case, "error", message=_printable(error.partition("\n")[0])).text = _printable(error)
+        ElementTree.SubElement(case, "error", message=printable(error.partition("\n")[0])).text = printable(error)
     elif doubts := report.doubts:
         case = ElementTree.SubElement(suite, "testcase", classname="explore", name="verdict")
-        element = ElementTree.SubElement(case, "error", type=Verdict.INCONCLUSIVE, message=_printable(str(doubts[0])))
-        element.text = _printable(format_summary(report))
+        element = ElementTree.SubElement(case, "error", type=Verdict.INCONCLUSIVE, message=printable(str(doubts[0])))
+        element.text = printable(format_summary(report))
     for point in report.points:
         case = ElementTree.SubElement(
-            suite, "testcase", classname=f"explore.{point.fault}", name=_printable(str(point))
+            suite, "testcase", classname=f"explore.{point.fault}", name=printable(str(point))
         )
         if finding := findings.get(point):
             failure = ElementTree.SubElement(case, "failure", message=describe_finding(finding, report))
@@ -195,5 +277,6 @@ def build_junit(report: Report, replay_command: ReplayCommand, error: str = "") 
     return document
 
 
-def _printable(text: str) -> str:
+def printable(text: str) -> str:
+    """Return the text without terminal escapes and the characters that XML forbids."""
     return _UNPRINTABLE.sub("", text)

@@ -61,6 +61,8 @@ class Call(Struct, frozen=True):
     """Whether the request is a write that requires a certain resourceVersion."""
     can_be_stale: bool = False
     """Whether the request is a read that accepts any resourceVersion, which a lagging API server may serve."""
+    at_s: float = 0.0
+    """When the request arrived, in Unix seconds."""
     message: str = ""
     """Why the API server refused the request. It is empty for a dry run and for routine errors, such as NotFound."""
 

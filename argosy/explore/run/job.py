@@ -7,10 +7,11 @@ from pathlib import Path
 from typing import Final
 
 import msgspec
-from msgspec import Struct
+from msgspec import Struct, field
 
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import Point
+from argosy.explore.core.timeline import Timeline
 from argosy.explore.core.trace import Trace
 from argosy.explore.settings import Settings
 from argosy.objects.types import JsonObject
@@ -70,6 +71,7 @@ class Outcome(Struct, tag=True):
     """The trace of a clean run or a reference run."""
     faults: list[JsonObject] = []
     recording: str = ""
+    timeline: Timeline = field(default_factory=Timeline)
 
 
 async def read_traces(path: str) -> list[Trace]:

@@ -141,8 +141,7 @@ class _Run:
         if failure is not None and job.point is not None and job.recording_path:
             for program in world.operators:
                 program.kill()
-            arguments = (world, job.recording_path, job.point, failure, fired_s, self._steps.times)
-            outcome.recording = await asyncio.to_thread(save_recording, *arguments)
+            await asyncio.to_thread(save_recording, world, job, self._baseline, outcome, fired_s, self._steps.times)
         return outcome
 
     async def _wait_for_cluster(self) -> None:

@@ -18,6 +18,7 @@ from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult,
 from argosy.explore.core.checks.clean_run import is_denial
 from argosy.explore.core.trace import LEASES, READS, Call, Edit, Effect, Ref, Trace, is_bookkeeping
 from argosy.explore.run.objects import ClusterObjects, ref_of, resource_name
+from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.merge_patch import apply_merge_patch, create_merge_patch
@@ -90,6 +91,7 @@ class Tracer:
         before = _cached(request)
         revision = self._feeder.revision
         step = self.step
+        at_s = RealClock.now()
         code = 500
         message = ""
         applied: PipelineResult | None = None
@@ -116,7 +118,7 @@ class Tracer:
             self.writes += request.verb not in READS
             self.awaits_retry = code in (409, 429) or code >= 500
             if len(self._trace.calls) < MAX_CALLS:
-                call = _describe_call(request, step, code, [obj for _, obj in changed])
+                call = _describe_call(request, step, at_s, code, [obj for _, obj in changed])
                 self._trace.calls.append(structs.replace(call, message=message))
         if isinstance(result, WatchResult):
             return replace(result, batches=self._follow_watch(resource_name(request.resource), result.batches))
@@ -248,7 +250,7 @@ def _objects_of(result: PipelineResult) -> list[JsonObject]:
     return result.obj["items"] or [] if is_list else [result.obj]
 
 
-def _describe_call(request: ApiRequest, step: int, code: int, changed: list[JsonObject]) -> Call:
+def _describe_call(request: ApiRequest, step: int, at_s: float, code: int, changed: list[JsonObject]) -> Call:
     served = request.resource
     name = request.name
     if request.verb == "create" and not name:
@@ -262,6 +264,7 @@ def _describe_call(request: ApiRequest, step: int, code: int, changed: list[Json
         Ref(served.kind.kind, resource_name(served), request.namespace, name),
         request.subresource,
         code,
+        at_s=at_s,
         is_change=bool(changed),
         can_conflict=has_version and request.verb in ("update", "patch", "delete"),
         can_be_stale=request.verb in READS and request.options.resource_version == "0",

@@ -88,10 +88,12 @@ class SpanTracker:
         while (last := self._last_within(path[-1])) and last["tone"] == "bad":
             path.append(last)
         lines = [self._failures[step["id"]] for step in path]
-        failure_fields = {
+        failure_fields: JsonObject = {
             name: next(filter(None, (line.get(name) for line in lines)), "") for name in _FAILURE_FIELDS
         }
         failure_fields["message"] = _OWN_CLASS.sub("", failure_fields["message"])
+        if isinstance(cause := lines[0].get("cause"), dict):
+            failure_fields["cause"] = cause
         return {"t": path[-1]["until"], "since": test["t"], **failure_fields}
 
     def _last_within(self, parent: Span) -> Span | None:

@@ -25,7 +25,7 @@ from argosy.ui.story.display_status import DisplayStatus, compute_display_status
 from argosy.ui.story.leftovers import Leftovers
 from argosy.ui.story.requests import build_request_entry
 from argosy.ui.story.spans import SpanTracker
-from argosy.ui.story.suspects import HistoryWindow
+from argosy.ui.story.suspects import Evidence, HistoryWindow, LikelyCause
 from argosy.ui.story.tracks import ObjectChange, ObjectTracker, TrackedObject
 
 MIN_TIME_STEP_S: Final = 1e-6
@@ -245,7 +245,18 @@ class TimelineBuilder:
             window = self._history_window(0.0, failure["t"])
             leftovers = Leftovers(window, failure["since"], [step["text"] for step in steps], before)
             found = causes.rank_failure_causes(self._waits_at(failure["t"]), leftovers)
+            if "cause" in failure:
+                found.insert(0, self._read_cause(failure["cause"]))
         return [suspect.as_json() for suspect in found]
+
+    def _read_cause(self, cause: JsonObject) -> LikelyCause:
+        """Return the cause that a failed test names itself, as `argosy explore` does."""
+        track = self._tracks.by_key.get(str(cause.get("key")))
+        subject = track.id if track else None
+        evidence = []
+        if isinstance(t := cause.get("t"), int | float):
+            evidence.append(Evidence(t - self._metadata["began"], "The operator makes this request.", subject))
+        return LikelyCause(str(cause.get("text", "")), "", subject, evidence)
 
     def _waits_at(self, t: float) -> list[unhealthy.UnhealthyObject]:
         at = bisect.bisect(self._samples, t, key=itemgetter(0))

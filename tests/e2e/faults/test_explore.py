@@ -74,8 +74,11 @@ def test_a_crash_between_two_writes_is_found_confirmed_and_recorded(project: Pat
     assert len(ElementTree.parse(project / "out/junit.xml").findall(".//failure")) == 1
     lines = list(read_recording(finding["recording"].replace(".html", ".jsonl.gz")))
     (fired,) = (line["t"] for line in lines if line["type"] == "api_fault")
-    (opens_at,) = (line["t"] for line in lines if line["type"] == "step" and line["state"] == "failed")
-    assert fired <= opens_at < lines[-1]["t"] - 3 and Path(finding["recording"]).is_file()
+    step, scenario = (line for line in lines if line["type"] == "step" and line["state"] == "failed")
+    assert step["name"] == "step 1: apply 1-create.yaml" and fired < step["t"]
+    assert scenario["cause"]["text"] == "Missing write: create Secret default/web-right"
+    assert Path(finding["recording"]).is_file()
+    assert f'href="{Path(finding["recording"]).name}"' in Path(report["report"]).read_text()
 
 
 @pytest.mark.soak

@@ -11,9 +11,10 @@ from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report, build_json, format_report
 from argosy.explore.core.trace import Call
-from argosy.explore.explorer import MAX_REPLAYS, Listener, _Exploration
+from argosy.explore.explorer import Listener
 from argosy.explore.run.job import Job, Outcome
 from argosy.explore.settings import PATIENCE_S, Settings, SetupError
+from argosy.explore.trials import MAX_REPLAYS, Trials
 from tests.unit.argosy.explore.core.traces import make, ref, trace_of
 
 RACE = Failure("differs", 1, [Difference("field", ref("App", "web"), "status.phase", '"Running"', '"Pending"')])
@@ -28,6 +29,7 @@ class ScriptedPool:
     max_runs = 1
     idle = 0
     finished = 0
+    job = Job(settings=Settings(actions=[]))
 
     def __init__(self, outcomes: Script) -> None:
         self._outcomes = outcomes
@@ -45,10 +47,11 @@ def judge(outcomes: Script) -> Report:
     report = Report(["start", "apply a.yaml", "delete a.yaml"], [point for point in outcomes if point])
 
     async def test_each_point() -> None:
-        exploration = _Exploration(ScriptedPool(outcomes), Settings(actions=[]), Listener(), report)
-        async with exploration.tasks:
+        pool = ScriptedPool(outcomes)
+        async with asyncio.TaskGroup() as tasks:
+            trials = Trials(pool, pool, report, tasks, report.notes.append)
             for point in report.points:
-                await exploration._test(point)
+                await trials.test(point, lambda _: True)
 
     asyncio.run(test_each_point())
     return report
@@ -110,8 +113,17 @@ def test_a_point_passes_only_if_its_fault_was_tested() -> None:
 def test_a_run_that_could_not_be_carried_out_is_repeated_once() -> None:
     broken = Outcome(error="no memory")
     assert judge({EARLY: [broken, Outcome()]}).results == {EARLY: "passed"}
-    with pytest.RaisesGroup(pytest.RaisesExc(SetupError, match="failed twice: no memory")):
-        judge({EARLY: [broken, broken, Outcome()]})
+    report = judge({EARLY: [broken, broken, Outcome()], LATE: Outcome()})
+    assert (report.results, report.verdict) == ({EARLY: "error", LATE: "passed"}, "inconclusive")
+    assert report.notes == [f"The run of {EARLY} failed twice: no memory"]
+
+
+def test_a_broken_control_run_or_replay_neither_confirms_nor_dismisses_a_failure() -> None:
+    broken = Outcome(error="no memory")
+    for script in ({EARLY: Outcome(RACE), None: broken}, {EARLY: [Outcome(RACE), broken, broken]}):
+        report = judge({**script, LATE: Outcome()})
+        assert (report.results[EARLY], report.findings, report.verdict) == ("error", [], "inconclusive")
+    assert judge({EARLY: Outcome(RACE), None: [broken, Outcome()]}).verdict == "failed"
 
 
 class LearningPool(ScriptedPool):
@@ -169,11 +181,6 @@ def test_a_replay_tries_only_its_point_which_must_be_within_the_scenario(explore
     for point in (Point("crash", 3), Point("stall", 1, until=4)):
         with pytest.raises(SetupError, match="last step is 2"):
             explore(LearningPool({}), point)
-
-
-def test_a_run_that_stays_broken_ends_the_exploration_with_its_error(explore) -> None:
-    with pytest.raises(SetupError, match="no memory"):
-        explore(LearningPool({LATE: Outcome(error="no memory")}), LATE)
 
 
 @pytest.mark.parametrize(

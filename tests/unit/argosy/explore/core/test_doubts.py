@@ -17,7 +17,10 @@ from tests.unit.argosy.explore.core.traces import ref
         (9, ["passed"], "The budget ran out after 1 of 9"),
         (2, ["not reached", "not confirmed"], "No fault point has a result"),
         (1, ["passed"], ""),
-        (9, ["passed", "passed"], ""),
+        (9, ["passed", "passed"], "The budget ran out after 2 of 9"),
+        (3, ["passed", "not reached", "not confirmed"], "Most points of the check `faults` have no result"),
+        (3, ["passed", "passed", "not reached"], ""),
+        (3, ["passed", "passed", "outdated"], "The budget ran out after 2 of 3"),
     ],
 )
 def test_every_report_says_when_too_little_was_tested(planned: int, results: list, reason: str) -> None:

@@ -109,7 +109,7 @@ def test_the_text_lists_only_unconfirmed_points_as_such() -> None:
     assert "failed once" not in format_report(report, str)
     report.results[report.points[-1]] = "not confirmed"
     text = format_report(report, str)
-    assert "without a fault:\n   drop,step=1,until=1\n1 finding" in text and "not tested" not in text
+    assert "without a fault:\n   drop,step=1,until=1\nCoverage" in text and "were not tested" not in text
 
 
 @pytest.mark.parametrize(("count", "more"), [(11, []), (12, []), (26, ["  - and 14 more"])])
@@ -118,9 +118,9 @@ def test_a_finding_shows_a_bounded_part_of_its_evidence(count: int, more: list[s
     differences = [missing("Pod", f"web-{number}") for number in range(count)]
     output = [f"line {number}" for number in range(30)]
     report.findings[0].failure = Failure("differs", 1, differences, output=output)
-    first, *lines = format_report(report, str).split("\n   ")
+    first, *lines = format_report(report, str).partition("\n   ID:")[0].split("\n   ")
     assert first.startswith("1. When ") and first.endswith(f"{differences[0]}.")
-    assert lines[:-2] == [
+    assert lines == [
         "Compared with the clean runs after step 1 (apply a.yaml):",
         *(f"  - {each}" for each in differences[:12]),
         *more,

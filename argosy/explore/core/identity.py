@@ -1,0 +1,51 @@
+"""Gives findings IDs that are the same in every exploration, so that known findings can be accepted.
+
+Which point reveals a bug first depends on timing, the budget and the shard, and some points leave more objects wrong
+than others. So an ID has one part for each symptom, and a finding is accepted if all its parts are.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+from collections.abc import Iterable
+from typing import Final
+
+from argosy.explore.core.findings import Failure
+from argosy.explore.core.points import Point
+
+PART_CHARS: Final = 6
+_ID: Final = re.compile(rf"[0-9a-f]{{{PART_CHARS}}}(-[0-9a-f]{{{PART_CHARS}}})*")
+
+
+def identify(point: Point, failure: Failure) -> str:
+    """Return a failure's ID. Users commit IDs, so the same failure must keep its ID in later releases."""
+    provocation = () if point.check == "faults" else (point.fault, point.field)
+    texts = ("\n".join((*provocation, *_without_list_items(symptom))) for symptom in failure.symptoms)
+    return merge_ids(hashlib.sha256(text.encode()).hexdigest()[:PART_CHARS] for text in texts)
+
+
+def _without_list_items(symptom: tuple[str, ...]) -> tuple[str, ...]:
+    """Cut a field's path after its first list item, so that a missing container is one symptom and not dozens."""
+    return (*symptom[:-1], symptom[-1].partition("]")[0]) if symptom[0] == "field" else symptom
+
+
+def merge_ids(ids: Iterable[str]) -> str:
+    """Return the ID that has the symptoms of all these."""
+    return "-".join(sorted(split_ids(ids)))
+
+
+def split_ids(ids: Iterable[str]) -> set[str]:
+    """Return the parts of these IDs."""
+    return {part for text in ids for part in text.split("-")}
+
+
+def parse_ids(texts: Iterable[str], flag: str) -> list[str]:
+    """Parse comma-separated IDs. Raises ValueError."""
+    ids = [word.strip().lower() for text in texts for word in text.split(",")]
+    for text in ids:
+        if not _ID.fullmatch(text):
+            raise ValueError(
+                f"{flag} {text}: must be an ID as printed with a finding, such as 3fa91c or 3fa91c-b207de"
+            )
+    return ids
