@@ -10,7 +10,7 @@ from typing import Final
 
 CLUSTER_MODULES: Final = (
     *("pysyncobj", "hpack", "isal", "lightkube", "jwt", "numpy"),
-    *("dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq", "jinja2"),
+    *("dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq", "jinja2", "promql_parser"),
 )
 CLOUD_MODULES: Final = {
     "aws": ("boto3",),

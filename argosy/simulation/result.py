@@ -129,6 +129,8 @@ class WorkloadResult(Struct, frozen=True, kw_only=True):
     oom_kills: int = 0
     evictions: int = 0
     spikes: tuple[Spike, ...] = ()
+    doubts: tuple[Doubt, ...] = ()
+    """What was not understood about its autoscaler. Assertions can then neither pass nor fail."""
 
     @property
     def lost_requests(self) -> float:
@@ -218,7 +220,7 @@ class Check(Struct, frozen=True):
     observed: str
     """The worst value with its unit, such as `0.42% with seed 3`."""
     doubts: tuple[Doubt, ...] = ()
-    """Why the assertion did not pass although the observed value met its limit. Empty if it passed or failed."""
+    """Why the observed value does not decide the assertion. Empty if it passed or failed."""
     observed_if_varied: str = ""
     """If the assertion holds but would fail with other values for the assumed inputs, what was observed then."""
 

@@ -54,6 +54,17 @@ class Sidecar(Struct, frozen=True, kw_only=True):
     memory_bytes: int = 0
 
 
+class MetricModel(Struct, frozen=True, kw_only=True):
+    """The value of an HPA metric or KEDA trigger, as the model file describes it."""
+
+    measures: Literal["rate", "served", "queue"]
+    """The requests that arrive per second, those that the pods complete per second, or the queue's length."""
+    factor: float = 1.0
+    window_s: float = 60.0
+    delay_s: float = 0.0
+    is_per_pod: bool = False
+
+
 class Workload(Struct, frozen=True, kw_only=True):
     """The model of how the pods of one Deployment, StatefulSet, DaemonSet, Job or similar object behave.
 
@@ -106,9 +117,9 @@ class Workload(Struct, frozen=True, kw_only=True):
     """How long a request waits for other things than CPU."""
     run_time_s: float | None = None
     """How long a pod runs before it succeeds. None means that it runs until it is stopped."""
-    metrics: dict[str, Literal["rate", "queue"]] = {}
-    """What an HPA metric or KEDA trigger measures, by metric name, trigger name or trigger type. The simulator infers
-    this for the others from their names and queries."""
+    metrics: dict[str, Literal["rate", "served", "queue"] | MetricModel] = {}
+    """What an HPA metric, KEDA trigger or Prometheus series measures, by name or trigger type. The others must have
+    known names and queries."""
     doubts: tuple[Doubt, ...] = ()
     """Those of the scenario's doubts that concern this workload."""
 
@@ -235,6 +246,12 @@ class Scenario(Struct, frozen=True, kw_only=True):
     """Valid flags of the autoscaler process, such as `--scan-interval=10`."""
     metrics_resolution_s: float = 15.0
     """How often the metrics server samples pods."""
+    kubelet_delay_s: float = 0.0
+    """How old a kubelet's usage figures are when the metrics server reads them."""
+    scrape_interval_s: float = 15.0
+    """How often Prometheus samples custom metrics."""
+    cloud_metrics_delay_s: float = 60.0
+    """How long a cloud's monitoring service takes to publish a value."""
     warm_up_s: float = 1800.0
     """How long the cluster runs at the initial load before time 0, in order to reach a steady state."""
     assumed: tuple[str, ...] = ()

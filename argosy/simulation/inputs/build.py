@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import os
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
@@ -12,6 +12,7 @@ from msgspec.structs import replace
 from argosy.config_file import documents as config_documents
 from argosy.config_file.documents import STANDARD_INPUT, display_name
 from argosy.objects.names import check_dns_label
+from argosy.objects.types import JsonObject
 from argosy.simulation.inputs import workloads
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.containers import put_application_first
@@ -24,9 +25,10 @@ from argosy.simulation.inputs.load.rates import Rates, add_up, read_rates
 from argosy.simulation.inputs.load.series import LoadFormat
 from argosy.simulation.inputs.load.targets import LoadFile, assign_series
 from argosy.simulation.inputs.load.timeline import Timeline, build_timeline
+from argosy.simulation.inputs.metric_delays import apply_metric_delays
 from argosy.simulation.inputs.model_file import Model, read_model
 from argosy.simulation.inputs.node_groups import build_node_groups, read_node_flags
-from argosy.simulation.inputs.objects import SIMULATED_KINDS, Key, ObjectSet, collect_objects, list_triggers
+from argosy.simulation.inputs.objects import SIMULATED_KINDS, Key, ObjectSet, collect_objects, dig, list_triggers
 from argosy.simulation.inputs.references import resolve_references
 from argosy.simulation.inputs.values import MAX_DURATION_S, format_duration, list_names, read_bytes, split_name
 from argosy.simulation.inputs.variants import Setup, apply_removals, read_variant, split_variant
@@ -172,7 +174,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
     groups = build_node_groups(models, catalog, assumptions)
     events = build_events(models, catalog, groups, duration_s, assumptions)
     ordered = _sort_for_creation(objects)
-    return Scenario(
+    scenario = Scenario(
         name=draft.setup.name,
         duration_s=duration_s,
         start_unix_s=timeline.start_unix_s,
@@ -184,12 +186,22 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         autoscaler_flags=tuple(
             flag for each in models for flag in each.data.get("settings", {}).get("autoscaler", ())
         ),
-        metrics_resolution_s=settings.get("metricsResolution", _DEFAULTS.metrics_resolution_s),
         warm_up_s=settings.get("warmUp", _DEFAULTS.warm_up_s),
         assumptions=tuple(dict.fromkeys([*objects.assumptions, *assumptions])),
         ignored=tuple(dict.fromkeys(objects.ignored)),
         doubts=tuple(dict.fromkeys(each.doubt for each in draft.misdirected)),
     )
+    return apply_metric_delays(scenario, settings, _list_metric_types(manifests.values()))
+
+
+def _list_metric_types(objects: Iterable[JsonObject]) -> set[str]:
+    """Return the types of all HPA metrics and KEDA triggers."""
+    types = set[str]()
+    for obj in objects:
+        types.update(list_triggers(obj))
+        if obj["kind"] == "HorizontalPodAutoscaler":
+            types.update([str(dig(each, "type")) for each in dig(obj, "spec", "metrics", default=[])] or ["Resource"])
+    return types
 
 
 def _describe_run(draft: _Draft, timeline: Timeline, settings: dict[str, Any]) -> Iterator[str]:
@@ -199,11 +211,8 @@ def _describe_run(draft: _Draft, timeline: Timeline, settings: dict[str, Any]) -
     owners = [*draft.catalog.objects.values(), *draft.catalog.scalers.values()]
     if timeline.assumption and any(obj["kind"] == "CronJob" or "cron" in list_triggers(obj) for obj in owners):
         yield timeline.assumption
-    if draft.catalog.scalers and "metricsResolution" not in settings:
-        yield (
-            f"Metrics are sampled every {format_duration(_DEFAULTS.metrics_resolution_s)}, and the autoscalers "
-            "have upstream's defaults. Change this with settings in the model file."
-        )
+    if draft.catalog.scalers and "autoscaler" not in settings:
+        yield "The autoscalers have upstream's defaults. Change this with settings.autoscaler in the model file."
 
 
 def _merge(models: Sequence[Model], section: str) -> dict[str, Any]:

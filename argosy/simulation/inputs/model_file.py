@@ -30,8 +30,9 @@ from argosy.deploy.config import checks
 from argosy.deploy.spec.layout import check_name
 from argosy.objects import quantity
 from argosy.objects.durations import parse_duration
+from argosy.simulation.inputs.metric_delays import METRICS_RESOLUTION_S, SCRAPE_INTERVAL_S
 from argosy.simulation.inputs.values import MAX_DURATION_S, MAX_RATE_PER_S, format_duration, quote
-from argosy.simulation.scenario import ScenarioError
+from argosy.simulation.scenario import MetricModel, ScenarioError
 
 MAX_NODES: Final = 2000
 MAX_PODS: Final = 20_000
@@ -121,6 +122,28 @@ def _convert_load(value: object) -> str | dict[float, float]:
     return dict(sorted(rates.items()))
 
 
+def _convert_metric(value: object) -> str | MetricModel:
+    fields: dict[str, Any] = value if isinstance(value, dict) else {"measures": value}
+    if unknown := [name for name in fields if name not in ("measures", "factor", "window", "delay", "perPod")]:
+        raise ValueError(f"unknown field {unknown[0]}; use measures, factor, window, delay or perPod")
+    if fields.get("measures") not in ("rate", "served", "queue"):
+        raise ValueError("expected rate, served or queue, alone or as in {measures: rate, factor: 60}")
+    if isinstance(value, str):
+        return value
+    factor = _read_number(fields.get("factor", 1))
+    if factor is None or not 0 < factor <= 1e9:
+        raise ValueError("factor must be a number above 0 and up to 1e9")
+    if not isinstance(fields.get("perPod", False), bool):
+        raise ValueError("perPod must be true or false")
+    return MetricModel(
+        measures=fields["measures"],
+        factor=factor,
+        window_s=_convert_duration(fields.get("window", 60), 1, 86_400),
+        delay_s=_convert_duration(fields.get("delay", 0), 0, 86_400),
+        is_per_pod=fields.get("perPod", False),
+    )
+
+
 def _convert_taint(value: object) -> dict[str, str]:
     """Accept a taint as `argosy up` takes it, or as in a Node."""
     if isinstance(value, dict) and value.keys() <= {"key", "value", "effect"}:
@@ -176,7 +199,8 @@ WORKLOAD: Final = _record(
     serves=StringType(("requests", "queue")),
     maxRatePerPod=NumberType(1e-6, MAX_RATE_PER_S, is_integer=False),
     runTime=_converted(_convert_duration, least_s=1),
-    metrics=MapType(StringType(("rate", "queue"))),
+    metrics=MapType(AnyType(_convert_metric)),
+    partitions=NumberType(1, MAX_PODS),
     load=AnyType(_convert_load),
     loadScale=NumberType(0, 10_000, is_integer=False),
 )
@@ -221,6 +245,10 @@ MODEL: Final = _record(
     events=ListType(_record(("at",), at=_DURATION, **EVENT_ACTIONS)),
     settings=_record(
         metricsResolution=_converted(_convert_duration, least_s=1, most_s=300),
+        provider=StringType(tuple(METRICS_RESOLUTION_S)),
+        scrapeInterval=AnyType(lambda value: SCRAPE_INTERVAL_S.get(str(value)) or _convert_duration(value, 1, 300)),
+        kubeletDelay=_converted(_convert_duration, most_s=300),
+        cloudMetricsDelay=_converted(_convert_duration, most_s=3600),
         warmUp=_converted(_convert_duration, most_s=86_400),
         autoscaler=ListType(AnyType(_convert_flag)),
     ),

@@ -115,6 +115,7 @@ def build_workload(
         overload_saturation=fields.get("overloadAt", DEFAULTS.overload_saturation),
         run_time_s=run_time_s,
         metrics=fields.get("metrics", {}),
+        max_consumers=fields.get("partitions"),
     )
     if "startupCpuFor" in fields and "startupCpu" not in fields:
         raise ScenarioError(

@@ -35,7 +35,12 @@ class Model:
         self.nodes = NodeLedger(scenario, journal)
         self.traffic = Traffic(states, clock, self.nodes.find_pending_reason)
         self.metrics = ModelMetrics(
-            scenario, workloads, self.traffic, journal, lambda: cluster.informer(HORIZONTAL_POD_AUTOSCALERS).list()
+            scenario,
+            workloads,
+            self.traffic,
+            journal,
+            clock,
+            lambda: cluster.informer(HORIZONTAL_POD_AUTOSCALERS).list(),
         )
         self._cluster = cluster
         self._pods = PodTracker(workloads, scenario.events, self.traffic, self.nodes)
@@ -48,7 +53,7 @@ class Model:
         hooks.probe_timed_out = self._pods.on_probe_timeout
         hooks.machine_changed = self._on_machine
         hooks.metrics = self.metrics
-        hooks.read_trigger = ModelTriggers(workloads, self.metrics, journal).read
+        hooks.read_trigger = ModelTriggers(scenario, workloads, self.metrics, journal).read
 
     def watch(self) -> None:
         """Follow the cluster's objects, of only those kinds that the scenario has."""

@@ -3,8 +3,11 @@
 from __future__ import annotations
 
 import asyncio
+import heapq
 import math
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from itertools import groupby
+from operator import itemgetter
 from pathlib import Path
 from typing import Final
 
@@ -84,17 +87,30 @@ class _Sampler:
         self._model = model
         self._events = events
         self._progress = progress
-        self._period_s = model.scenario.metrics_resolution_s
         self._phase = phase
 
     async def run_until(self, end_s: float) -> None:
         """Return at the time `end_s`. Raises ScenarioError if an event has failed."""
         model = self._model
-        first = math.floor(model.clock() / self._period_s - self._phase) + 1
-        for count in range(first, math.ceil(end_s / self._period_s - self._phase)):
-            await self._pass_time((count + self._phase) * self._period_s)
-            model.metrics.sample()
+        scenario, metrics = model.scenario, model.metrics
+        timers = (
+            self._repeat(metrics.sample, scenario.metrics_resolution_s, end_s),
+            self._repeat(metrics.publish, scenario.metrics_resolution_s, end_s, scenario.kubelet_delay_s),
+            self._repeat(metrics.scraper.scrape, scenario.scrape_interval_s, end_s),
+        )
+        for time_s, due in groupby(heapq.merge(*timers, key=itemgetter(0)), itemgetter(0)):
+            await self._pass_time(time_s)
+            for _, action in due:
+                action(time_s)
         await self._pass_time(end_s)
+
+    def _repeat(
+        self, action: Callable[[float], None], period_s: float, end_s: float, delay_s: float = 0.0
+    ) -> Iterator[tuple[float, Callable[[float], None]]]:
+        """Return the action with each time at which it is due before `end_s`."""
+        phase = self._phase + delay_s / period_s
+        counts = range(math.floor(self._model.clock() / period_s - phase) + 1, math.ceil(end_s / period_s - phase))
+        return (((count + phase) * period_s, action) for count in counts)
 
     async def _pass_time(self, time_s: float) -> None:
         model = self._model

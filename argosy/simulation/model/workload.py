@@ -9,6 +9,7 @@ from collections.abc import Callable, Collection
 from dataclasses import dataclass
 from typing import Final, Literal
 
+from argosy.base.verdict import Doubt
 from argosy.objects.types import JsonObject
 from argosy.simulation.core.settings import ProcessState
 from argosy.simulation.model.bottleneck import Supply
@@ -77,6 +78,7 @@ class WorkloadState:
         """The requests that reached a serving pod."""
         self.handled_total = 0.0
         """The requests that pods completed, with or without an error."""
+        self.doubts: dict[Doubt, None] = {}
         self.requests = 0.0
         self.lost: defaultdict[LossReason, float] = defaultdict(float)
         """The lost requests, apart from those of overloaded pods, which `spikes` counts."""
@@ -120,5 +122,6 @@ class WorkloadState:
             oom_kills=self.oom_kills,
             evictions=self.evictions,
             spikes=spikes,
+            doubts=tuple(self.doubts),
             **series,
         )

@@ -128,6 +128,9 @@ class Assertion:
         distance = {"<": lambda value: value, ">": operator.neg, "=": lambda value: abs(value - limit)}
         seed = max(values, key=lambda seed: distance[self.comparison[0]](values[seed]))
         observed = self.metric.format(values[seed]) + (f" with seed {seed}" if len(runs) > 1 else "")
+        results = (each for run in runs for each in run.workloads if not workload or _KEY(each) == _KEY(workload))
+        if not_understood := dict.fromkeys(doubt for each in results for doubt in each.doubts):
+            return Check(self.text, False, observed, (*doubts, *not_understood))
         if not _COMPARISONS[self.comparison](values[seed], limit):
             return Check(self.text, False, observed)
         return Check(self.text, not doubts, observed, tuple(doubts))

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import pytest
+from msgspec.structs import replace
 
 from argosy.objects.types import JsonObject
 from argosy.simulation.model.run import run_scenario
@@ -32,3 +33,12 @@ def test_150_requests_per_second_at_30_for_each_pod_need_five_pods(metric: JsonO
     desired = result.workloads[0].desired_pods
     assert (desired.values[0], max(desired.values), desired.values[-1]) == (2, 5, 5)
     assert not result.warnings
+
+
+def test_each_source_of_metrics_has_its_own_delay() -> None:
+    def find_first_step_s(hpa: JsonObject) -> float:
+        scenario = build_scenario(web(steps(50, (10, 150))), build_deployment(), hpa, duration_s=130.0)
+        return run_scenario(replace(scenario, kubelet_delay_s=60.0), 1).workloads[0].desired_pods.times_s[1]
+
+    custom = build_hpa(metric=build_metric("External", "30", metric=RPS))
+    assert find_first_step_s(custom) < 70 < find_first_step_s(build_hpa())
