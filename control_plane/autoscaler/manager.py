@@ -8,7 +8,7 @@ from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController, connect_to_hpa_controller
 from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.registration.crd_installer import install_crds
 from argosy.control_plane.autoscaler.registration.unserved import UnservedKindReporter
@@ -66,4 +66,6 @@ class AutoscalerManager:
             from argosy.control_plane.autoscaler.nodes.controller import NodeAutoscaler
 
             kinds.append(NodeAutoscaler)
-        await run_controllers(Context(self._config, self._host, self._client, lean=True), kinds)
+        await run_controllers(
+            Context(self._config, self._host, self._client, lean=True), kinds, connect_to_hpa_controller
+        )

@@ -24,6 +24,7 @@ from argosy.control_plane.apiserver.server import ApiServer
 from argosy.control_plane.autoscaler.config import Config as AutoscalerConfig
 from argosy.control_plane.autoscaler.event_driven.argosy_crd import SCALED_OBJECT_CRD
 from argosy.control_plane.autoscaler.event_driven.keda_crds import KEDA_CRDS
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import connect_to_hpa_controller
 from argosy.control_plane.autoscaler.registration.crd_installer import install_crds
 from argosy.control_plane.controllers.config import Config as ControllersConfig
 from argosy.control_plane.scheduler.config import Config as SchedulerConfig
@@ -231,7 +232,7 @@ class SimulatedCluster:
             resources=resources,
         )
         context = Context(config, *await self._start_at_random_moment("autoscaler"), lean=True)
-        await run_controllers(context, select_autoscalers(self.nodes))
+        await run_controllers(context, select_autoscalers(self.nodes), connect_to_hpa_controller)
 
 
 def _parse_flags(config: type[C], arguments: Sequence[str]) -> C:

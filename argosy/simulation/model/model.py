@@ -63,6 +63,8 @@ class Model:
         cluster.on_change(NODES, self._on_node)
         cluster.on_change(FAILED_CREATE_EVENTS, scaling.on_failed_create)
         kinds = {obj["kind"] for obj in self.scenario.objects}
+        if "ScaledObject" in kinds:
+            kinds.add("HorizontalPodAutoscaler")
         for kind, resource in REPLICATED_KINDS.items():
             if kind in kinds:
                 cluster.on_change(resource, partial(scaling.on_workload, kind))

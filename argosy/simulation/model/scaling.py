@@ -7,6 +7,7 @@ from typing import Final
 
 from argosy.control_plane.autoscaler.event_driven import keda_operator
 from argosy.control_plane.autoscaler.event_driven.scaled_objects import controller as argosy_scaler
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa_metrics import get_owner_key
 from argosy.control_plane.autoscaler.horizontal.adoption import is_adopted
 from argosy.controller import ResourceName
 from argosy.lookup import resource_names
@@ -45,6 +46,8 @@ class ScalingTracker:
         """All autoscalers by title, including those whose target does not exist."""
         self.changed_s: dict[str, float] = {}
         """When the replica count of each workload last changed, by label."""
+        self._objects: dict[str, JsonObject] = {}
+        self._limits: dict[str, str] = {}
         self._workloads = workloads
         self._traffic = traffic
         self._journal = journal
@@ -79,10 +82,15 @@ class ScalingTracker:
             return
         title = f"{kind} {meta.key(new)}"
         if is_adopted(new):
+            # The user wrote the ScaledObject, so what limits its HPA is reported under its name.
             self.autoscalers.pop(title, None)
-            return
+            title = f"ScaledObject {get_owner_key(new)}"
+            self._limits[title] = _get_limit(new)
+            if (new := self._objects.get(title)) is None:
+                return
+        self._objects[title] = new
         known = self.autoscalers.get(title)
-        scaler = _read_autoscaler(title, new)
+        scaler = _read_autoscaler(title, new, self._limits.get(title) or _get_limit(new))
         if scaler.problem:
             scaler.problem_since_s = min(self._traffic.now_s, known.problem_since_s if known else math.inf)
         if scaler == known:
@@ -104,7 +112,11 @@ class ScalingTracker:
             workload.supply.rejection = str(event.get("message")).rpartition("Error creating: ")[2]
 
 
-def _read_autoscaler(title: str, obj: JsonObject) -> Autoscaler:
+def _get_limit(hpa: JsonObject) -> str:
+    return str((conditions.get(hpa, "ScalingLimited") or {}).get("reason", ""))
+
+
+def _read_autoscaler(title: str, obj: JsonObject, limit: str) -> Autoscaler:
     spec = meta.spec(obj)
     hpa = (spec.get("advanced") or {}).get("horizontalPodAutoscalerConfig") or spec
     rules = (hpa.get("behavior") or {}).get("scaleUp") or {}
@@ -113,13 +125,12 @@ def _read_autoscaler(title: str, obj: JsonObject) -> Autoscaler:
         *(each["periodSeconds"] for each in rules.get("policies") or ()),
     ]
     by_type = {each["type"]: each for each in meta.status(obj).get("conditions") or ()}
-    limit = by_type.get("ScalingLimited") or {}
     unhealthy = (by_type[name] for name in HEALTH_CONDITIONS if name in by_type and by_type[name]["status"] != "True")
     return Autoscaler(
         title=title,
         max_replicas=spec.get("maxReplicas") or spec.get("maxReplicaCount", KEDA_DEFAULT_MAX_REPLICAS),
         reaction_s=max(delays_s) + (spec.get("pollingInterval", KEDA_DEFAULT_POLLING_S) if "triggers" in spec else 0),
-        is_rate_limited=limit.get("reason") == "ScaleUpLimit",
-        wants_more_than_max=limit.get("reason") == "TooManyReplicas",
+        is_rate_limited=limit == "ScaleUpLimit",
+        wants_more_than_max=limit == "TooManyReplicas",
         problem=next(filter(None, (each.get("message") for each in unhealthy)), ""),
     )

@@ -166,7 +166,7 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("get update", "coordination.k8s.io", "leases", "vpa-admission-controller"),
         rule(READ_VERBS, "autoscaling", "horizontalpodautoscalers"),
         rule("update", "autoscaling", "horizontalpodautoscalers/status"),
-        rule("patch", "autoscaling", "horizontalpodautoscalers"),  # For those that a ScaledObject takes over.
+        rule("create update patch delete", "autoscaling", "horizontalpodautoscalers"),  # For KEDA's ScaledObjects.
         rule("list watch", "", "services"),
         rule("get update", "*", "*/scale"),
         rule(READ_VERBS, "", "pods"),
@@ -187,7 +187,11 @@ CLUSTER_ROLES: Final[dict[str, tuple[JsonObject, ...]]] = {
         rule("update", "scaling.argosy.io", "scaledobjects/status"),
         rule(READ_VERBS, "keda.sh", "scaledobjects scaledjobs triggerauthentications clustertriggerauthentications"),
         rule("patch", "keda.sh", "scaledobjects"),
-        rule("update", "keda.sh", "scaledobjects/status scaledjobs/status scaledjobs/finalizers"),
+        rule(
+            "update",
+            "keda.sh",
+            "scaledobjects/status scaledobjects/finalizers scaledjobs/status scaledjobs/finalizers",
+        ),
         rule("list watch create delete", "batch", "jobs"),
         rule("list watch", "coordination.k8s.io", "leases", "operator.keda.sh"),
         rule(READ_VERBS, "discovery.k8s.io", "endpointslices"),

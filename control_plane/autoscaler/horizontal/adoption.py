@@ -1,12 +1,13 @@
-"""Mark the HPAs that a KEDA ScaledObject has taken over.
+"""Identify the HPAs of the built-in KEDA scaler, and define how the HPA controller reads their metrics.
 
-KEDA rewrites such an HPA to use its own metrics. Argosy's scaler sets the replica count itself, so the HPA stays,
-owned by the ScaledObject, and the HPA controller skips it. KEDA's operator replaces the label if it takes over.
+KEDA serves these through external.metrics.k8s.io. Here both controllers share a process, so that API stays free for
+other adapters. KEDA's operator replaces the label if it takes over, and the HPA is then an ordinary one.
 """
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Sequence
+from typing import Final, Protocol
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -15,29 +16,19 @@ MANAGED_BY_LABEL: Final = "app.kubernetes.io/managed-by"
 SCALER_NAME: Final = "argosy-keda-scaler"
 
 
-def is_adopted(hpa: JsonObject) -> bool:
-    """Return whether a KEDA ScaledObject has taken over the HPA.
+class TriggerMetrics(Protocol):
+    """The source of the external metrics of HPAs for which `is_adopted` is true."""
 
-    Argosy's ScaledObject controller then scales the HPA's workload, and the HPA controller skips it.
-    """
+    def serves(self, hpa: JsonObject) -> bool:
+        """Return whether the HPA may scale, which it must not while its ScaledObject is invalid or being deleted."""
+
+    async def read_metric(
+        self, hpa: JsonObject, source: JsonObject, replicas: int, pods: Sequence[JsonObject]
+    ) -> int:
+        """Return the value of the HPA's external metric `source` in thousandths. Raises CalculationError."""
+
+
+def is_adopted(hpa: JsonObject) -> bool:
+    """Return whether the built-in KEDA scaler has created the HPA or taken it over."""
     owner = meta.controller_of(hpa) or {}
     return owner.get("kind") == "ScaledObject" and meta.labels(hpa).get(MANAGED_BY_LABEL) == SCALER_NAME
-
-
-def build_adoption_patch(hpa: JsonObject, scaled_object: JsonObject, bounds: tuple[int, int]) -> JsonObject | None:
-    """Return the merge patch that makes the ScaledObject the HPA's owner, or None if nothing needs to change.
-
-    The patch also sets the HPA's (minReplicas, maxReplicas) to `bounds`.
-    """
-    spec = dict(zip(("minReplicas", "maxReplicas"), bounds, strict=True))
-    if is_adopted(hpa) and meta.is_controlled_by(hpa, scaled_object) and spec.items() <= meta.spec(hpa).items():
-        return None
-    owner = {
-        "apiVersion": "keda.sh/v1alpha1",
-        "kind": "ScaledObject",
-        "name": meta.name(scaled_object),
-        "uid": meta.uid(scaled_object),
-        "controller": True,
-    }
-    metadata = {"uid": meta.uid(hpa), "labels": {MANAGED_BY_LABEL: SCALER_NAME}, "ownerReferences": [owner]}
-    return {"metadata": metadata, "spec": spec}

@@ -14,7 +14,7 @@ from typing import ClassVar, Final, NamedTuple
 from argosy.base.errors import describe_error
 from argosy.client import Resource
 from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.horizontal.adoption import is_adopted
+from argosy.control_plane.autoscaler.horizontal.adoption import TriggerMetrics, is_adopted
 from argosy.control_plane.autoscaler.horizontal.behavior import (
     ScalingHistory,
     get_tolerances,
@@ -91,6 +91,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         self._autoscalers = self.informer(HORIZONTAL_POD_AUTOSCALERS)
         self._selections = PodSelections(self.informer(PODS))
         self._writer = self.writer(HORIZONTAL_POD_AUTOSCALERS)
+        self.trigger_metrics: TriggerMetrics | None = None
         self._histories: defaultdict[str, ScalingHistory] = defaultdict(ScalingHistory)
         self._autoscalers.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
 
@@ -115,7 +116,7 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         autoscaler = self._autoscalers.get(key)
         if autoscaler is None or meta.is_deleting(autoscaler):
             return None
-        if is_adopted(autoscaler):
+        if is_adopted(autoscaler) and not (self.trigger_metrics and self.trigger_metrics.serves(autoscaler)):
             return self.config.horizontal_pod_autoscaler_sync_period
         status = HpaStatusBuilder(autoscaler, self.host.clock.now())
         try:
@@ -175,6 +176,8 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
         text = "the HPA controller was able to get the target's current scale"
         status.set_condition("AbleToScale", True, "SucceededGetScale", text)
         text = str(meta.status(scale).get("selector") or "")
+        if not text and is_adopted(autoscaler):  # Most triggers need no pods, so a ScaledObject needs no selector.
+            return ScaleTarget(resource, scale, "", [])
         if not text:
             self.events.event(autoscaler, "Warning", "SelectorRequired", "selector is required")
             message = "the HPA target's scale is missing a selector"
@@ -268,7 +271,10 @@ class HorizontalPodAutoscalerController(WorkloadScaler):
             )
             name = f"{described['kind']} metric {metric['name']}"
         else:
-            usage = await self.metrics.get_external_metric(space, metric["name"], labels)
+            if self.trigger_metrics is not None and is_adopted(autoscaler):
+                usage = await self.trigger_metrics.read_metric(autoscaler, source, current, target.pods)
+            else:
+                usage = await self.metrics.get_external_metric(space, metric["name"], labels)
             name = f"external metric {metric['name']}({labels})"
         if per_pod is not None:
             running = int(meta.status(target.scale).get("replicas") or 0)

@@ -106,7 +106,8 @@ def test_kedas_manifests_apply_and_its_chart_installs(small: Cluster, tmp_path: 
     small.apply({"apiVersion": "apps/v1", "kind": "Deployment", "metadata": metadata, "spec": spec}, scaled)
     small.wait("scaledobject/worker", "condition=Active")
     replicas = "{.spec.replicas}"
-    assert small.kubectl("get", "deployment", "worker", "-o", f"jsonpath={replicas}") == "2"
+    small.wait("deployment/worker", f"jsonpath={replicas}=2")
+    small.wait("hpa/keda-hpa-worker", "condition=ScalingActive")
 
     definition = json.loads(small.kubectl("get", "crd", "scaledobjects.keda.sh", "-o", "json"))
     theirs = {

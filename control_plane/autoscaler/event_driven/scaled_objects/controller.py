@@ -5,7 +5,6 @@
 
 from __future__ import annotations
 
-import asyncio
 from dataclasses import dataclass, replace
 from typing import ClassVar, Final
 
@@ -15,12 +14,12 @@ from argosy.control_plane.autoscaler.event_driven.argosy_crd import GROUP, VERSI
 from argosy.control_plane.autoscaler.event_driven.keda_status import TRIGGER_ERROR_REASON, build_not_ready_status
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import (
     PollResult,
-    TriggerResult,
     combine_trigger_results,
 )
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import (
     ScalingDecision,
     compute_idle_s,
+    decide_activation,
     decide_replicas,
     stabilize_decision,
 )
@@ -32,25 +31,19 @@ from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
     get_failure_counts,
 )
 from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver, WorkloadEnvSource
-from argosy.control_plane.autoscaler.event_driven.triggers.cron import CronTrigger
-from argosy.control_plane.autoscaler.event_driven.triggers.poller import TriggerPoller, TriggerReadings
-from argosy.control_plane.autoscaler.event_driven.triggers.resource import ResourceTrigger
+from argosy.control_plane.autoscaler.event_driven.triggers.poller import TriggerPoller
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
-    NONE_RUNNING,
     InvalidTriggerError,
     ReplicaDemand,
-    RunningReplicas,
 )
-from argosy.control_plane.autoscaler.horizontal.behavior import ScalingHistory, get_tolerances
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import CalculationError
+from argosy.control_plane.autoscaler.horizontal.behavior import ScalingHistory
 from argosy.control_plane.autoscaler.horizontal.workload_scaler import WorkloadScaler
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
-from argosy.controller import LABEL_INDEX, Context, ResourceName, by_labels
-from argosy.lookup.pod_lookup import select_pods
-from argosy.lookup.resource_names import ENDPOINT_SLICES, PODS, SERVICES
+from argosy.controller import Context, ResourceName
+from argosy.lookup.resource_names import ENDPOINT_SLICES, SERVICES
 from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects import meta, selectors
+from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import parse_rfc3339, rfc3339
 from argosy.objects.types import JsonObject
@@ -73,18 +66,13 @@ class ScaleTarget:
         """The workload's desired replica count."""
         return int(meta.spec(self.scale).get("replicas") or 0)
 
-    @property
-    def selector(self) -> str:
-        """The label selector of the workload's pods, or "" if its scale subresource reports none."""
-        return str(meta.status(self.scale).get("selector") or "")
-
 
 class ScaledObjectController(WorkloadScaler):
     """The controller that scales a workload according to the triggers of its ScaledObject (scaling.argosy.io)."""
 
     name = "event-driven-scaler"
     objects: ClassVar[ResourceName] = SCALED_OBJECTS
-    watches: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS, ENDPOINT_SLICES, SERVICES, PODS)
+    watches: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS, ENDPOINT_SLICES, SERVICES)
     writes: ClassVar[tuple[ResourceName, ...]] = (SCALED_OBJECTS,)
     http: ClassVar[HttpClient] = StreamHttpClient()
     network: ClassVar[Network] = Http2Network()
@@ -96,8 +84,6 @@ class ScaledObjectController(WorkloadScaler):
     def __init__(self, context: Context[Config]) -> None:
         super().__init__(context)
         self._objects = self.informer(self.objects)
-        self._pods = self.informer(PODS)
-        self._pods.add_index(LABEL_INDEX, by_labels)
         self._objects.add_handler(added=self.enqueue, updated=self._on_update, deleted=self._on_delete)
         self._histories: dict[str, ScalingHistory] = {}
         services = ServiceLookup(self.informer(ENDPOINT_SLICES), self.informer(SERVICES))
@@ -127,7 +113,11 @@ class ScaledObjectController(WorkloadScaler):
 
     def _on_delete(self, obj: JsonObject) -> None:
         self._histories.pop(meta.key(obj), None)
-        self.poller.forget(meta.key(obj))
+        self.stop_polling(meta.key(obj))
+
+    def stop_polling(self, key: str) -> None:
+        """Drop what is kept between the polls of a ScaledObject."""
+        self.poller.forget(key)
 
     async def reconcile(self, key: str) -> float | None:
         """Poll a ScaledObject's triggers and scale its workload. Return the seconds until the next poll, or None for
@@ -158,8 +148,9 @@ class ScaledObjectController(WorkloadScaler):
             item, scaled, target, decision.replicas
         ):
             return scaled.polling_s
+        hpa = await self.sync_hpa(item, scaled, target, poll, decision.replicas)
         # In Argosy's own group a fallback does not count as activity, so no cooldown follows it.
-        active = decision.active if self.is_keda else any(each.demand and each.demand.active for each in poll.results)
+        active = decision.active if self.is_keda else any(each.active for each in poll.results)
         last = rfc3339(self.host.clock.now()) if active else self.last_active_time(item)
         if poll.format_errors():
             self.events.event(item, "Warning", self.failed_reason, poll.format_errors())
@@ -167,15 +158,21 @@ class ScaledObjectController(WorkloadScaler):
         await self.save_status(
             self.writer(self.objects),
             item,
-            build_status(item, scaled, poll, decision, target.replicas, now, last),
+            build_status(item, scaled, poll, decision, target.replicas, now, last, hpa),
         )
-        return self.next_poll_delay_s(scaled, decision.replicas)
+        return self.next_poll_delay_s(scaled, poll, decision.replicas)
+
+    async def sync_hpa(
+        self, item: JsonObject, scaled: ScaledObject, target: ScaleTarget, poll: PollResult, replicas: int
+    ) -> JsonObject | None:
+        """Update the ScaledObject's HPA, and return it as it was before. Only KEDA's ScaledObjects have one."""
+        return None
 
     def last_active_time(self, item: JsonObject) -> str:
         """Return when one of the ScaledObject's triggers was last active, or "" if none ever was."""
         return str(meta.status(item).get("lastActiveTime") or "")
 
-    def next_poll_delay_s(self, scaled: ScaledObject, replicas: int) -> float:
+    def next_poll_delay_s(self, scaled: ScaledObject, poll: PollResult, replicas: int) -> float:
         """Return the seconds until the ScaledObject's triggers are polled again, which is its polling interval."""
         return scaled.polling_s
 
@@ -190,9 +187,7 @@ class ScaledObjectController(WorkloadScaler):
             raise TargetLookupError(error.message) from None
 
     async def _poll_triggers(self, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> PollResult:
-        """Poll the triggers and convert their readings to replica demands. Raises InvalidTriggerError if one is
-        invalid.
-        """
+        """Poll the triggers and convert their readings to metrics. Raises InvalidTriggerError."""
         space, warnings = meta.namespace(item), list[str]()
 
         async def template() -> JsonObject:
@@ -201,46 +196,12 @@ class ScaledObjectController(WorkloadScaler):
 
         workload = WorkloadEnvSource(template, str(scaled.target.get("envSourceContainerName") or ""))
         has_formula = scaled.modifiers is not None
+        started_s = self.host.clock.monotonic()
         polled = await self.poller.poll_triggers(
             item, workload, warnings, is_keda=scaled.is_keda, feed_formula=has_formula
         )
-        running = self._running(space, scaled, target)
-
-        async def answer(each: TriggerReadings) -> TriggerResult:
-            trigger = each.trigger
-            if each.problem:
-                return TriggerResult(None, each.problem)
-            try:
-                if isinstance(trigger, ResourceTrigger):
-                    size = await trigger.compute_demand(
-                        self.metrics, space, target.selector, running, self._readiness, self.host.clock.now()
-                    )
-                    return TriggerResult(size, is_resource_trigger=True)
-                # A cron trigger's replica count is exact, so no tolerance applies to it.
-                by = NONE_RUNNING if has_formula or isinstance(trigger, CronTrigger) else running
-                replicas = max(reading.compute_demand(by).replicas for reading in each.readings)
-                return TriggerResult(ReplicaDemand(replicas, each.active), value=float(each.readings[0].value))
-            except CalculationError as error:
-                return TriggerResult(None, str(error), isinstance(trigger, ResourceTrigger))
-
-        results = await asyncio.gather(*map(answer, polled))
-        return combine_trigger_results(
-            scaled, results, get_failure_counts(item, scaled), warnings, running, target.replicas
-        )
-
-    def _running(self, namespace: str, scaled: ScaledObject, target: ScaleTarget) -> RunningReplicas:
-        """Return the target workload's replica count, pods and scaling tolerances.
-
-        A KEDA ScaledObject takes these into account as an HPA does. An Argosy ScaledObject scales on the metric value
-        alone, so the result for it is empty.
-        """
-        if not scaled.is_keda:
-            return NONE_RUNNING
-        try:
-            pods = select_pods(self._pods, namespace, selectors.parse(target.selector)) if target.selector else []
-        except selectors.SelectorError:
-            pods = []
-        return RunningReplicas(target.replicas, pods, get_tolerances(scaled.behavior, self._defaults))
+        duration_s = self.host.clock.monotonic() - started_s
+        return combine_trigger_results(scaled, polled, get_failure_counts(item, scaled), warnings, duration_s)
 
     def _decide(
         self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget, poll: PollResult
@@ -250,25 +211,16 @@ class ScaledObjectController(WorkloadScaler):
         resting_s = compute_idle_s(
             now_s, parse_rfc3339(last) if last else None, parse_rfc3339(created) if created else now_s, limits
         )
-        demands = list(poll.demands)
+        demands = [metric.compute_demand(target.replicas) for metric in poll.metrics.values()]
         if scaled.is_forced_active or scaled.has_only_resource_triggers:
             demands.append(ReplicaDemand(0, True))
-        decision = decide_replicas(
-            target.replicas,
-            demands,
-            limits,
-            idle_s=resting_s,
-            is_partial=bool(poll.format_errors(resource_triggers=True)),
+        decide = decide_activation if scaled.is_keda else decide_replicas
+        decision = replace(
+            decide(target.replicas, demands, limits, idle_s=resting_s), uses_fallback=poll.uses_fallback
         )
-        decision = stabilize_decision(
-            replace(decision, uses_fallback=poll.uses_fallback),
-            target.replicas,
-            limits,
-            self._histories.setdefault(key, ScalingHistory()),
-            now_s,
-            scaled.behavior,
-            self._defaults,
-        )
+        if not scaled.is_keda:
+            history = self._histories.setdefault(key, ScalingHistory())
+            return stabilize_decision(decision, target.replicas, limits, history, now_s)
         direction = "up" if decision.replicas > target.replicas else "down"
         return replace(decision, replicas=target.replicas) if direction in scaled.paused_directions else decision
 
@@ -310,7 +262,7 @@ class ScaledObjectController(WorkloadScaler):
 
         The state that its triggers keep between polls is also dropped.
         """
-        self.poller.forget(meta.key(item))
+        self.stop_polling(meta.key(item))
         self.events.event(item, "Warning", reason, message)
         now = rfc3339(self.host.clock.now())
         await write_status(

@@ -1,13 +1,14 @@
 """The controller for KEDA's ScaledObjects.
 
-It adds KEDA-only features to the base controller: pausing, restoring the original replica count, taking over an
-HPA, and rejecting a workload that another autoscaler already manages.
+As in KEDA, it only wakes a workload and lets it go idle, and an HPA scales it in between. It also adds pausing,
+restoring the original replica count, and rejecting a workload that another autoscaler already manages.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
+from functools import partial
 from typing import Final
 
 from argosy import logs
@@ -24,6 +25,10 @@ from argosy.control_plane.autoscaler.event_driven.keda_operator import (
 )
 from argosy.control_plane.autoscaler.event_driven.keda_status import SCALER_FAILED_REASON
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.controller import ScaledObjectController, ScaleTarget
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import PollResult
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa import build_hpa, get_hpa_name
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa_metrics import HpaMetrics, get_owner_key
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa_writer import HpaWriter
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject, parse_keda_scaled_object
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
     ORIGINAL_REPLICAS_FIELD,
@@ -31,12 +36,13 @@ from argosy.control_plane.autoscaler.event_driven.scaled_objects.status import (
 )
 from argosy.control_plane.autoscaler.event_driven.triggers.credentials import CredentialResolver
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import InvalidTriggerError
-from argosy.control_plane.autoscaler.horizontal.adoption import build_adoption_patch
+from argosy.control_plane.autoscaler.horizontal.adoption import is_adopted
+from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.control_plane.autoscaler.registration.crd_installer import restore_deleted_crds
 from argosy.control_plane.autoscaler.status_writer import write_status
 from argosy.control_plane.autoscaler.target_ref import TargetLookupError
-from argosy.controller import Context, Loop
-from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, PODS, SERVICES
+from argosy.controller import Context, Controller, Loop
+from argosy.lookup.resource_names import ENDPOINT_SLICES, HORIZONTAL_POD_AUTOSCALERS, SERVICES
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
@@ -48,6 +54,7 @@ CRD_RESTORE_INTERVAL_S: Final = 60.0
 FINALIZER: Final = "finalizer.keda.sh"
 HPA_OWNERSHIP_ANNOTATION: Final = "validations.keda.sh/hpa-ownership"
 HPA_TRANSFER_ANNOTATION: Final = "scaledobject.keda.sh/transfer-hpa-ownership"
+SLOW_POLL_S: Final = 2.0
 TARGET_INDEX: Final = "target"
 
 
@@ -70,7 +77,6 @@ class KedaController(ScaledObjectController):
         OPERATOR_LEASES,
         ENDPOINT_SLICES,
         SERVICES,
-        PODS,
     )
     writes = (SCALED_OBJECTS, HORIZONTAL_POD_AUTOSCALERS)
     is_keda = True
@@ -83,6 +89,18 @@ class KedaController(ScaledObjectController):
         for informer in (self._autoscalers, self._objects):
             informer.add_index(TARGET_INDEX, _by_target)
         self._operators = self.informer(OPERATOR_LEASES)
+        self._hpa_writer = HpaWriter(self.writer(HORIZONTAL_POD_AUTOSCALERS), self._autoscalers)
+        self.hpa_metrics = HpaMetrics(self.host.clock, self.queue.add)
+        self._autoscalers.add_handler(deleted=self._on_hpa_delete)
+
+    def _on_hpa_delete(self, hpa: JsonObject) -> None:
+        if is_adopted(hpa):
+            self.queue.add(get_owner_key(hpa))
+
+    def stop_polling(self, key: str) -> None:
+        """Drop what is kept between the polls of a ScaledObject, which also stops its HPA."""
+        super().stop_polling(key)
+        self.hpa_metrics.withdraw(key)
 
     def parse_spec(self, item: JsonObject) -> ScaledObject:
         """Parse the spec of a keda.sh ScaledObject. Raises InvalidTriggerError if it is invalid."""
@@ -118,31 +136,29 @@ class KedaController(ScaledObjectController):
         """
         item = self._objects.get(key)
         if item is None:
+            self.stop_polling(key)
             return None
         if is_keda_operator_running(self._operators, self.host.clock):
-            self.poller.forget(key)
+            self.stop_polling(key)
             return OPERATOR_TIMEOUT_S
         if meta.is_deleting(item):
+            self.stop_polling(key)
             await self._finalize(item)
             return None
         return await super().reconcile(key)
 
     async def poll_and_scale(self, key: str, item: JsonObject, scaled: ScaledObject, target: ScaleTarget) -> float:
-        """Take over the workload's HPA, scale the workload, and return the seconds until the next poll.
+        """Poll the triggers, update the workload and its HPA, and return the seconds until the next poll.
 
-        A paused ScaledObject's triggers are not polled. Its workload is set to the paused replica count, if there is
-        one.
+        A paused ScaledObject has no HPA and is not polled. Its workload is set to the paused replica count, if any.
         """
-        for hpa in self._check_target_conflicts(item, scaled):
-            bounds = (scaled.limits.clamp_replicas(0), scaled.limits.max_replicas)
-            if patch := build_adoption_patch(hpa, item, bounds):
-                writer = self.writer(HORIZONTAL_POD_AUTOSCALERS)
-                await writer.patch(meta.name(hpa), patch, namespace=meta.namespace(hpa))
+        self._check_target_conflicts(item, scaled)
         if scaled.restores_replicas and await self._record_original_replicas(item, target):
             return CACHE_SYNC_DELAY_S
         if not scaled.is_paused:
             return await super().poll_and_scale(key, item, scaled, target)
-        self.poller.forget(key)
+        self.stop_polling(key)
+        await self._hpa_writer.delete(item)
         count = scaled.paused_replicas
         if (
             count is not None
@@ -154,22 +170,34 @@ class KedaController(ScaledObjectController):
         await write_status(self.writer(self.objects), item, build_paused_status(item, scaled, now))
         return scaled.polling_s
 
-    def next_poll_delay_s(self, scaled: ScaledObject, replicas: int) -> float:
-        """Return the delay until the next poll.
+    async def sync_hpa(
+        self, item: JsonObject, scaled: ScaledObject, target: ScaleTarget, poll: PollResult, replicas: int
+    ) -> JsonObject | None:
+        """Update the ScaledObject's HPA and serve its metrics. Return the HPA as it was before."""
+        if meta.uid(self._objects.get(meta.key(item)) or {}) != meta.uid(item):
+            return None  # It was deleted during the poll.
+        is_cached = _is_troubled(poll) or _uses_cached_metrics(scaled)
+        poll_again = None if is_cached else partial(self._poll_triggers, item, scaled, target)
+        self.hpa_metrics.offer(meta.key(item), poll, poll_again)
+        existing = self._find_hpa(item)
+        await self._hpa_writer.apply(item, build_hpa(item, scaled, poll, replicas, existing))
+        return existing
 
-        A running workload is polled at least as often as an HPA syncs, unless a trigger sets `useCachedMetrics`.
-        """
-        if not replicas or any(trigger.get("useCachedMetrics") for trigger in scaled.triggers):
+    def _find_hpa(self, item: JsonObject) -> JsonObject | None:
+        return self._autoscalers.get(f"{meta.namespace(item)}/{get_hpa_name(item)}")
+
+    def next_poll_delay_s(self, scaled: ScaledObject, poll: PollResult, replicas: int) -> float:
+        """Return the delay until the next poll. Failing or slow triggers are also polled on behalf of the HPA."""
+        if not replicas or not _is_troubled(poll) or _uses_cached_metrics(scaled):
             return scaled.polling_s
         return min(scaled.polling_s, self.config.horizontal_pod_autoscaler_sync_period)
 
-    def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> list[JsonObject]:
+    def _check_target_conflicts(self, item: JsonObject, scaled: ScaledObject) -> None:
         """Check that no other autoscaler manages the workload of the ScaledObject `item`, as KEDA's `verifyHpas`
         does.
 
-        Return the workload's HPAs that the ScaledObject already owns or asks to take over. Raises InvalidTriggerError
-        if an older ScaledObject targets the workload, or if any other HPA does and is not annotated to skip this
-        check.
+        Raises InvalidTriggerError if an older ScaledObject targets the workload, if another HPA does and is not
+        annotated to skip this check, or if another HPA has the name that the ScaledObject needs.
         """
         target, (place,) = scaled.target, _by_target(item)
         workload = f"workload '{target['name']}' of type '{target['apiVersion']}.{target['kind']}'"
@@ -191,7 +219,12 @@ class KedaController(ScaledObjectController):
                     if transfers
                     else f"the {workload} is already managed by the hpa '{meta.name(hpa)}'"
                 )
-        return owned
+        named = self._find_hpa(item)
+        if named is not None and named not in owned and not meta.is_controlled_by(named, item):
+            raise InvalidTriggerError(
+                f"the hpa '{meta.name(named)}' already exists: set another name in "
+                "spec.advanced.horizontalPodAutoscalerConfig"
+            )
 
     async def _record_original_replicas(self, item: JsonObject, target: ScaleTarget) -> bool:
         """Add the finalizer and record the target's original replica count, before the target is first scaled.
@@ -231,6 +264,23 @@ class KedaController(ScaledObjectController):
         except ApiError as error:
             if error.code != 404:
                 raise
+
+
+def connect_to_hpa_controller(controllers: Sequence[Controller[Config]]) -> None:
+    """Let the HPA controller read the metrics of the KEDA controller, if `controllers` has both."""
+    metrics = next((each.hpa_metrics for each in controllers if isinstance(each, KedaController)), None)
+    for each in controllers:
+        if isinstance(each, HorizontalPodAutoscalerController):
+            each.trigger_metrics = metrics
+
+
+def _is_troubled(poll: PollResult) -> bool:
+    """Return whether the triggers could hold up the HPA controller's few workers, which all HPAs share."""
+    return bool(poll.format_errors()) or poll.duration_s > SLOW_POLL_S
+
+
+def _uses_cached_metrics(scaled: ScaledObject) -> bool:
+    return any(trigger.get("useCachedMetrics") for trigger in scaled.triggers)
 
 
 def _age(obj: JsonObject) -> tuple[str, str]:

@@ -5,6 +5,8 @@
 - When none is active, it falls to the minimum or to zero after the cooldown. The cooldown starts at the last
   activity, so a workload that was never active scales down at once.
 - A failing trigger blocks scale-down. After enough failures the fallback replaces its demand.
+
+For KEDA's ScaledObjects only `decide_activation` applies, because an HPA sizes their running workloads.
 """
 
 from __future__ import annotations
@@ -16,17 +18,10 @@ from typing import Final
 
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import ReplicaDemand
 from argosy.control_plane.autoscaler.horizontal.behavior import (
-    SCALE_DOWN,
-    SCALE_UP,
-    BehaviorDefaults,
     ScalingHistory,
-    normalize_replicas,
     stabilize_replicas,
 )
-from argosy.kinds.autoscaling import horizontal_pod_autoscaler
-from argosy.objects.types import JsonObject
 
-HPA_DEFAULTS: Final = BehaviorDefaults()
 FORMULA_FALLBACK_BEHAVIOR: Final = "scalingModifiers"
 """The fallback behavior that passes nil to the formula for a failing trigger."""
 
@@ -68,8 +63,6 @@ class ScalingLimits:
     idle_replicas: int | None = None
     """The replica count while there is no work (idleReplicaCount). It is below `min_replicas`."""
     fallback: Fallback | None = None
-    holds_until_cooldown: bool = True
-    """If true, the count is held until the cooldown ends. Otherwise it follows the demands down to one."""
 
     @property
     def inactive_replicas(self) -> int:
@@ -98,31 +91,37 @@ def decide_replicas(
     limits: ScalingLimits,
     *,
     idle_s: float,
-    is_partial: bool = False,
 ) -> ScalingDecision:
     """Decide a ScaledObject's replica count from its triggers, before the stabilization window is applied.
 
     `demands` holds the replica count that each trigger asks for, or None for a failed trigger. `idle_s` is the number
-    of seconds since a trigger was last active. `is_partial` means that a cpu or memory metric is unavailable. Like a
-    failed trigger, this keeps an active workload from shrinking.
+    of seconds since a trigger was last active.
     """
     known = [demand for demand in demands if demand is not None]
     failed = len(known) < len(demands)
-    counted = [demand.replicas for demand in known if demand.active or not limits.holds_until_cooldown]
+    counted = [demand.replicas for demand in known if demand.active]
     wanted = limits.clamp_replicas(max(counted, default=0))
-    if failed or is_partial:
+    if failed:
         wanted = max(wanted, min(current, limits.max_replicas))
     if any(demand.active for demand in known):
         return ScalingDecision(wanted, True)
     cooling = current > limits.inactive_replicas and idle_s < limits.cooldown_s
     is_held = failed and (limits.fallback is None or limits.fallback.keeps_running)
     stays = cooling or (is_held and current > limits.inactive_replicas)
-    if limits.holds_until_cooldown or current == 0:
-        held = min(max(current, limits.min_replicas), limits.max_replicas)
-        return ScalingDecision(held if stays else limits.inactive_replicas, False, cooling)
-    if stays or limits.inactive_replicas == limits.clamp_replicas(0):
-        return ScalingDecision(wanted, False, cooling)
-    return ScalingDecision(limits.inactive_replicas, False)
+    held = min(max(current, limits.min_replicas), limits.max_replicas)
+    return ScalingDecision(held if stays else limits.inactive_replicas, False, cooling)
+
+
+def decide_activation(
+    current: int, demands: Sequence[ReplicaDemand | None], limits: ScalingLimits, *, idle_s: float
+) -> ScalingDecision:
+    """Decide whether a workload wakes, goes idle or is left to its HPA, as KEDA's `RequestScale` does."""
+    decision = decide_replicas(current, demands, limits, idle_s=idle_s)
+    least = limits.clamp_replicas(0)
+    if decision.replicas < least:
+        return decision
+    can_idle = limits.inactive_replicas < least
+    return replace(decision, replicas=max(current, least), is_cooling_down=decision.is_cooling_down and can_idle)
 
 
 def compute_idle_s(now_s: float, active_s: float | None, created_s: float, limits: ScalingLimits) -> float:
@@ -141,66 +140,10 @@ def stabilize_decision(
     limits: ScalingLimits,
     history: ScalingHistory,
     now_s: float,
-    behavior: JsonObject | None = None,
-    defaults: BehaviorDefaults = HPA_DEFAULTS,
 ) -> ScalingDecision:
-    """Apply the stabilization window and the rate limits of `behavior` to a decision, and record it in `history`."""
-    if not limits.holds_until_cooldown:
-        return _stabilize_like_hpa(decision, current, limits, history, now_s, behavior, defaults)
+    """Apply the stabilization window to a decision, and record it in `history`."""
     if not decision.active or decision.uses_fallback:
         return decision
     history.drop_before(now_s - limits.stabilization_s)
     stable, _ = stabilize_replicas(current, decision.replicas, 0.0, limits.stabilization_s, history, now_s)
     return replace(decision, replicas=limits.clamp_replicas(stable))
-
-
-def _stabilize_like_hpa(
-    decision: ScalingDecision,
-    current: int,
-    limits: ScalingLimits,
-    history: ScalingHistory,
-    now_s: float,
-    behavior: JsonObject | None,
-    defaults: BehaviorDefaults,
-) -> ScalingDecision:
-    """Stabilize a decision as an HPA with this behavior would. Scaling to and from idle bypasses the HPA rules."""
-    least = max(limits.min_replicas, 1)
-    if current < least:
-        # With a scale-up policy, go from idle to the minimum first; the rate limit applies from there.
-        paced = decision.active and behavior is not None and behavior.get(SCALE_UP)
-        return replace(decision, replicas=least) if paced else decision
-    if decision.replicas < least:
-        return decision
-    if not history.recommendations:
-        # Count the replica count from before the first poll as a recommendation.
-        history.recommendations.append((now_s, current))
-    # Without a behavior, apply only the windows. The default rate limits suit an HPA, which syncs more often, and
-    # would be too slow here.
-    verdict = normalize_replicas(
-        current,
-        decision.replicas,
-        (least, limits.max_replicas),
-        _unlimited_behavior(limits.max_replicas) if behavior is None else _with_hpa_defaults(behavior),
-        history,
-        defaults,
-        now_s,
-    )
-    if verdict.replicas != current:
-        history.record_scale_event(current, verdict.replicas, now_s)
-    return replace(decision, replicas=verdict.replicas)
-
-
-def _unlimited_behavior(most: int) -> JsonObject:
-    """Build an HPA `behavior` that allows `most` pods to be added or removed at once, to avoid limiting the scaling
-    rate.
-    """
-    policies = [{"type": "Pods", "value": most, "periodSeconds": 1}]
-    return {SCALE_UP: {"policies": policies}, SCALE_DOWN: {"policies": policies}}
-
-
-def _with_hpa_defaults(behavior: JsonObject) -> JsonObject:
-    """Return the behavior with the HPA defaults filled in."""
-    made: JsonObject = {"spec": {"behavior": dict(behavior)}}
-    horizontal_pod_autoscaler.default(made)
-    completed: JsonObject = made["spec"]["behavior"]
-    return completed

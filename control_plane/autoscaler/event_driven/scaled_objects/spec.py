@@ -1,7 +1,7 @@
 """Parse a ScaledObject from either API group: Argosy's own or KEDA's.
 
-KEDA's fields are a superset of Argosy's. A KEDA object scales its workload like the HPA that KEDA would create for
-it, whereas an Argosy object holds the replica count until the cooldown ends. Defaults are KEDA's (kedacore/keda
+KEDA's fields are a superset of Argosy's. A KEDA object scales its workload through an HPA, whereas an Argosy object
+holds the replica count until the cooldown ends. Defaults are KEDA's (kedacore/keda
 `apis/keda/v1alpha1/scaledobject_types.go`).
 """
 
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
+from functools import cached_property
 from typing import Final
 
 from argosy.control_plane.autoscaler.event_driven import keda_crds
@@ -17,7 +18,11 @@ from argosy.control_plane.autoscaler.event_driven.argosy_crd import (
     DEFAULT_MAX_REPLICAS,
     DEFAULT_POLLING_S,
 )
-from argosy.control_plane.autoscaler.event_driven.keda_status import PAUSED_ANNOTATION, is_annotation_true
+from argosy.control_plane.autoscaler.event_driven.keda_status import (
+    PAUSED_ANNOTATION,
+    build_metric_names,
+    is_annotation_true,
+)
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.modifiers import (
     ScalingModifiers,
     parse_scaling_modifiers,
@@ -60,6 +65,11 @@ class ScaledObject:
     restores_replicas: bool = False
     """True if the target's original replica count is restored when the object is deleted."""
     modifiers: ScalingModifiers | None = None
+
+    @cached_property
+    def metric_names(self) -> list[str]:
+        """The name of each trigger's metric."""
+        return build_metric_names(self.triggers)
 
     @property
     def has_only_resource_triggers(self) -> bool:
@@ -132,7 +142,6 @@ def _limits(spec: JsonObject) -> ScalingLimits:
         initial_cooldown_s=float(spec.get("initialCooldownPeriod") or 0),
         idle_replicas=None if idle is None else int(idle),
         fallback=_fallback(spec),
-        holds_until_cooldown=False,
     )
 
 

@@ -11,14 +11,14 @@ from typing import Final
 from argosy.control_plane.autoscaler.event_driven import keda_status as words
 from argosy.control_plane.autoscaler.event_driven.keda_status import (
     ConditionUpdate,
-    build_metric_names,
     merge_conditions,
 )
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import PollResult
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.demands import COMPOSITE_METRIC, PollResult
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.hpa import get_hpa_name
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.scaling import ScalingDecision
 from argosy.control_plane.autoscaler.event_driven.scaled_objects.spec import ScaledObject
 from argosy.control_plane.autoscaler.event_driven.triggers.resource import RESOURCE_TRIGGER_TYPES
-from argosy.objects import meta
+from argosy.objects import conditions, meta
 from argosy.objects.types import JsonObject
 
 KIND: Final = "ScaledObject"
@@ -26,6 +26,13 @@ ORIGINAL_REPLICAS_FIELD: Final = "originalReplicaCount"
 """The status field that holds the target's replica count from before it was first scaled."""
 READY_REASON_AND_MESSAGE: Final = ("ScaledObjectReady", "ScaledObject is defined correctly and is ready for scaling")
 CHECK_FAILED_REASON: Final = "ScaledObjectCheckFailed"
+_OPTIONAL_FIELDS: Final = (
+    "health",
+    "pausedReplicaCount",
+    "externalMetricNames",
+    "resourceMetricNames",
+    "compositeScalerName",
+)
 _FORCED: Final = (
     "ScalerActive", "Scaling is performed because activation is being forced by annotation",
 )  # fmt: skip
@@ -40,7 +47,7 @@ def get_failure_counts(item: JsonObject, scaled: ScaledObject) -> list[int]:
     if not scaled.is_keda:
         return [int(status.get("failures") or 0)] * len(scaled.triggers)
     health: Mapping[str, JsonObject] = status.get("health") or {}
-    return [int(health.get(name, {}).get("numberOfFailures") or 0) for name in build_metric_names(scaled.triggers)]
+    return [int(health.get(name, {}).get("numberOfFailures") or 0) for name in scaled.metric_names]
 
 
 def build_status(
@@ -51,6 +58,7 @@ def build_status(
     before: int,
     now: str,
     last_active: str,
+    hpa: JsonObject | None,
 ) -> JsonObject:
     """Return the complete new status. `before` is the target's replica count at the start of the poll."""
     resting = _COOLING if decision.is_cooling_down else words.INACTIVE_REASON_AND_MESSAGE
@@ -69,23 +77,46 @@ def build_status(
             **last,
         }
     updates.append(words.build_paused_condition(item, KIND, is_paused=bool(scaled.paused_directions)))
-    if any(trigger["type"] in RESOURCE_TRIGGER_TYPES for trigger in scaled.triggers):
-        unsized = poll.format_errors(resource_triggers=True)
-        updates.append(("HPAActive", not unsized, ("FailedGetResourceMetric" if unsized else "HPAActive", unsized)))
-    kept = {key: value for key, value in meta.status(item).items() if key not in ("health", "pausedReplicaCount")}
+    updates += _list_hpa_conditions(hpa or {})
+    kept = {key: value for key, value in meta.status(item).items() if key not in _OPTIONAL_FIELDS}
     return {
         ORIGINAL_REPLICAS_FIELD: before,
         **kept,
         **_column_fields(scaled),
+        **_hpa_fields(item, scaled, poll),
         **last,
         **_health(scaled, poll),
         "triggersActivity": {
-            name: {"isActive": answer.demand is not None and answer.demand.active}
-            for name, answer in zip(build_metric_names(scaled.triggers), poll.results, strict=True)
+            name: {"isActive": answer.active}
+            for name, answer in zip(scaled.metric_names, poll.results, strict=True)
             if not answer.is_resource_trigger
         },
         "conditions": merge_conditions(item, True, now, *updates),
     }
+
+
+def _hpa_fields(item: JsonObject, scaled: ScaledObject, poll: PollResult) -> JsonObject:
+    """Return the status fields that describe a KEDA ScaledObject's HPA."""
+    named = zip(scaled.metric_names, poll.results, strict=True)
+    fields = {
+        "hpaName": get_hpa_name(item),
+        "externalMetricNames": [name for name, result in named if not result.is_resource_trigger],
+        "resourceMetricNames": [each["type"] for each in scaled.triggers if each["type"] in RESOURCE_TRIGGER_TYPES],
+        "compositeScalerName": scaled.modifiers and COMPOSITE_METRIC,
+    }
+    return {name: value for name, value in fields.items() if value}
+
+
+def _list_hpa_conditions(hpa: JsonObject) -> list[ConditionUpdate]:
+    """Return the HPAActive condition, or nothing before the HPA's first sync."""
+    if (found := conditions.get(hpa, "ScalingActive")) is None:
+        return []
+    reason, message = found.get("reason", ""), found.get("message", "")
+    if found["status"] == "True":
+        return [("HPAActive", True, ("HPAActive", "HPA is actively scaling"))]
+    if reason == "ScalingDisabled":
+        return [("HPAActive", True, (reason, message))]
+    return [("HPAActive", False, (reason, f"HPA is not actively scaling: {message}"))]
 
 
 def _ready_condition(scaled: ScaledObject, poll: PollResult, decision: ScalingDecision) -> ConditionUpdate:
@@ -138,9 +169,7 @@ def _health(scaled: ScaledObject, poll: PollResult) -> JsonObject:
     return {
         "health": {
             name: {"numberOfFailures": count, "status": "Failing" if count else "Happy"}
-            for name, count, answer in zip(
-                build_metric_names(scaled.triggers), poll.failure_counts, poll.results, strict=True
-            )
+            for name, count, answer in zip(scaled.metric_names, poll.failure_counts, poll.results, strict=True)
             if not answer.is_resource_trigger
         }
     }

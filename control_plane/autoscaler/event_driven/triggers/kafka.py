@@ -67,6 +67,11 @@ class KafkaTrigger:
         """Return whether the partition counts toward the lag under the trigger's `partitionLimitation`."""
         return not self.partition_ranges or any(partition in each for each in self.partition_ranges)
 
+    @property
+    def goal(self) -> MetricTarget:
+        """The target for the lag."""
+        return self.rules.goal
+
     async def read(self, reach: PollContext) -> list[MetricReading]:
         """Fetch offsets from the Kafka brokers and return the consumer group's lag as a single reading."""
         async with guard_server_call("Kafka"):

@@ -31,12 +31,16 @@ from argosy.wire.rpc import Network
 class TriggerReadings:
     """The metric values that one poll read from a trigger, or the reason why reading them failed.
 
-    A cpu or memory trigger has no readings, because it is evaluated separately from pod metrics.
+    A cpu or memory trigger has no readings, because the HPA reads the pods' metrics itself.
     """
 
     trigger: Trigger | None
     readings: Sequence[MetricReading] = ()
     problem: str = ""
+
+    @property
+    def is_resource_trigger(self) -> bool:
+        return isinstance(self.trigger, ResourceTrigger)
 
     @property
     def active(self) -> bool:

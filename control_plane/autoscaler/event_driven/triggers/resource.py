@@ -1,4 +1,4 @@
-"""The `cpu` and `memory` triggers, which scale a running workload like an HPA but never activate it from zero."""
+"""The `cpu` and `memory` triggers, which scale a running workload through its HPA but never activate it from zero."""
 
 from __future__ import annotations
 
@@ -7,18 +7,10 @@ from typing import Final
 
 from argosy.control_plane.autoscaler.event_driven.triggers.parameters import AVERAGE_VALUE_TYPE, TriggerParameters
 from argosy.control_plane.autoscaler.event_driven.triggers.trigger import (
-    IDLE_DEMAND,
     InvalidTriggerError,
-    ReplicaDemand,
-    RunningReplicas,
-)
-from argosy.control_plane.autoscaler.horizontal.metrics_client import MetricsClient
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
-    ReadinessPeriods,
-    replicas_for_average,
-    replicas_for_utilization,
 )
 from argosy.objects import quantity
+from argosy.objects.types import JsonObject
 
 RESOURCE_TRIGGER_TYPES: Final = ("cpu", "memory")
 UTILIZATION_TYPE: Final = "Utilization"
@@ -34,30 +26,15 @@ class ResourceTrigger:
     """The target utilization as a percentage of requests. If None, `target_milli` is the target average value."""
     target_milli: int = 0
 
-    async def compute_demand(
-        self,
-        metrics: MetricsClient,
-        namespace: str,
-        selector: str,
-        running: RunningReplicas,
-        readiness: ReadinessPeriods,
-        now_s: float,
-    ) -> ReplicaDemand:
-        """Return the replica demand from the metrics of the `running` pods, which `selector` matches.
-
-        Raises CalculationError if the metrics are unavailable or unusable.
-        """
-        if not running.replicas:
-            return IDLE_DEMAND
-        samples = await metrics.get_resource_metric(namespace, selector, self.resource, self.container)
-        shared = (running.pods, samples, running.tolerances, readiness, now_s)
+    def build_metric(self) -> JsonObject:
+        """Return the trigger as an entry of an HPA's `spec.metrics`."""
+        target: JsonObject = {"type": UTILIZATION_TYPE, "averageUtilization": self.target_percent}
         if self.target_percent is None:
-            found = replicas_for_average(running.replicas, self.target_milli, self.resource, *shared)
-        else:
-            found = replicas_for_utilization(
-                running.replicas, self.target_percent, self.resource, self.container, *shared
-            )
-        return ReplicaDemand(found.replicas, False)
+            target = {"type": AVERAGE_VALUE_TYPE, "averageValue": quantity.format_milli(self.target_milli)}
+        source = {"name": self.resource, "target": target}
+        if self.container:
+            return {"type": "ContainerResource", "containerResource": {**source, "container": self.container}}
+        return {"type": "Resource", "resource": source}
 
 
 def parse(given: TriggerParameters) -> ResourceTrigger:

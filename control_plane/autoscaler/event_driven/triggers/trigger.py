@@ -11,14 +11,8 @@ from dataclasses import dataclass, field
 from typing import Final, Protocol
 
 from argosy.base import optional_dependencies
-from argosy.control_plane.autoscaler.horizontal.replica_calculator import (
-    Tolerances,
-    replicas_for_value,
-    replicas_for_value_per_pod,
-)
 from argosy.host import Clock
 from argosy.lookup.service_lookup import ServiceLookup
-from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient, describe_connection_error
 from argosy.wire.rpc import Network
 
@@ -50,18 +44,6 @@ IDLE_DEMAND: Final = ReplicaDemand(0, False)
 
 
 @dataclass(frozen=True)
-class RunningReplicas:
-    """The workload's current replicas and pods, and the tolerances for changing their number."""
-
-    replicas: int = 0
-    pods: Sequence[JsonObject] = ()
-    tolerances: Tolerances = field(default_factory=lambda: Tolerances(0.0, 0.0))
-
-
-NONE_RUNNING: Final = RunningReplicas()
-
-
-@dataclass(frozen=True)
 class MetricTarget:
     """A metric's target value: per replica or, if `is_total`, for all replicas together."""
 
@@ -69,6 +51,11 @@ class MetricTarget:
     activation_threshold: float = 0.0
     """The trigger is active only when the value exceeds this threshold."""
     is_total: bool = False
+
+    @property
+    def milli(self) -> int:
+        """The target in thousandths, which is an HPA's precision."""
+        return max(1, round(self.amount * 1000))
 
     def make_reading(self, value: float, *, active: bool | None = None) -> MetricReading:
         """Return a MetricReading of `value` against this target.
@@ -89,19 +76,9 @@ class MetricReading:
     goal: MetricTarget
     active: bool
 
-    def compute_demand(self, running: RunningReplicas = NONE_RUNNING) -> ReplicaDemand:
-        """Return the replica count that this metric value calls for, computed as an HPA would from the metric's
-        target.
-
-        If the target is a total for all replicas, the result depends on the number of ready pods. CalculationError is
-        then raised if a workload with replicas needs scaling but `running` lists no pods.
-        """
-        target, usage = max(1, round(self.goal.amount * 1000)), math.ceil(self.value * 1000)
-        if self.goal.is_total:
-            found = replicas_for_value(running.replicas, target, usage, running.pods, running.tolerances)
-        else:
-            found = replicas_for_value_per_pod(running.replicas, target, usage, running.tolerances)
-        return ReplicaDemand(max(0, found.replicas), self.active)
+    def compute_demand(self) -> ReplicaDemand:
+        """Return the replica count at which each replica gets at most the target."""
+        return ReplicaDemand(max(0, math.ceil(math.ceil(self.value * 1000) / self.goal.milli)), self.active)
 
 
 @dataclass(frozen=True)

@@ -9,7 +9,8 @@ import pytest
 from argosy.control_plane.autoscaler.config import Config
 from argosy.control_plane.autoscaler.event_driven import keda_crds
 from argosy.control_plane.autoscaler.event_driven.scaled_jobs.controller import ScaledJobController
-from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController
+from argosy.control_plane.autoscaler.event_driven.scaled_objects.keda import KedaController, connect_to_hpa_controller
+from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
 from argosy.controller import Context, run_controllers
 from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339, rfc3339_micro
@@ -50,6 +51,9 @@ def scaled_object(name: str = "web", notes: dict[str, str] | None = None, **spec
 
 class Scaler(KedaController):
     http: ClassVar[HttpClient] = MemoryHttpClient()
+
+
+class Hpa(HorizontalPodAutoscalerController):
     metrics_source = FakeMetrics
 
 
@@ -70,7 +74,7 @@ async def start_controllers(world: World, replicas: int = 0, **config: Any) -> F
         }
         world.api.put("endpointslices", item)
     context = Context(Config(api_servers=("api:6444",), **config), world.host, world.client)
-    world.start(run_controllers(context, [Scaler, ScaledJobController]))
+    world.start(run_controllers(context, [Scaler, Hpa, ScaledJobController], connect_to_hpa_controller))
     return queues
 
 
@@ -141,9 +145,9 @@ async def test_hpa_behavior_limits_the_scale_up_rate(world: World) -> None:
     world.api.put("scaledobjects", scaled_object(pollingInterval=10, advanced=advanced))
     seen = []
     for _ in range(4):
-        await world.settle(9.9)
+        await world.settle(14.9)
         seen.append(replicas(world))
-    assert seen == [1, 3, 5, 7]
+    assert seen == [3, 5, 7, 9]
 
 
 @scene(run)
@@ -175,7 +179,7 @@ async def test_fallback_replicas_apply_while_a_trigger_fails(world: World) -> No
     ready = get_condition(world, "Ready")
     assert ready[:2] == ("True", "ScaledObjectReady"), "the fallback covers the failure"
     assert ready[2].endswith("redis.default.svc.cluster.local:6379: connection refused")
-    await world.settle(10)
+    await world.settle(40)
     assert replicas(world) == 6 and get_condition(world, "Fallback")[:2] == ("True", "FallbackExists")
     assert get_condition(world, "Ready")[0] == "True"
     queues.jobs = 10
@@ -200,13 +204,13 @@ async def test_pause_annotations_suspend_scaling(world: World, *, notes: dict[st
     queues = await start_controllers(world, replicas=2)
     queues.jobs = 100
     world.api.put("scaledobjects", scaled_object(notes=notes))
-    await world.settle(3)
+    await world.settle(35)
     assert replicas(world) == expected
     paused = "False" if notes == {"autoscaling.keda.sh/paused": "false"} else "True"
     assert get_condition(world, "Paused")[0] == paused
     free: dict[str, None] = dict.fromkeys(notes)
     world.api.change("scaledobjects", "default/web", {"metadata": {"annotations": free}})
-    await world.settle(3)
+    await world.settle(50)
     assert replicas(world) == 10 and get_condition(world, "Paused")[0] == "False"
 
 
@@ -290,12 +294,12 @@ async def test_queue_trigger_activates_and_cpu_trigger_only_sizes(world: World) 
     await world.settle(3)
     assert replicas(world) == 4
     FakeMetrics.broken = "no metrics returned from resource metrics API"
-    await world.settle(16)
+    await world.settle(32)
     assert replicas(world) == 4, "held without data"
     assert get_condition(world, "HPAActive")[:2] == ("False", "FailedGetResourceMetric")
     assert get_condition(world, "Ready")[0] == "True"
     queues.jobs = 0
-    await world.settle(50)
+    await world.settle(65)
     assert replicas(world) == 0, "cpu has no say in whether there is work"
 
 
@@ -348,7 +352,7 @@ async def test_workload_managed_by_another_autoscaler_is_not_scaled(world: World
     problem = "the workload 'web' of type 'apps/v1.Deployment' is already managed by the hpa 'web'"
     assert get_condition(world, "Ready")[2] == problem and replicas(world) == 2
     world.api.remove("horizontalpodautoscalers", "default/web")
-    await world.settle(6)
+    await world.settle(40)
     assert replicas(world) == 10
     world.api.put("scaledobjects", scaled_object("second"))
     await world.settle(3)
@@ -378,7 +382,7 @@ async def test_original_replica_count_is_restored_on_deletion_if_requested(world
     queues = await start_controllers(world, replicas=3)
     queues.jobs = 80
     world.api.put("scaledobjects", scaled_object(advanced={"restoreToOriginalReplicaCount": True}))
-    await world.settle(3)
+    await world.settle(20)
     item = world.api.one("scaledobjects", "default/web")
     assert replicas(world) == 8 and item is not None and meta.finalizers(item) == ["finalizer.keda.sh"]
     await world.client.resource("keda.sh", "v1alpha1", "scaledobjects").delete("web", namespace="default")
@@ -402,7 +406,7 @@ async def test_hanging_triggers_do_not_block_other_scaledobjects(world: World) -
     queues.jobs = 100
     world.api.put("scaledobjects", scaled_object())
     await world.settle(1)
-    assert replicas(world) == 10
+    assert replicas(world) == 4
     await world.settle(5)
     assert get_condition(world, "Ready", "a-49")[:2] == ("False", "TriggerError")
     assert "no response within 3 s" in get_condition(world, "Ready", "a-49")[2]
@@ -417,7 +421,7 @@ async def test_unreachable_prometheus_gives_a_stable_error_message(world: World)
     assert set(world.events("KEDAScalerFailed")) == {
         "http://10.244.0.8:9090/api/v1/query: dial tcp 10.244.0.8:9090: connect: connection refused"
     }
-    assert len([call for call in world.api.calls if call[1] == "scaledobjects"]) == 1
+    assert len([call for call in world.api.calls if call[1] == "scaledobjects"]) == 2, "Ready, then HPAActive"
 
 
 def test_unchanged_status_is_not_rewritten() -> None:

@@ -2,9 +2,6 @@
 
 import pytest
 
-from argosy.control_plane.autoscaler.config import Config
-from argosy.control_plane.autoscaler.horizontal.controller import HorizontalPodAutoscalerController
-from argosy.controller import Context, run_controllers
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from tests.scene import scene
@@ -37,14 +34,12 @@ async def test_one_failing_trigger_beside_an_active_one_is_a_partial_error(world
 
 
 @scene(run)
-async def test_transferred_hpa_is_owned_by_the_scaledobject_and_stops_scaling(world: World) -> None:
+async def test_transferred_hpa_is_owned_by_the_scaledobject_and_scales_on_its_triggers(world: World) -> None:
     queues = await start_controllers(world, replicas=1)
     queues.jobs = 50
     hpa = autoscaler()
     hpa["spec"] |= {"minReplicas": 1, "maxReplicas": 1}
     world.api.put("horizontalpodautoscalers", hpa)
-    context = Context(Config(api_servers=("api:6444",)), world.host, world.client)
-    world.start(run_controllers(context, [HorizontalPodAutoscalerController]))
     world.api.put("scaledobjects", scaled_object(notes=TRANSFER, maxReplicaCount=8))
     await world.settle(3)
     assert "must be specified by name" in get_condition(world, "Ready")[2] and replicas(world) == 1
@@ -56,7 +51,7 @@ async def test_transferred_hpa_is_owned_by_the_scaledobject_and_stops_scaling(wo
     world.api.change("scaledobjects", "default/web", {"metadata": {"annotations": dict.fromkeys(TRANSFER)}})
     await world.settle(60)
     assert replicas(world) == 5 and get_condition(world, "Ready")[0] == "True"
-    assert world.api.all("horizontalpodautoscalers") == [adopted], "the HPA controller left it alone"
+    assert [metric["type"] for metric in adopted["spec"]["metrics"]] == ["External"]
 
 
 @scene(run)

@@ -35,7 +35,7 @@ async def test_formula_alone_decides_activation_and_replicas(world: World) -> No
     await world.settle(3)
     assert replicas(world) == 0 and get_condition(world, "Active")[0] == "False"
     queues.lengths_by_name["b"] = 93
-    await world.settle(10)
+    await world.settle(15)
     assert replicas(world) == 4 and get_condition(world, "Active")[0] == "True"
 
 
@@ -47,10 +47,10 @@ async def test_trigger_past_its_failure_threshold_is_nil_in_the_formula(world: W
     world.api.put("scaledobjects", with_formula("a ?? b", fallback=fallback))
     await world.settle(3)
     assert replicas(world) == 1, "held until the threshold"
-    await world.settle(10)
+    await world.settle(15)
     assert replicas(world) == 3
     queues.lengths_by_name["b"] = None
-    await world.settle(20)
+    await world.settle(45)
     assert replicas(world) == 9
 
 
@@ -59,7 +59,7 @@ async def test_static_fallback_replaces_the_whole_formula(world: World) -> None:
     queues = await start_controllers(world, replicas=1)
     queues.lengths_by_name = {"a": None, "b": 60}
     world.api.put("scaledobjects", with_formula("a + b", fallback={"failureThreshold": 0, "replicas": 5}))
-    await world.settle(3)
+    await world.settle(18)
     assert replicas(world) == 5 and get_condition(world, "Fallback")[0] == "True"
 
 

@@ -106,7 +106,7 @@ async def test_a_push_starts_the_workload_at_once(world: World) -> None:
     assert (replicas(world), len(streams)) == (0, 1), "a stream that ends is opened again"
     pushes.put_nowait(True)
     await world.settle(0.5)
-    assert (replicas(world), len(streams)) == (2, 1)
+    assert (replicas(world), len(streams)) == (1, 1)
     world.api.remove("scaledobjects", "default/web")
     await world.settle(1)
     assert not streams
