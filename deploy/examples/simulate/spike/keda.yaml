@@ -13,5 +13,5 @@ spec:
   - type: prometheus
     metadata:
       serverAddress: http://prometheus.monitoring:9090
-      query: sum(rate(http_requests_total{app="api-server"}[30s]))
+      query: sum(rate(nginx_ingress_controller_requests{service="api-server"}[30s]))
       threshold: "40"
