@@ -99,7 +99,7 @@ def test_an_assertion_neither_passes_nor_fails_with_an_unknown_trigger(assertion
     bench = Bench()
     with pytest.raises(TriggerReadError):
         bench.read("datadog", query="sum:requests{*}.as_count()")
-    run = Result(seed=1, duration_s=300, workloads=(bench.web.finish(),))
+    run = Result(seed=1, duration_s=300, workloads=(bench.web.finish(()),))
     assert parse_assertion(assertion).check(bench.scenario, [run]).verdict == "inconclusive"
 
 
