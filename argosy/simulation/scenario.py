@@ -144,6 +144,8 @@ class NodeGroup(Struct, frozen=True, kw_only=True):
     max_pods: int = 110
     extended_resources: dict[str, int] = {}
     zones: tuple[str, ...] = DEFAULT_ZONES
+    initial_zones: tuple[str, ...] = ()
+    """The zone of each initial node, if they are those of a real cluster, which need not be spread evenly."""
     labels: dict[str, str] = {}
     taints: tuple[JsonObject, ...] = ()
     """Taints as in a Node's spec, with `key`, `value` and `effect`."""

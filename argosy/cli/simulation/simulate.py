@@ -18,6 +18,7 @@ from argosy.cli.options import command_from_dataclass, format_error
 if TYPE_CHECKING:
     from argosy.simulation.inputs.flags import InputFlags
     from argosy.simulation.result import Study
+    from argosy.simulation.scenario import Scenario
 
 BAD_INPUT: Final = 2
 MAX_SEEDS: Final = 100
@@ -27,8 +28,8 @@ MAX_DEFAULT_JOBS: Final = 4
 """A large run takes up to 1 GiB, so more than this many at a time must be asked for."""
 DEFAULT_HTML: Final = "simulation.html"
 FLAG_HEADINGS: Final = {
-    "Scenario options": "--filename --namespace --load --model --hours --start --nodes --node-group "
-    "--cpu-per-request --startup --flag",
+    "Scenario options": "--filename --from-cluster --context --kubeconfig --namespace --load --model --hours "
+    "--start --nodes --node-group --cpu-per-request --startup --flag",
     "Load file options": "--column --load-shape --values --decimal --date-order --time-unit --time-zone --duplicates",
     "Run options": "--compare --name --assert --seed --seeds --sensitivity --jobs",
     "Output options": "--html --json --recording --help",
@@ -44,15 +45,27 @@ def _option(metavar: str, text: str, *names: str) -> typer.models.OptionInfo:
 @dataclass(frozen=True)
 class Options:
     files: Annotated[
-        list[str],
+        Repeated,
         _option(
             "PATH", "Manifests: a file, a directory, a kustomization or - for stdin. Repeatable.", "-f", "--filename"
         ),
-    ]
-    namespace: Annotated[str, _option("NAME", "Namespace of objects that have none.", "-n", "--namespace")] = ""
-    load: Annotated[Repeated, _option("[WORKLOAD=]FILE", "CSV file or Prometheus range export. Repeatable.")] = None
+    ] = None
+    from_cluster: Annotated[
+        bool, typer.Option("--from-cluster", help="Read workloads and nodes from a cluster, without changing it.")
+    ] = False
+    context: Annotated[str, _option("NAME", "Kubeconfig context for --from-cluster. Default: the current one.")] = ""
+    kubeconfig: Annotated[str, _option("FILE", "Kubeconfig file for --from-cluster.")] = ""
+    namespace: Annotated[
+        str,
+        _option(
+            "NAME", "Namespace of objects that have none, and the one to read from a cluster.", "-n", "--namespace"
+        ),
+    ] = ""
+    load: Annotated[
+        Repeated, _option("[WORKLOAD=]FILE", "CSV file, metrics export, load test result or log. Repeatable.")
+    ] = None
     model: Annotated[str, _option("FILE", "YAML file with workloads' behavior, node groups and events.")] = ""
-    hours: Annotated[str, _option("N", "Time to simulate, such as 24 or 90m. Default: the load's, at least 1.")] = ""
+    hours: Annotated[str, _option("N", "Time to simulate, such as 24 or 90m. Default: the load's, or 1.")] = ""
     start: Annotated[str, _option("TIME", "Date and time to start at. Default: the load's first.")] = ""
     nodes: Annotated[
         str, _option("N|MIN:MAX", "A fixed number of nodes, or a range to autoscale. Default: 3:100.")
@@ -70,7 +83,7 @@ class Options:
     ] = None
     load_shape: Annotated[str, _option("SHAPE", "Load between two points: linear (default) or step.")] = ""
     values: Annotated[
-        str, _option("KIND", "What values are: per-second, per-minute, per-hour, per-row or counter.")
+        str, _option("KIND", "What values are: per-second, per-minute, per-hour, per-row, counter or requests.")
     ] = ""
     decimal: Annotated[str, _option("MARK", "Decimal mark: point or comma.")] = ""
     date_order: Annotated[str, _option("ORDER", "Order of day, month and year: dmy, mdy or ymd.")] = ""
@@ -169,6 +182,7 @@ def _run(options: Options) -> Study:
     for flag, path in [*[("--html", html)] * bool(html), *(("--recording", path) for path in recordings)]:
         _prepare_output(flag, path, taken)
         taken.append(path)
+    _print_loads(scenarios[0])
     print(plan.describe(), file=sys.stderr)
     with ProgressLine(sys.stderr, RealClock()) as progress:
         results = run_jobs(jobs, options.jobs or min(os.cpu_count() or 1, MAX_DEFAULT_JOBS), progress.show)
@@ -179,12 +193,25 @@ def _run(options: Options) -> Study:
     return study
 
 
+def _print_loads(scenario: Scenario) -> None:
+    from argosy.simulation.inputs.load.rates import describe_load
+    from argosy.why.explanation import sanitize_line
+
+    loads = {f"Service {each.pool}" if each.pool else each.label: each.load for each in scenario.workloads}
+    lines = [f"The load of {name} has {describe_load(load)}." for name, load in loads.items() if load]
+    for line in (*lines, *(f"Note: {doubt.reason} {doubt.remedy}" for doubt in scenario.doubts)):
+        print(sanitize_line(line, sys.maxsize), file=sys.stderr)
+
+
 def _read_input_flags(options: Options) -> InputFlags:
     from argosy.simulation.inputs.flags import InputFlags
     from argosy.simulation.inputs.load.series import CHOICES
 
     return InputFlags(
-        files=options.files,
+        files=options.files or (),
+        from_cluster=options.from_cluster,
+        kubeconfig=options.kubeconfig,
+        context=options.context,
         namespace=options.namespace,
         model=options.model,
         loads=options.load or (),

@@ -165,8 +165,8 @@ class SimulatedCluster:
         """
         self.clock.skew_s = -_INITIAL_NODE_AGE_S
         for group in self.settings.node_groups:
-            for _ in range(group.initial_size):
-                self.nodes.add_node(group.name, boot_s=0.0)
+            for zone in group.initial_zones or [""] * group.initial_size:
+                self.nodes.add_node(group.name, zone, boot_s=0.0)
         await asyncio.sleep(1.0 + self.settings.latency_s)
         self.clock.skew_s = 0.0
 

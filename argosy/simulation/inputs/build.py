@@ -9,22 +9,26 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from argosy.base.verdict import Doubt
 from argosy.config_file import documents as config_documents
 from argosy.config_file.documents import STANDARD_INPUT, display_name
 from argosy.objects.names import check_dns_label
 from argosy.objects.types import JsonObject
 from argosy.simulation.inputs import workloads
 from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.cluster.live import Snapshot, read_cluster
+from argosy.simulation.inputs.cluster.nodes import find_provider
+from argosy.simulation.inputs.cluster.rollouts import convert_rollouts
 from argosy.simulation.inputs.containers import put_application_first
 from argosy.simulation.inputs.documents import read_documents
 from argosy.simulation.inputs.events import build_events
 from argosy.simulation.inputs.flags import InputFlags
 from argosy.simulation.inputs.load.files import read_series
-from argosy.simulation.inputs.load.misdirected import MisdirectedLoad, find_misdirected_load
-from argosy.simulation.inputs.load.rates import Rates, add_up, read_rates
+from argosy.simulation.inputs.load.rates import Rates
 from argosy.simulation.inputs.load.series import LoadFormat
-from argosy.simulation.inputs.load.targets import LoadFile, assign_series
+from argosy.simulation.inputs.load.targets import LoadFile
 from argosy.simulation.inputs.load.timeline import Timeline, build_timeline
+from argosy.simulation.inputs.load.workload_loads import WorkloadLoads, build_loads
 from argosy.simulation.inputs.metric_delays import apply_metric_delays
 from argosy.simulation.inputs.model_file import Model, read_model
 from argosy.simulation.inputs.node_groups import build_node_groups, read_node_flags
@@ -36,8 +40,7 @@ from argosy.simulation.result import Note
 from argosy.simulation.scenario import Scenario, ScenarioError
 
 MAX_VARIANTS: Final = 8
-MAX_LOAD_POINTS: Final = 2_000_000
-SHORTEST_DEFAULT_S: Final = 3600.0
+DEFAULT_DURATION_S: Final = 3600.0
 AFTER_LAST_EVENT_S: Final = 1800.0
 _DEFAULTS: Final = Scenario(duration_s=0)
 
@@ -49,8 +52,9 @@ class _Draft:
     setup: Setup
     catalog: Catalog
     fields: workloads.WorkloadFields
-    rates: dict[Key, Rates]
-    misdirected: list[MisdirectedLoad]
+    loads: WorkloadLoads
+    rollouts: list[Key]
+    """The Deployments that stand for Argo Rollouts."""
 
 
 def build_scenarios(flags: InputFlags) -> list[Scenario]:
@@ -72,10 +76,10 @@ def build_scenarios(flags: InputFlags) -> list[Scenario]:
     drafts: list[_Draft] = []
     for setup in setups:
         drafts.append(_build_draft(setup, files, options, drafts[0].catalog if drafts else None))
-    loads = [rates for draft in drafts for rates in draft.rates.values()]
+    loads = [rates for draft in drafts for rates in draft.loads.rates.values()]
     timeline = build_timeline(loads, flags.start, options)
     shared: list[Note] = []
-    duration_s = options.duration_s or _choose_duration_s(setups, [timeline.end_s(rates) for rates in loads], shared)
+    duration_s = options.duration_s or _choose_duration_s(setups, loads, timeline, shared)
     return [_build_scenario(draft, timeline, duration_s, shared) for draft in drafts]
 
 
@@ -86,6 +90,10 @@ def list_side_paths(flags: InputFlags) -> list[str]:
 
 
 def _read_base(flags: InputFlags, namespace: str) -> Setup:
+    if not (flags.files or flags.from_cluster):
+        raise ScenarioError("there is nothing to simulate; pass manifests with -f, or use --from-cluster")
+    if (flags.context or flags.kubeconfig) and not flags.from_cluster:
+        raise ScenarioError("--context and --kubeconfig apply only to --from-cluster; add it")
     side_paths = list_side_paths(flags)
     if [*flags.files, *side_paths].count(STANDARD_INPUT) > 1:
         raise ScenarioError("only one input can come from standard input (`-`); save the others to files")
@@ -98,7 +106,10 @@ def _read_base(flags: InputFlags, namespace: str) -> Setup:
             hint = "check the command before the pipe" if path == STANDARD_INPUT else "pass YAML or JSON files"
             raise ScenarioError(f"there are no manifests in {display_name(path)}; {hint}")
         documents += found
-    objects, kept = collect_objects(documents, namespace), list[Model]()
+    cluster = read_cluster(flags.kubeconfig, flags.context, flags.namespace) if flags.from_cluster else Snapshot()
+    objects, kept = collect_objects([*cluster.documents, *documents], namespace), list[Model]()
+    objects.assumptions += cluster.assumptions
+    objects.doubts += cluster.doubts
     for model in models:
         kept = [*apply_removals(model, objects, kept), model]
     return Setup(flags.name or _DEFAULTS.name, objects, kept)
@@ -111,6 +122,7 @@ def _read_model_file(file: str) -> list[Model]:
 
 def _build_draft(setup: Setup, files: Sequence[LoadFile], options: LoadFormat, base: Catalog | None) -> _Draft:
     objects = setup.objects
+    rollouts = convert_rollouts(objects)
     resolve_references(objects)
     catalog = Catalog(objects, base)
     if not catalog.objects:
@@ -121,33 +133,24 @@ def _build_draft(setup: Setup, files: Sequence[LoadFile], options: LoadFormat, b
         )
     workloads.check_pod_count(catalog)
     fields = workloads.merge_workload_fields(setup.models, catalog)
-    loads = {key: given["load"] for key, given in fields.items() if "load" in given}
-    assignment = assign_series(files, {key: load for key, load in loads.items() if isinstance(load, str)}, catalog)
-    objects.assumptions += assignment.assumptions
-    objects.ignored += assignment.ignored
-    used = dict.fromkeys(series for parts in assignment.series.values() for series in parts)
-    parsed = {series: read_rates(series, options) for series in used}
-    rates = {
-        key: add_up([parsed[series] for series in parts], is_stepped=options.load_shape == "step")
-        for key, parts in assignment.series.items()
-    }
-    for key, load in loads.items():
-        if isinstance(load, dict):
-            if key in rates:
-                objects.ignored.append(Note(f"load file for {catalog.labels[key]}", "The model file sets this load."))
-            rates[key] = Rates(times_s=list(load), rates_per_s=list(load.values()))
-    if (points := sum(len(each.times_s) for each in rates.values())) > MAX_LOAD_POINTS:
-        raise ScenarioError(
-            f"the load has {points:,} points, but the limit is {MAX_LOAD_POINTS:,}; use a longer step"
-        )
-    misdirected = list(find_misdirected_load(files, assignment, catalog, objects.ignored_workloads))
-    return _Draft(setup, catalog, fields, rates, misdirected)
+    return _Draft(setup, catalog, fields, build_loads(files, setup.models, catalog, objects, options), rollouts)
 
 
-def _choose_duration_s(setups: Sequence[Setup], load_ends_s: Sequence[float], assumptions: list[Note]) -> float:
-    """Return a duration that covers the load and the events, for a run without `--hours`."""
+def _choose_duration_s(
+    setups: Sequence[Setup], loads: Sequence[Rates], timeline: Timeline, assumptions: list[Note]
+) -> float:
+    """Return a duration that covers the load and the events, for a run without `--hours`.
+
+    The run ends with the load, because further requests would dilute the share that is lost.
+    """
+    load_s = max((timeline.end_s(rates) for rates in loads if len(rates.times_s) > 1), default=0.0)
+    ends_s = [load_s]
+    is_open_ended = load_s <= 0 or any(rates.is_open_ended for rates in loads)
+    if is_open_ended:
+        ends_s.append(DEFAULT_DURATION_S)
     events = [event for setup in setups for model in setup.models for event in model.data.get("events", ())]
-    duration_s = max([SHORTEST_DEFAULT_S, *load_ends_s, *(event["at"] + AFTER_LAST_EVENT_S for event in events)])
+    ends_s += [event["at"] + AFTER_LAST_EVENT_S for event in events if is_open_ended or event["at"] >= load_s]
+    duration_s = round(max(1.0, *ends_s), 3)
     if duration_s > MAX_DURATION_S:
         raise ScenarioError(
             f"the load and events last {duration_s / 86_400:,.1f} days, but the limit is "
@@ -161,17 +164,25 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
     objects, models, catalog = draft.setup.objects, draft.setup.models, draft.catalog
     defaults, settings, built = _merge(models, "defaults"), _merge(models, "settings"), []
     assumptions = [*shared, *(Note("run", text) for text in _describe_run(draft, timeline, settings))]
+    if "provider" not in settings and (provider := find_provider(objects)):
+        settings["provider"] = provider
+        assumptions.append(
+            Note("run", f"The provider is {provider}, as the Nodes' labels show.", "settings.provider")
+        )
+    objects.doubts += _doubt_rollouts(draft)
     manifests = {key: manifest.obj for key, manifest in objects.manifests.items()}
     for key, label in catalog.labels.items():
         fields, load = {**defaults, **draft.fields[key]}, None
-        if key in draft.rates:
-            load = timeline.fit(label, draft.rates[key], duration_s, fields.get("loadScale", 1.0), assumptions)
-        elif draft.rates:
+        if key in draft.loads.rates:
+            scale = draft.loads.find_scale(key, draft.fields)
+            load = timeline.fit(label, draft.loads.rates[key], duration_s, scale, assumptions)
+        elif draft.loads.rates:
             assumptions.append(Note(label, "It gets no load. Add some with `--load WORKLOAD=FILE`."))
-        doubts = tuple(dict.fromkeys(each.doubt for each in draft.misdirected if key in each.receivers))
-        built.append(replace(workloads.build_workload(key, catalog, fields, load, assumptions), doubts=doubts))
+        doubts = tuple(dict.fromkeys(each.doubt for each in draft.loads.misdirected if key in each.receivers))
+        workload = workloads.build_workload(key, catalog, fields, load, assumptions)
+        built.append(replace(workload, doubts=(*doubts, *objects.doubts), pool=draft.loads.pools.get(key, "")))
         manifests[key] = put_application_first(key, catalog, fields.get("container", ""), assumptions)
-    groups = build_node_groups(models, catalog, assumptions)
+    groups = build_node_groups(models, objects, catalog, assumptions)
     events = build_events(models, catalog, groups, duration_s, assumptions)
     ordered = _sort_for_creation(objects)
     scenario = Scenario(
@@ -189,7 +200,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         warm_up_s=settings.get("warmUp", _DEFAULTS.warm_up_s),
         assumptions=tuple(dict.fromkeys([*objects.assumptions, *assumptions])),
         ignored=tuple(dict.fromkeys(objects.ignored)),
-        doubts=tuple(dict.fromkeys(each.doubt for each in draft.misdirected)),
+        doubts=tuple(dict.fromkeys([*objects.doubts, *(each.doubt for each in draft.loads.misdirected)])),
     )
     return apply_metric_delays(scenario, settings, _list_metric_types(manifests.values()))
 
@@ -204,9 +215,18 @@ def _list_metric_types(objects: Iterable[JsonObject]) -> set[str]:
     return types
 
 
+def _doubt_rollouts(draft: _Draft) -> Iterator[Doubt]:
+    """Yield a doubt for each event that updates an Argo Rollout, because then it differs from a Deployment."""
+    for event in (each for model in draft.setup.models for each in model.data.get("events", ()) if "rollout" in each):
+        for key in draft.catalog.match(event["rollout"]["workload"].strip()):
+            if key in draft.rollouts:
+                reason = f"The Rollout {key.name} is updated like a Deployment, without its steps and analysis."
+                yield Doubt(reason, "To accept that, pass it as a Deployment.")
+
+
 def _describe_run(draft: _Draft, timeline: Timeline, settings: dict[str, Any]) -> Iterator[str]:
     """Yield the assumptions about the whole run that can affect its result."""
-    if not draft.rates:
+    if not draft.loads.rates:
         yield "No workload gets any load. Add it with --load."
     owners = [*draft.catalog.objects.values(), *draft.catalog.scalers.values()]
     if timeline.assumption and any(obj["kind"] == "CronJob" or "cron" in list_triggers(obj) for obj in owners):
@@ -221,4 +241,5 @@ def _merge(models: Sequence[Model], section: str) -> dict[str, Any]:
 
 def _sort_for_creation(objects: ObjectSet) -> list[Key]:
     """Sort by kind and name, so that the order of the files cannot change the result."""
-    return sorted(objects.manifests, key=lambda key: (SIMULATED_KINDS.index(key.kind), key))
+    created = (key for key in objects.manifests if key.kind in SIMULATED_KINDS)
+    return sorted(created, key=lambda key: (SIMULATED_KINDS.index(key.kind), key))

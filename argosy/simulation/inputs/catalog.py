@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from typing import Final
 
 from argosy.config_file.schema import suggest_name
+from argosy.objects.types import JsonObject
 from argosy.simulation.inputs.objects import (
     NAME_LABELS,
     SCALER_KINDS,
@@ -23,7 +24,10 @@ SCALABLE_KINDS: Final = ("Deployment", "StatefulSet", "ReplicaSet", "Replication
 
 
 class Catalog:
-    """The workloads of one set of objects. For a variant, `base` has those of the base."""
+    """The workloads of one set of objects. For a variant, `base` has those of the base.
+
+    The target of a load is a workload, or a Service whose endpoints belong to several workloads.
+    """
 
     def __init__(self, objects: ObjectSet, base: Catalog | None = None) -> None:
         self.base = base
@@ -35,29 +39,39 @@ class Catalog:
         """The shortest unique name of each workload."""
         self._by_name: dict[str, list[Key]] = defaultdict(list)
         self._by_alias: dict[str, list[Key]] = defaultdict(list)
-        self._service_types: dict[Key, set[str]] = {}
+        self._services = dict(objects.of_kinds("Service"))
+        self._services_of: dict[Key, list[Key]] = defaultdict(list)
+        self._members: dict[Key, list[Key]] = defaultdict(list)
+        self._services_by_name: dict[str, list[Key]] = defaultdict(list)
         selectors = defaultdict(list)
-        for key, service in objects.of_kinds("Service"):
-            if selector := dig(service, "spec", "selector", default={}):
-                selectors[key.namespace].append((key.name, dig(service, "spec", "type", default=""), selector))
+        for key, obj in self._services.items():
+            if selector := dig(obj, "spec", "selector", default={}):
+                selectors[key.namespace].append((key, selector))
+            for name in (*_list_labels(key), f"service/{key.name}", f"svc/{key.name}"):
+                self._services_by_name[name.casefold()].append(key)
         for key, obj in self.objects.items():
             for name in (*_list_labels(key), f"{key.kind}/{key.name}"):
                 self._by_name[name.casefold()].append(key)
             labels = dig(pod_template(obj), "metadata", "labels", default={})
-            services = {
-                name: type_
-                for name, type_, selector in selectors[key.namespace]
-                if selector.items() <= labels.items()
-            }
-            self._service_types[key] = set(services.values())
-            for alias in {*services, *(dig(labels, label, default="") for label in NAME_LABELS)} - {""}:
+            services = [
+                service for service, selector in selectors[key.namespace] if selector.items() <= labels.items()
+            ]
+            self._services_of[key] = services
+            for service in services:
+                if _has_endpoints(obj, self._services[service]):
+                    self._members[service].append(key)
+            aliases = {dig(labels, label, default="") for label in NAME_LABELS} | {each.name for each in services}
+            for alias in aliases - {""}:
                 self._by_alias[alias.casefold()].append(key)
         self.unbacked_services = [key for key, _ in objects.of_kinds("Service") if not self.match(key.name)]
         """The Services whose names lead to no simulated workload."""
         # Every variant must get the same load, even if it adds or removes autoscalers.
-        inherited = [key for key in base.default_targets if key in self.objects] if base else []
-        self.default_targets: list[Key] = inherited or self._find_default_targets()
+        inherited = [key for key in base.default_workloads if key in self.objects] if base else []
+        self.default_workloads: list[Key] = inherited or self._find_default_workloads()
         """The workloads that load which names none is most likely meant for."""
+        targets = dict.fromkeys(map(self._widen, self.default_workloads))
+        shared = {key for target in targets if target.kind == "Service" for key in self._members[target]}
+        self.default_targets = [key for key in targets if key not in shared]
 
     def match(self, name: str) -> list[Key]:
         """Return the workloads with this name or, if there are none, those with such a Service or `app` label."""
@@ -75,26 +89,76 @@ class Catalog:
 
     def has_load_balancer(self, key: Key) -> bool:
         """Return whether a Service of the type LoadBalancer selects a workload's pods."""
-        return "LoadBalancer" in self._service_types[key]
+        return any(dig(self._services[each], "spec", "type") == "LoadBalancer" for each in self._services_of[key])
+
+    def match_targets(self, name: str) -> list[Key]:
+        """Return the targets that a name stands for. A shared Service comes before its workload of that name."""
+        found = list(self._by_name.get(name.casefold(), ()))
+        is_workload = bool(found)
+        for service in self._services_by_name.get(name.casefold(), ()):
+            members = self._members[service]
+            if not is_workload or set(members) & set(found):
+                found = [key for key in found if key not in members] + ([service] if len(members) > 1 else members)
+        if not found and len(widened := set(map(self._widen, self.match(name)))) == 1 < len(self.match(name)):
+            return list(widened)
+        return found or self.match(name)
+
+    def find_target(self, name: str) -> Key:
+        """Return the one target of load that a name stands for. Raises ValueError, which suggests others."""
+        found = self.match_targets(name.strip())
+        return found[0] if len(found) == 1 else self.find(name)
+
+    def find_all(self, name: str) -> list[Key]:
+        """Return the workload with this name, or else those behind such a Service. Raises ValueError."""
+        found = self.match(name.strip())
+        return found if len(found) == 1 else self.list_members(self.find_target(name))
+
+    def list_members(self, target: Key) -> list[Key]:
+        """Return the workloads that receive a target's load."""
+        return self._members[target] if target.kind == "Service" else [target]
+
+    def overlap(self, target: Key, other: Key) -> bool:
+        """Return whether two targets have a workload in common."""
+        return not set(self.list_members(target)).isdisjoint(self.list_members(other))
 
     def suggest(self, name: str) -> str:
         """Return `; did you mean …?` with the closest workload, or an empty string if none is close."""
         return suggest_name(name, list(self.labels.values()))
 
     def describe(self, keys: Sequence[Key]) -> str:
-        """List workloads for a message."""
-        return list_names(self.labels[key] for key in keys)
+        """List workloads or targets for a message."""
+        return list_names(self.labels.get(key) or f"service/{key.name}" for key in keys)
 
-    def _find_default_targets(self) -> list[Key]:
-        deployments = [key for key in self.objects if key.kind == "Deployment"]
+    def _list_external_services(self, key: Key) -> list[Key]:
+        types = ("LoadBalancer", "NodePort")
+        return [each for each in self._services_of[key] if dig(self._services[each], "spec", "type") in types]
+
+    def _widen(self, key: Key) -> Key:
+        """Return the Service that a workload shares if all of its traffic is shared, or else the workload."""
+        services = self._list_external_services(key) or self._services_of[key]
+        narrowest = min(services, key=lambda each: len(self._members[each]), default=key)
+        members = self.list_members(narrowest)
+        return narrowest if len(members) > 1 and key in members else key
+
+    def _find_default_workloads(self) -> list[Key]:
+        keys = [key for key in self.objects if key.namespace != "kube-system"] or list(self.objects)
+        deployments = [key for key in keys if key.kind == "Deployment"]
         return (
-            [key for key in self.objects if key in self.scalers or key.kind == "ScaledJob"]
-            or [key for key in self.objects if self._service_types[key] & {"LoadBalancer", "NodePort"}]
-            or [key for key in deployments if self._service_types[key]]
-            or [key for key in self.objects if self._service_types[key]]
+            [key for key in keys if key in self.scalers or key.kind == "ScaledJob"]
+            or [key for key in keys if self._list_external_services(key)]
+            or [key for key in deployments if self._services_of[key]]
+            or [key for key in keys if self._services_of[key]]
             or deployments
-            or [key for key in self.objects if key.kind not in ("Job", "CronJob")]
+            or [key for key in keys if key.kind not in ("Job", "CronJob")]
         )
+
+
+def _has_endpoints(workload: JsonObject, service: JsonObject) -> bool:
+    """Return whether the pods of a workload that a Service selects serve it. They must have a port that it names."""
+    containers = dig(pod_template(workload), "spec", "containers", default=[])
+    names = {dig(port, "name", default="") for each in containers for port in dig(each, "ports", default=[])}
+    wanted = {dig(port, "targetPort", default="") for port in dig(service, "spec", "ports", default=[])}
+    return not workload["kind"].endswith("Job") and bool(not wanted or wanted & {"", *names})
 
 
 def _list_labels(key: Key) -> tuple[str, str, str]:

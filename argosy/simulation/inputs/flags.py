@@ -23,6 +23,9 @@ class InputFlags:
     """The flags as the user wrote them. An empty value means that the flag was not given."""
 
     files: Sequence[str]
+    from_cluster: bool = False
+    kubeconfig: str = ""
+    context: str = ""
     namespace: str = ""
     model: str = ""
     loads: Sequence[str] = ()

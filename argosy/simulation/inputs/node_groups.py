@@ -1,4 +1,4 @@
-"""Builds the node groups from the model file, `--nodes` and `--node-group`."""
+"""Builds the node groups from the model file, `--nodes` and `--node-group`, and from Nodes and NodePools."""
 
 from __future__ import annotations
 
@@ -8,9 +8,14 @@ from typing import Any, Final
 
 from argosy.config_file.documents import FieldPath
 from argosy.objects import quantity
+from argosy.scheduling.taints import first_untolerated
 from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.cluster.karpenter import add_node_pools
+from argosy.simulation.inputs.cluster.nodes import group_nodes
+from argosy.simulation.inputs.cluster.placement import ZONE_LABEL, GroupFields, list_placements
+from argosy.simulation.inputs.cluster.selected_pools import build_selected_pools
 from argosy.simulation.inputs.model_file import MAX_NODES, Model, read_flag
-from argosy.simulation.inputs.objects import dig, pod_template
+from argosy.simulation.inputs.objects import NODE_KINDS, ObjectSet
 from argosy.simulation.inputs.values import format_duration, list_names
 from argosy.simulation.result import Note
 from argosy.simulation.scenario import NodeGroup, ScenarioError
@@ -25,8 +30,7 @@ _DEFAULT_TEXTS: Final = {
     "bootTime": f"boots in {format_duration(DEFAULTS.boot_s)}",
     "price": f"costs {DEFAULTS.price_per_hour:g} an hour",
 }
-_ZONE_LABEL: Final = "topology.kubernetes.io/zone"
-_PER_NODE_LABELS: Final = (_ZONE_LABEL, "kubernetes.io/hostname", "kubernetes.io/os")
+_SIZE_FIELDS: Final = frozenset(("count", "min", "max"))
 
 
 def read_node_flags(nodes: str, node_groups: Sequence[str], models: Sequence[Model]) -> list[Model]:
@@ -64,7 +68,9 @@ def _parse_node_group(text: str) -> dict[str, Any]:
     return group
 
 
-def build_node_groups(models: Sequence[Model], catalog: Catalog, assumptions: list[Note]) -> tuple[NodeGroup, ...]:
+def build_node_groups(
+    models: Sequence[Model], objects: ObjectSet, catalog: Catalog, assumptions: list[Note]
+) -> tuple[NodeGroup, ...]:
     """Merge the models' node groups by name, and add the defaults to `assumptions`. Raises ScenarioError."""
     merged: dict[str, dict[str, Any]] = {}
     places: dict[str, tuple[Model, FieldPath]] = {}
@@ -75,31 +81,67 @@ def build_node_groups(models: Sequence[Model], catalog: Catalog, assumptions: li
                 raise model.error(("nodeGroups", index), f"there is already a node group {name}; rename one")
             merged.setdefault(name, {}).update(fields)
             places[name] = model, ("nodeGroups", index)
-    if list(merged) == [DEFAULTS.name] and "labels" not in merged[DEFAULTS.name]:
-        merged[DEFAULTS.name]["labels"] = _collect_selected_labels(catalog, assumptions)
     groups = []
-    for name, fields in merged.items():
+    for name, fields in _add_derived_groups(merged, objects, catalog, assumptions).items():
         try:
-            groups.append(_build_group(fields, assumptions))
+            groups.append(_build_group({**fields, "name": name}, assumptions))
         except ValueError as error:
-            raise places[name][0].error(places[name][1], error) from None
+            model, path = places.get(name) or next(iter(places.values()))
+            raise model.error(path, error) from None
     if not 0 < (total := sum(group.max_size for group in groups)) <= MAX_NODES:
         raise ScenarioError(f"the node groups can have {total:,} nodes in all; allow 1 to {MAX_NODES:,}")
     return tuple(groups)
 
 
-def _collect_selected_labels(catalog: Catalog, assumptions: list[Note]) -> dict[str, str]:
-    """Return the labels that pods' node selectors ask for, without which they would never be scheduled."""
-    labels: dict[str, str] = {}
-    for obj in catalog.objects.values():
-        for key, value in dig(pod_template(obj), "spec", "nodeSelector", default={}).items():
-            if key not in _PER_NODE_LABELS and isinstance(value, str):
-                labels.setdefault(key, value)
-    if labels:
-        listed = list_names(f"{key}={value}" for key, value in labels.items())
-        text = f"Nodes have the labels that pods select: {listed}. Change this with labels in the model file."
-        assumptions.append(Note(f"node group {DEFAULTS.name}", text))
-    return labels
+def _add_derived_groups(
+    given: dict[str, GroupFields], objects: ObjectSet, catalog: Catalog, assumptions: list[Note]
+) -> dict[str, GroupFields]:
+    """Return the given groups on top of those that the objects imply, unless the given ones replace them all.
+
+    `given` has a group called `default` if the user named none.
+    """
+    placements, notes = list_placements(catalog), list[Note]()
+    derived = group_nodes(objects, placements, notes)
+    add_node_pools(derived, objects, placements, notes)
+    default = given.get(DEFAULTS.name)
+    others = {name: fields for name, fields in given.items() if name != DEFAULTS.name}
+    if default is None and not derived.keys() & given.keys():
+        reason = (
+            f"The given node groups replace it. To change the cluster's instead, name one: {list_names(derived)}."
+        )
+        objects.ignored += [Note(str(key), reason) for key, _ in objects.of_kinds(*NODE_KINDS) if derived]
+        return given
+    assumptions += notes
+    if default and not derived and "labels" not in default:
+        labeled = [fields["labels"] for fields in others.values() if "labels" in fields]
+        homeless = [each for each in placements if not any(map(each.accepts, labeled))]
+        pools = build_selected_pools(homeless, assumptions)
+        derived = {name: fields | default for name, fields in pools.items()}
+    elif default and derived and DEFAULTS.name not in derived:
+        open_names = [name for name, fields in derived.items() if not first_untolerated(fields["taints"], ())]
+        if open_names:  # Otherwise, pods without tolerations need the default group as well.
+            given = {**others, open_names[0]: default | others.get(open_names[0], {})}
+            if len(derived) > 1 and default.keys() & _SIZE_FIELDS:
+                assumptions.append(
+                    Note(f"node group {open_names[0]}", "--nodes sizes only this group.", "--node-group")
+                )
+        elif objects.of_kinds("Node") or all(each.tolerations or each.is_daemon for each in placements):
+            given = others if default.keys() == {"name"} else given
+    return {name: _override(derived.get(name, {}), given.get(name, {})) for name in derived | given}
+
+
+def _override(derived: GroupFields, given: GroupFields) -> GroupFields:
+    """Return a derived group with the user's fields, and with its other sizes adjusted to them."""
+    fields = derived | given
+    if "count" not in derived or not given.keys() & _SIZE_FIELDS:
+        return fields
+    fields = {name: value for name, value in fields.items() if name in given or name not in _SIZE_FIELDS}
+    if "count" not in given:
+        fields["count"] = max(given.get("min", 0), min(derived["count"], given.get("max", MAX_NODES)))
+        fields.setdefault("min", derived.get("min", fields["count"]))
+        if "max" in derived:
+            fields.setdefault("max", max(derived["max"], fields["count"]))
+    return fields
 
 
 def _build_group(fields: dict[str, Any], assumptions: list[Note]) -> NodeGroup:
@@ -115,13 +157,14 @@ def _build_group(fields: dict[str, Any], assumptions: list[Note]) -> NodeGroup:
         how = "`--nodes MIN:MAX`, or min and max in the model file"
         assumptions.append(Note(subject, f"The number of nodes {size}. Change this with {how}."))
     labels = dict(fields.get("labels", {}))
-    if _ZONE_LABEL in labels:
-        fields.setdefault("zones", [labels.pop(_ZONE_LABEL)])
+    if ZONE_LABEL in labels:
+        fields.setdefault("zones", [labels.pop(ZONE_LABEL)])
     if not all(zones := fields.get("zones", DEFAULTS.zones)) or not zones:
         raise ValueError("zones is empty; name at least one, or remove the field")
     if missing := [name for name in _DEFAULT_TEXTS if name not in fields]:
         text = f"A node {_join([_DEFAULT_TEXTS[name] for name in missing])}."
         assumptions.append(Note(subject, f"{text} Change this with {_join(missing)} in the model file."))
+    initial_zones = tuple(zone for zone in fields.get("initialZones", ()) if zone in zones)
     return NodeGroup(
         name=fields["name"],
         initial_size=count,
@@ -132,6 +175,7 @@ def _build_group(fields: dict[str, Any], assumptions: list[Note]) -> NodeGroup:
         max_pods=fields.get("maxPods", DEFAULTS.max_pods),
         extended_resources=fields.get("resources", {}),
         zones=tuple(dict.fromkeys(zones)),
+        initial_zones=initial_zones if len(initial_zones) == count else (),
         labels=labels,
         taints=tuple(fields.get("taints", ())),
         boot_s=fields.get("bootTime", DEFAULTS.boot_s),

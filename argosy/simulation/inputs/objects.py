@@ -6,6 +6,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Any, Final, NamedTuple
 
+from argosy.base.verdict import Doubt
 from argosy.config_file.documents import Document
 from argosy.config_file.schema import suggest_name
 from argosy.deploy.lifecycle.manifests import Manifest, extract_objects
@@ -30,13 +31,17 @@ SIMULATED_KINDS: Final = (
     *SCALER_KINDS,
 )
 """The kinds that are simulated, in the order in which they are created."""
-_CUSTOM_KINDS: Final = (("keda.sh", "ScaledObject"), ("keda.sh", "ScaledJob"), ("scaling.argosy.io", "ScaledObject"))
+NODE_KINDS: Final = ("Node", "NodePool")
+"""The kinds that node groups are derived from. They are not created."""
+CUSTOM_KINDS: Final = (
+    *(("keda.sh", "ScaledObject"), ("keda.sh", "ScaledJob"), ("scaling.argosy.io", "ScaledObject")),
+    *(("argoproj.io", "Rollout"), ("karpenter.sh", "NodePool")),
+)
 _NO_EFFECT: Final = "It does not affect scheduling or scaling."
 _REASONS: Final = {
     "MutatingWebhookConfiguration": "Webhooks are not called, so what they would add, such as sidecars, is missing.",
     "ValidatingWebhookConfiguration": "Webhooks are not called.",
     "APIService": "Aggregated API servers do not run. The simulator serves the metrics APIs itself.",
-    "Node": "Nodes come from --nodes, or from nodeGroups in the model file.",
     "PersistentVolume": "Every claim gets a new volume.",
     "VerticalPodAutoscaler": "Vertical autoscaling is not simulated.",
     "TriggerAuthentication": "Triggers read the simulated load, and need no credentials.",
@@ -70,7 +75,7 @@ class Key(NamedTuple):
 
 
 class IgnoredWorkload(NamedTuple):
-    """An object that runs pods in a real cluster but is not simulated, such as an Argo Rollout."""
+    """An object that runs pods in a real cluster but is not simulated, such as a Knative Service."""
 
     key: Key
     may_serve: bool = True
@@ -86,6 +91,7 @@ class ObjectSet:
     assumptions: list[Note] = field(default_factory=list)
     ignored: list[Note] = field(default_factory=list)
     ignored_workloads: list[IgnoredWorkload] = field(default_factory=list)
+    doubts: list[Doubt] = field(default_factory=list)
 
     def of_kinds(self, *kinds: str) -> list[tuple[Key, JsonObject]]:
         """Return the objects of these kinds, sorted by key."""
@@ -117,6 +123,12 @@ def scale_target(key: Key, scaler: JsonObject) -> Key:
     return Key(dig(reference, "kind", default="") or "Deployment", key.namespace, dig(reference, "name", default=""))
 
 
+def find_owner_kind(obj: JsonObject) -> str:
+    """Return the kind of an object's controller, or an empty string."""
+    owners = dig(obj, "metadata", "ownerReferences", default=[])
+    return next((dig(owner, "kind", default="") for owner in owners if dig(owner, "controller")), "")
+
+
 def list_triggers(obj: JsonObject | None) -> list[str]:
     """Return the types of an object's KEDA triggers."""
     return [dig(trigger, "type", default="") for trigger in dig(obj, "spec", "triggers", default=[])]
@@ -141,8 +153,8 @@ def _add_object(found: ObjectSet, manifest: Manifest, namespace: str) -> None:
     obj, kind = meta.copy_object(manifest.obj), manifest.obj["kind"]
     group = obj["apiVersion"].rpartition("/")[0]
     built_in = KINDS.get_by_kind(group, kind)
-    is_custom = (group, kind) in _CUSTOM_KINDS
-    if is_custom or (built_in and built_in.namespaced):
+    is_custom = (group, kind) in CUSTOM_KINDS
+    if (is_custom and kind not in NODE_KINDS) or (built_in and built_in.namespaced):
         key = Key(kind, meta.namespace(obj) or namespace, meta.name(obj))
     else:
         key = Key(kind, "" if built_in else meta.namespace(obj), meta.name(obj))
@@ -204,26 +216,43 @@ def _wrong_version(manifest: Manifest) -> ScenarioError:
 
 def _find_reason_to_ignore(key: Key, obj: JsonObject) -> str:
     """Return why an object of a known kind is not simulated, or an empty string if it is."""
-    if key.kind not in SIMULATED_KINDS:
+    if key.kind in NODE_KINDS:
+        return ""
+    if key.kind not in (*SIMULATED_KINDS, "Rollout"):
         return _REASONS.get(key.kind, _NO_EFFECT)
     hook = dig(obj, "metadata", "annotations", "helm.sh/hook", default="")
     if "test" in hook:
         return "It is a Helm test."
     if hook and key.kind in ("Job", "Pod"):
         return "It is a Helm hook, which runs only when the release changes."
-    for owner in dig(obj, "metadata", "ownerReferences", default=[]):
-        if dig(owner, "controller") and dig(owner, "kind") in (*WORKLOAD_KINDS, "ScaledObject", "Node"):
-            return f"Its owner, a {owner['kind']}, creates it."
+    if (owner := find_owner_kind(obj)) in (*WORKLOAD_KINDS, "ScaledObject", "Node"):
+        return f"Its owner, a {owner}, creates it."
+    if key.kind == "Pod" and "kubernetes.io/config.mirror" in dig(obj, "metadata", "annotations", default={}):
+        return "It mirrors a static pod, which belongs to its node."
+    if key.kind in WORKLOAD_KINDS and dig(obj, "metadata", "deletionTimestamp"):
+        return "It is being deleted."
+    if key.kind in ("Job", "Pod") and _has_finished(obj):
+        return "It has finished."
     is_system_class = key.kind == "PriorityClass" and key.name.startswith("system-")
     if is_system_class or key == ("Service", "default", "kubernetes") or key.name == "kube-root-ca.crt":
         return "The cluster creates it."
     return ""
 
 
+def _has_finished(obj: JsonObject) -> bool:
+    conditions = dig(obj, "status", "conditions", default=[])
+    states = [
+        dig(obj, "status", "phase"),
+        *(dig(each, "type") for each in conditions if dig(each, "status") == "True"),
+    ]
+    return any(state in ("Succeeded", "Complete", "Failed") for state in states)
+
+
 def _remove_server_fields(key: Key, obj: JsonObject) -> None:
     """Remove the fields of `kubectl get -o yaml` that tie an object to the cluster that it came from."""
     is_dump = "uid" in obj["metadata"] or "resourceVersion" in obj["metadata"]
-    obj.pop("status", None)
+    if key.kind != "Node":
+        obj.pop("status", None)
     kept = {name: value for name, value in obj["metadata"].items() if name in ("name", "labels", "annotations")}
     obj["metadata"] = {**kept, "namespace": key.namespace} if key.namespace else kept
     spec, annotations = dig(obj, "spec", default={}), dig(kept, "annotations", default={})
@@ -239,7 +268,7 @@ def _remove_server_fields(key: Key, obj: JsonObject) -> None:
         for name in [name for name in annotations if name.startswith(("pv.kubernetes.io/", "volume.kubernetes.io/"))]:
             del annotations[name]
     if is_dump and key.kind == "Pod":
-        for name in ("nodeName", "priority", "preemptionPolicy", "overhead"):
+        for name in ("nodeName", "priority", "preemptionPolicy", "overhead", "ephemeralContainers"):
             spec.pop(name, None)
     if is_dump and key.kind == "Job" and not spec.get("manualSelector"):
         spec.pop("selector", None)

@@ -17,20 +17,20 @@ MAX_RATE_PER_S: Final = 10_000_000
 MAX_NAMES_LISTED: Final = 8
 
 
-def read_bytes(file: str) -> bytes:
+def read_bytes(file: str, most_bytes: int = MAX_FILE_BYTES) -> bytes:
     """Read a file, or standard input for `-`. Raises ScenarioError if it is too large or cannot be read."""
     try:
         if file != STANDARD_INPUT:
             with open(file, "rb") as opened:
-                data = opened.read(MAX_FILE_BYTES + 1)
+                data = opened.read(most_bytes + 1)
         elif sys.stdin is None or sys.stdin.isatty():
             raise ScenarioError("`-` reads standard input, but nothing is piped to it; pass a file instead")
         else:
-            data = sys.stdin.buffer.read(MAX_FILE_BYTES + 1)
+            data = sys.stdin.buffer.read(most_bytes + 1)
     except OSError as error:
         raise ScenarioError(f"cannot read {display_name(file)}: {error.strerror}") from None
-    if len(data) > MAX_FILE_BYTES:
-        raise ScenarioError(f"{display_name(file)} is larger than the limit of {MAX_FILE_BYTES >> 20} MiB")
+    if len(data) > most_bytes:
+        raise ScenarioError(f"{display_name(file)} is larger than the limit of {most_bytes >> 20} MiB")
     return data
 
 

@@ -51,6 +51,7 @@ def read_variant(text: str, base: Setup, namespace: str) -> Setup:
         base.objects.assumptions + added.assumptions,
         base.objects.ignored + added.ignored,
         base.objects.ignored_workloads + added.ignored_workloads,
+        list(base.objects.doubts),
     )
     models = list(base.models)
     for model in own_models:

@@ -39,7 +39,8 @@ def merge_workload_fields(models: Sequence[Model], catalog: Catalog) -> Workload
             if catalog.base and catalog.base.match(name) and not catalog.match(name):
                 continue
             try:
-                merged[catalog.find(name)].update(fields)
+                for key in catalog.find_all(name):
+                    merged[key].update(fields)
             except ValueError as error:
                 raise model.error(("workloads", name), error) from None
     return merged

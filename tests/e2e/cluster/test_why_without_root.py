@@ -98,3 +98,14 @@ def test_why_reports_an_unreachable_api_server(user: UnprivilegedUser) -> None:
     user.argosy("stop")
     code, printed = why(user)
     assert code == 2 and f"the API server does not respond; run `argosy status --name {NAME}`" in printed
+
+
+def test_simulate_reads_the_same_cluster(user: UnprivilegedUser) -> None:
+    """`argosy simulate --from-cluster` is tested here, so that it needs no cluster of its own."""
+    user.kubectl("create", "secret", "generic", "never-read", "--from-literal=key=value")
+    flags = "--from-cluster", "--hours=1m", "--json", "--html="
+    done = user.run_command(sys.executable, "-m", "argosy.cli", "simulate", *flags)
+    run = json.loads(done.stdout)["variants"][0]["runs"][0]
+    assert "web" in [each["name"] for each in run["workloads"]]
+    assert run["totals"]["peak_nodes"] == 1
+    assert "never-read" not in done.stdout  # The report would list it as ignored.

@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Sequence
 from functools import cached_property, partial
-from typing import Final
+from typing import Any, Final
 
 from argosy.simulation.inputs.load import numbers
+from argosy.simulation.inputs.load.parts import LOG_HINT
 from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, check_series_count, parse_labels
 from argosy.simulation.inputs.load.table import SAMPLE_ROWS, Row, Table
 from argosy.simulation.inputs.load.times import TimeColumn, Times, count_midnights
@@ -15,12 +17,18 @@ from argosy.simulation.scenario import ScenarioError
 
 _NAME_COLUMNS: Final = ("workload", "deployment", "service", "app", "name", "series", "metric", "namespace", "pod")
 _CODE_COLUMNS: Final = ("code", "status", "status_code")
+_LEGEND: Final = re.compile(
+    r"(?P<method>GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)? ?(?P<path>/\S*)?|(?P<instance>[0-9.]{7,15}:[0-9]+)"
+    r"|(?:(?P<metric>[\w-]+)(?: -|:)? )?(?P<code>[1-5](?:[0-9]{2}|xx|XX))"
+)
+"""The names that Grafana gives to columns whose legend is a label's value, such as `{{code}}`."""
 
 
 class CsvSeries:
-    """Reads the series of one table."""
+    """Reads the series of one table. `label_names` are the columns that its layout defines as labels."""
 
-    def __init__(self, file: str, table: Table, options: LoadFormat) -> None:
+    def __init__(self, file: str, table: Table, options: LoadFormat, label_names: Sequence[str] = ()) -> None:
+        self._label_names = label_names
         self._file, self._table, self._options = file, table, options
         self._columns = [column for column in range(len(table.names)) if column not in table.time_columns]
         self._time_cells = [" ".join(map(row.get, table.time_columns)).strip() for row in table.rows]
@@ -41,15 +49,21 @@ class CsvSeries:
             for values, indexes in groups.items():
                 labels = parse_labels(table.names[column])
                 metric = labels.get("__name__", "" if labels else table.names[column])
+                if legend := _LEGEND.fullmatch(metric):
+                    labels |= {key: value for key, value in legend.groupdict().items() if value and key != "metric"}
+                    metric = legend["metric"] or ""
                 for label_column, value in zip(label_columns, values, strict=True):
-                    labels |= parse_labels(value) or {self._name(label_column).casefold(): value}
-                name = f"{self._name(column)} of {' '.join(values)}" if values else self._name(column)
+                    key = self._name(label_column).casefold()
+                    labels |= (key not in self._label_names and parse_labels(value)) or {key: value}
+                name = f"{self._name(column)} of {' '.join(filter(None, values))}" if values else self._name(column)
                 read = partial(self._read, column, indexes)
                 found.append(
                     Series(
                         file=self._file, name=name, read=read, labels=labels, metric=metric, has_numbers=has_numbers
                     )
                 )
+        if not found:
+            raise ScenarioError(f"{self._file} has no column with a load. {LOG_HINT}")
         return found
 
     def _name(self, column: int) -> str:
@@ -65,6 +79,9 @@ class CsvSeries:
         found = []
         for column in self._columns:
             name = self._table.names[column].casefold()
+            if name in self._label_names:
+                found.append(column)
+                continue
             if not has_repeated_times and name not in _NAME_COLUMNS:
                 continue
             is_filled = all(row.get(column).lower() not in numbers.GAPS for row in self._table.rows)
@@ -130,3 +147,28 @@ class CsvSeries:
             # Programs that write a decimal comma separate cells with something else.
             decimal = self._decimal or ("point" if self._table.separator == "," and "," not in cell else "")
         return numbers.choose_value(cell, number, decimal)
+
+
+def build_json_series(file: str, name: str, pairs: Sequence[Any], options: LoadFormat) -> Series:
+    """Return the series of a non-empty list of times and values from a JSON file."""
+
+    def locate(index: int) -> str:
+        return f"{file}, {quote(name)}, sample {index + 1}"
+
+    def read() -> Samples:
+        cells, values = [], []
+        for index, pair in enumerate(pairs):
+            try:
+                time, value = pair
+                values.append(None if value is None else float(value))
+            except (TypeError, ValueError, OverflowError):
+                raise ScenarioError(
+                    f"{locate(index)}: expected a time and a number, not {quote(str(pair))}"
+                ) from None
+            cells.append(str(time))
+        times = TimeColumn("", cells, locate, options, "point").parse()
+        return Samples(
+            times_s=times.seconds, values=values, locate=locate, time_base=times.base, assumptions=times.assumptions
+        )
+
+    return Series(file=file, name=name, metric=name, read=read)

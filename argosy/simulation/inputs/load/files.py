@@ -3,17 +3,40 @@
 from __future__ import annotations
 
 import re
+from collections.abc import Callable
 from typing import Final
 
 from argosy import yaml_io
 from argosy.config_file.documents import display_name
 from argosy.simulation.inputs.load import prometheus
 from argosy.simulation.inputs.load.csv_series import CsvSeries
+from argosy.simulation.inputs.load.exports import cloudwatch, datadog, load_testers, request_logs
+from argosy.simulation.inputs.load.exports.records import Header, list_headers
 from argosy.simulation.inputs.load.series import LoadFormat, Series, check_series_count
 from argosy.simulation.inputs.load.table import read_table
-from argosy.simulation.inputs.values import read_bytes
+from argosy.simulation.inputs.objects import dig
+from argosy.simulation.inputs.values import MAX_FILE_BYTES, read_bytes
 from argosy.simulation.scenario import ScenarioError
 
+MAX_LOG_BYTES: Final = 256 << 20
+_HEAD_CHARS: Final = 8192
+_CSV_LAYOUTS: Final[dict[tuple[str, ...], Callable[[str, str, Header, LoadFormat], list[Series]]]] = {
+    ("metric_name", "timestamp", "metric_value"): load_testers.read_k6_csv,
+    ("timestamp", "elapsed", "label"): load_testers.read_jmeter,
+    ("timestamp", "name", "requests/s"): load_testers.read_locust,
+    **{
+        ("timestamp", "unit", statistic): cloudwatch.read_statistics_csv
+        for statistic in ("sum", "samplecount", "average", "maximum", "minimum")
+    },
+    ("full label",): cloudwatch.read_labeled_csv,
+    ("datapoints", "count"): cloudwatch.read_labeled_csv,
+    ("query", "group", "time", "value"): datadog.read_csv,
+}
+"""The reader for the files that have a line with all of these cells."""
+_SUMMARIES: Final = {
+    ("name", "request count", "requests/s"): "Locust's summary; pass the file that ends in _stats_history.csv",
+    ("label", "# samples"): "JMeter's summary; pass the file that `jmeter -l` writes",
+}
 _OTHER_FORMATS: Final = {
     b"PK\x03\x04": "is a spreadsheet such as .xlsx, or a ZIP archive; save the sheet as CSV",
     b"\xd0\xcf\x11\xe0": "is an Excel workbook; save the sheet as CSV",
@@ -26,19 +49,64 @@ _JSON_START: Final = re.compile(r'\s*(\{\s*["}]|\[\s*[]{[0-9])')
 def read_series(path: str, options: LoadFormat) -> list[Series]:
     """Return the series in a load file, or in standard input for `-`. Raises ScenarioError."""
     file = display_name(path)
-    text = _decode(file, read_bytes(path)).replace("\r\n", "\n").replace("\r", "\n").replace("\ufeff", "")
+    text = (
+        _decode(file, read_bytes(path, MAX_LOG_BYTES)).replace("\r\n", "\n").replace("\r", "\n").replace("\ufeff", "")
+    )
     if not text.strip():
         raise ScenarioError(f"{file} is empty; export the load again")
+    if "<testResults" in text[:_HEAD_CHARS]:
+        raise ScenarioError(f"{file} is JMeter's XML; run it with -Jjmeter.save.saveservice.output_format=csv")
     if text.lstrip().startswith(("<!", "<html", "<?xml")):
         raise ScenarioError(f"{file} is HTML or XML, perhaps a login page; pass CSV or a Prometheus range export")
-    if prometheus.PROMTOOL_HEADING.search(text[:8192]):
-        found = prometheus.read_promtool(file, text)
-    elif _JSON_START.match(uncommented := _COMMENT_LINE.sub("", text)):
-        found = prometheus.read_json(file, uncommented)
-    else:
-        found = CsvSeries(file, read_table(file, text), options).split()
+    if not (found := _read_layout(file, text, options)):
+        raise ScenarioError(f"{file} has no data points; check the query and its time range")
     check_series_count(file, len(found))
     return found
+
+
+def _read_layout(file: str, text: str, options: LoadFormat) -> list[Series]:
+    head = text[:_HEAD_CHARS]
+    if load_testers.K6_JSON_LINE.search(head):
+        return load_testers.read_k6_json(file, text, options)
+    if request_logs.ACCESS_LOG_TIME.search(head):
+        return request_logs.count_requests(file, "requests", request_logs.list_access_log(file, text), options)
+    if prometheus.PROMTOOL_HEADING.search(head):
+        return prometheus.read_promtool(file, _check_size(file, text))
+    if _JSON_START.match(uncommented := _COMMENT_LINE.sub("", text)):
+        if options.values == "requests":
+            return request_logs.count_requests(file, "requests", request_logs.list_json_log(file, text), options)
+        return _read_json(file, _check_size(file, uncommented), options)
+    headers = list_headers(text)
+    for header in headers:
+        cells = set(header.names)
+        if read := next((read for names, read in _CSV_LAYOUTS.items() if cells.issuperset(names)), None):
+            return read(file, text, header, options)
+        if problem := next((what for names, what in _SUMMARIES.items() if cells.issuperset(names)), None):
+            raise ScenarioError(f"{file} has no times, because it is {problem}")
+    if options.values == "requests":
+        return request_logs.read_csv_log(file, text, headers, options)
+    return CsvSeries(file, read_table(file, text), options).split()
+
+
+def _check_size(file: str, text: str) -> str:
+    if len(text) > MAX_FILE_BYTES:
+        raise ScenarioError(f"{file} is larger than the limit of {MAX_FILE_BYTES >> 20} MiB; use a longer step")
+    return text
+
+
+def _read_json(file: str, text: str, options: LoadFormat) -> list[Series]:
+    data = dig(prometheus.parse_json(file, text), default={})
+    if "Datapoints" in data:
+        return cloudwatch.read_statistics(file, data, options)
+    if "MetricDataResults" in data:
+        return cloudwatch.read_metric_data(file, data, options)
+    if "series" in data:
+        return datadog.read_v1(file, data, options)
+    if dig(data, "data", "type") == "timeseries_response":
+        return datadog.read_v2(file, data, options)
+    if dig(data, "metrics", "http_reqs"):
+        raise ScenarioError(f"{file} has no times, because it is k6's summary; run k6 with `--out csv=FILE`")
+    return prometheus.read_json(file, text)
 
 
 def _decode(file: str, data: bytes) -> str:

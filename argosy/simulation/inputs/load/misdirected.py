@@ -33,27 +33,32 @@ def find_misdirected_load(
         by_name[f"{key.namespace}/{key.name}".casefold()] = key
     assigned = {series for parts in assignment.series.values() for series in parts}
     for series in (each for file in files if not file.workload for each in file.series):
-        if series in assignment.chosen:
+        if series in assignment.chosen or (series.role != "load" and series not in assigned):
             continue
+        remedy = "Add that workload as a Deployment, or choose the receiver with `--load WORKLOAD=FILE`."
         if meant := _find_meant(series, catalog, by_name):
             problem = "selects no simulated workload" if meant in catalog.unbacked_services else "is not simulated"
             reason = f"The load is for {meant}, which {problem}"
         elif servers and series in assignment.guessed:
             reason = f"The load names no workload, and may be for {servers}, which is not simulated"
+        elif series in assignment.guessed and len(catalog.default_targets) > 1:
+            reason = "The load names no workload, and several could be meant"
+            remedy = "Choose each receiver with `--load WORKLOAD=FILE`."
         else:
             if series not in assigned and (hint := _suggest_unloaded(series, assignment, catalog)):
                 reason = f"The series {quote(series.name)} names no workload and was left out{hint}"
                 yield MisdirectedLoad(Doubt(reason, "Assign it with `--column WORKLOAD=COLUMN`, or remove it."), [])
             continue
-        receivers = [key for key, parts in assignment.series.items() if series in parts]
+        targets = [key for key, parts in assignment.series.items() if series in parts]
+        receivers = [key for target in targets for key in catalog.list_members(target)]
         outcome = f"it went to {catalog.describe(receivers)}" if receivers else "it was left out"
-        remedy = "Add that workload as a Deployment, or choose the receiver with `--load WORKLOAD=FILE`."
         yield MisdirectedLoad(Doubt(f"{reason}; {outcome}.", remedy), receivers)
 
 
 def _suggest_unloaded(series: Series, assignment: Assignment, catalog: Catalog) -> str:
     """Return a hint if a series' name looks like a misspelling of a workload that has no load, and otherwise ""."""
-    unloaded = [key.name for key in catalog.objects if key not in assignment.series]
+    loaded = {key for target in assignment.series for key in catalog.list_members(target)}
+    unloaded = [key.name for key in catalog.objects if key not in loaded]
     return next(filter(None, (suggest_name(name, unloaded) for name in list_target_names(series))), "")
 
 

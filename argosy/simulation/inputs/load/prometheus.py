@@ -9,6 +9,7 @@ from collections.abc import Sequence
 from functools import partial
 from typing import Any, Final
 
+from argosy.simulation.inputs.load.parts import LOG_HINT
 from argosy.simulation.inputs.load.series import Samples, Series, parse_labels
 from argosy.simulation.inputs.values import quote
 from argosy.simulation.scenario import ScenarioError
@@ -22,14 +23,20 @@ Sample = tuple[str, Any, Any]
 """Where a sample is, its time and its value, as they were written."""
 
 
-def read_json(file: str, text: str) -> list[Series]:
-    """Return the series of an API response, or of the `data` or `result` in one. Raises ScenarioError."""
+def parse_json(file: str, text: str) -> Any:
+    """Return the value in a JSON file. Raises ScenarioError."""
     try:
-        data = json.loads(text)
+        return json.loads(text)
     except json.JSONDecodeError as error:
-        raise ScenarioError(f"{file} line {error.lineno}: invalid JSON: {error.msg}; export it again") from None
+        hint = f". {LOG_HINT}" if error.msg == "Extra data" else ""
+        raise ScenarioError(f"{file} line {error.lineno}: invalid JSON: {error.msg}; export it again{hint}") from None
     except (RecursionError, ValueError):
         raise ScenarioError(f"{file} is not the result of a Prometheus query; {_USE_RANGE}") from None
+
+
+def read_json(file: str, text: str) -> list[Series]:
+    """Return the series of an API response, or of the `data` or `result` in one. Raises ScenarioError."""
+    data = parse_json(file, text)
     if isinstance(data, dict) and data.get("status") == "error":
         raise ScenarioError(f"{file}: Prometheus returned an error instead of data: {quote(str(data.get('error')))}")
     for key in ("data", "result"):

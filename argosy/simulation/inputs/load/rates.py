@@ -2,16 +2,19 @@
 
 from __future__ import annotations
 
+import math
 import re
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from functools import cached_property
 from itertools import pairwise
 from statistics import median
-from typing import Final
+from typing import Final, Literal
 
 import numpy as np
+from numpy.typing import NDArray
 
+from argosy.simulation.inputs.load.parts import LOG_HINT
 from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series, TimeBase, split_words
 from argosy.simulation.inputs.values import MAX_RATE_PER_S, format_duration, quote
 from argosy.simulation.scenario import Load, ScenarioError
@@ -23,6 +26,10 @@ _COUNTER_SUFFIXES: Final = ("_total", "_count")
 _COUNTER_NAME: Final = re.compile(r"total|_count|counter|cumulative", re.IGNORECASE)
 _LARGE_COUNT: Final = 50_000
 _GAP_STEPS: Final = 5
+_FILLED_IN: Final = "are filled in from their neighbors. Write 0 for no load."
+_BRIDGED: Final = "are bridged. Add rows with 0 for no load."
+_LOG_ROWS: Final = 20
+"""From this many rows on, dates that follow no fixed step suggest a log of requests."""
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -33,6 +40,19 @@ class Rates:
     rates_per_s: Sequence[float]
     time_base: TimeBase = "offset"
     assumptions: Sequence[str] = ()
+    empty_times_s: Sequence[float] = ()
+    """The times at which the file has no value."""
+    source: Literal["rates", "counter", "counts", "model"] = "rates"
+    """What the file held. With `counts`, a rate lasts until the next point, and the last point is the end."""
+
+    @property
+    def is_open_ended(self) -> bool:
+        """Whether the last rate is meant to continue, as when a load in the model file ends with a rise."""
+        return self.source == "model" and self.rates_per_s[-1] > self.rates_per_s[-2:][0]
+
+    def is_stepped(self, options: LoadFormat) -> bool:
+        """Return whether each rate is held until the next point."""
+        return options.load_shape == "step" if options.load_shape else self.source == "counts"
 
     @cached_property
     def step_s(self) -> float:
@@ -47,10 +67,13 @@ def _usual_step_s(times_s: Sequence[float]) -> float:
 def read_rates(series: Series, options: LoadFormat) -> Rates:
     """Parse a series and convert it to rates per second. Raises ScenarioError."""
     samples = series.read()
-    points = _sort_points(samples, options.duplicates)
+    points = _sort_points(samples, options.duplicates or samples.duplicates)
     if not points:
         raise ScenarioError(f"{series.file}: {quote(series.name)} has no values; fill it in, or remove it")
     times_s, values = [time_s for time_s, _, _ in points], [value for _, value, _ in points]
+    is_counted = options.values == "per-row" if options.values else samples.meaning == "counts"
+    if samples.meaning == "requests" or (is_counted and (samples.meaning or samples.unclear)):
+        return _convert_counts(samples, times_s, values)
     assumptions = [*samples.assumptions, *_describe_repairs(samples, times_s)]
     meaning = options.values or _find_meaning(series, samples, values, points[-1][2], assumptions)
     if meaning in ("counter", "per-row") and len(points) == 1:
@@ -75,7 +98,45 @@ def read_rates(series: Series, options: LoadFormat) -> Rates:
             )
     if (start_s := min(samples.times_s)) < times_s[0]:  # A gap at the start must not move the simulated clock.
         times_s, rates = [start_s, *times_s], [rates[0], *rates]
-    return Rates(times_s=times_s, rates_per_s=rates, time_base=samples.time_base, assumptions=assumptions)
+    return Rates(
+        times_s=times_s,
+        rates_per_s=rates,
+        time_base=samples.time_base,
+        assumptions=assumptions,
+        empty_times_s=sorted(set(samples.times_s) - {time_s for time_s, _, _ in points}),
+        source="counter" if meaning == "counter" else "rates",
+    )
+
+
+def _convert_counts(samples: Samples, times_s: Sequence[float], counts: Sequence[float]) -> Rates:
+    """Return the rates of counts over equal periods. Monitoring services leave out the periods without requests."""
+    period_s = samples.period_s or min(
+        (end - start for start, end in pairwise(sorted(set(samples.times_s)))), default=0
+    )
+    if not period_s:
+        raise ScenarioError(
+            f"{samples.locate(0)}: one count does not show its period; export more, or pass `--values per-minute`"
+        )
+    if max(counts) / period_s > MAX_RATE_PER_S:
+        raise ScenarioError(f"{samples.locate(0)}: the load rises above the limit of {MAX_RATE_PER_S:,} per second")
+    rates = {min(samples.times_s): 0.0}
+    for (start_s, next_s), count in zip(pairwise([*times_s, math.inf]), counts, strict=True):
+        rates[start_s] = count / period_s
+        if next_s - start_s > 1.5 * period_s:
+            rates[start_s + period_s] = 0.0 if next_s < math.inf else rates[start_s]
+    assumptions = list(samples.assumptions)
+    if samples.meaning != "requests":
+        assumptions.append(
+            f"Each value counts the requests of {format_duration(period_s)}, and a period without a value had none. "
+            "Change this with --values."
+        )
+    return Rates(
+        times_s=list(rates),
+        rates_per_s=list(rates.values()),
+        time_base=samples.time_base,
+        assumptions=assumptions,
+        source="counts",
+    )
 
 
 def _sort_points(samples: Samples, duplicates: str) -> list[tuple[float, float, int]]:
@@ -99,15 +160,23 @@ def _sort_points(samples: Samples, duplicates: str) -> list[tuple[float, float, 
             raise ScenarioError(
                 f"{samples.locate(index)} has the same time as {samples.locate(points[-1][2])}, but another value. "
                 "Pass `--duplicates step` if the load jumps there, `--duplicates sum` to add the values, or "
-                "`--duplicates last` to keep the last. If the clocks went back, export the times in UTC"
+                "`--duplicates last` to keep the last. If the clocks went back, export the times in UTC. "
+                f"{LOG_HINT}"
             )
+    # Where two exports overlap, a few rows are repeated. Many equal rows are more likely separate requests.
+    repeated = sum(value is not None for value in samples.values) - len(points)
+    if not duplicates and repeated > max(1, len(points) // 2):
+        raise ScenarioError(
+            f"{samples.locate(points[0][2])}: {repeated:,} rows from here on repeat a time and its value. Pass "
+            f"`--duplicates sum` to add them, or `--duplicates last` to count them once. {LOG_HINT}"
+        )
     return points
 
 
 def _describe_repairs(samples: Samples, times_s: Sequence[float]) -> list[str]:
     found = []
     if empty := sum(value is None for value in samples.values):
-        found.append(f"Empty or NaN values ({empty}) are filled in from their neighbors. Write 0 for no load.")
+        found.append(f"Empty or NaN values ({empty}) {_FILLED_IN}")
     if repeated := len(samples.values) - empty - len(times_s):
         found.append(f"Rows that repeat a time ({repeated}) are merged. Change this with --duplicates.")
     steps = [later - earlier for earlier, later in pairwise(samples.times_s)]
@@ -115,7 +184,7 @@ def _describe_repairs(samples: Samples, times_s: Sequence[float]) -> list[str]:
         found.append("The rows were out of order, and are sorted by time.")
     longest_s = max((later - earlier for earlier, later in pairwise(times_s)), default=0.0)
     if samples.time_base == "date" and longest_s > _GAP_STEPS * _usual_step_s(times_s):
-        found.append(f"Gaps of up to {format_duration(longest_s)} are bridged. Add rows with 0 for no load.")
+        found.append(f"Gaps of up to {format_duration(longest_s)} {_BRIDGED}")
     return found
 
 
@@ -126,6 +195,11 @@ def _find_meaning(
 
     Raises ScenarioError if the values could be either counts or rates.
     """
+    if unclear := samples.unclear or _find_unclear_unit(series, samples):
+        raise ScenarioError(
+            f"{samples.locate(last)}: {quote(series.name)} {unclear}. Pass `--values per-row` if each value counts "
+            "its own interval, or else `--values per-second` or `--values per-minute`"
+        )
     if samples.period_s is not None or re.search(r"rate\w*[(:]|:rate", series.name):
         return ""
     if "increase(" in series.name:
@@ -144,7 +218,7 @@ def _find_meaning(
             f"{samples.locate(last)}: {quote(series.name)} keeps rising, to {values[-1]:,.0f} here. Pass "
             "`--values counter` if it is a running total, or `--values per-second` if it is a rate"
         )
-    if "count" in split_words(series.metric):
+    if "count" in split_words(series.metric) or series.metric.casefold() == "sum":
         raise ScenarioError(
             f"{samples.locate(last)}: {quote(series.name)} is a count, but not over a known time. Pass "
             "`--values per-row` if each row counts its own interval, or else `--values per-second`"
@@ -153,24 +227,64 @@ def _find_meaning(
     return ""
 
 
+def _find_unclear_unit(series: Series, samples: Samples) -> str:
+    """Return why a series without a unit cannot be taken as per second, or an empty string."""
+    if samples.period_s is not None:
+        return ""
+    if "rate(" in series.name and re.search(r"[*/]", re.sub(r"\{[^{}]*\}", "", series.name)):
+        return "multiplies or divides a rate"
+    steps_s = np.diff(np.unique(samples.times_s))
+    if samples.time_base == "date" and len(steps_s) >= _LOG_ROWS and np.quantile(steps_s, 0.25) < 0.9:
+        return f"has rows that are less than a second apart. {LOG_HINT}"
+    return ""
+
+
 def add_up(parts: Sequence[Rates], *, is_stepped: bool) -> Rates:
-    """Return the sum of series, such as those of a workload's pods. Each counts only from its first to last point."""
+    """Return the sum of series, such as those of pods. As in PromQL, each counts only while it exists."""
     if len(parts) == 1:
         return parts[0]
     times_s = np.unique(np.concatenate([part.times_s for part in parts]))
+    steps_s = np.concatenate([np.diff(part.times_s) for part in parts])
+    step_s = float(np.quantile(steps_s, 0.5, method="lower")) if len(steps_s) else 0.0
     total = np.zeros(len(times_s))
+    is_known = np.zeros(len(times_s), dtype=bool)
     for part in parts:
-        # A series that was sampled a little earlier or later than the others has not begun or ended in between.
-        margin_s = part.step_s * 0.99
-        start = np.searchsorted(times_s, part.times_s[0] - margin_s)
-        end = np.searchsorted(times_s, part.times_s[-1] + margin_s, side="right")
         if is_stepped:
-            before = np.searchsorted(part.times_s, times_s[start:end], side="right") - 1
-            total[start:end] += np.asarray(part.rates_per_s)[np.maximum(before, 0)]
+            before = np.searchsorted(part.times_s, times_s, side="right") - 1
+            rates = np.asarray(part.rates_per_s)[np.maximum(before, 0)]
         else:
-            total[start:end] += np.interp(times_s[start:end], part.times_s, part.rates_per_s)
-    assumptions = [text for part in parts for text in part.assumptions]
-    return replace(parts[0], times_s=times_s.tolist(), rates_per_s=total.tolist(), assumptions=assumptions)
+            rates = np.interp(times_s, part.times_s, part.rates_per_s)
+        exists = _find_presence(part, times_s, step_s)
+        total += rates * exists
+        is_known |= exists | (part.source == "counts")
+    total = np.interp(times_s, times_s[is_known], total[is_known])
+    assumptions = [text for part in parts for text in part.assumptions if not text.endswith((_FILLED_IN, _BRIDGED))]
+    assumptions.append("A series adds nothing while it has no values. Times at which none has a value are bridged.")
+    return replace(
+        parts[0], times_s=times_s.tolist(), rates_per_s=total.tolist(), assumptions=assumptions, empty_times_s=()
+    )
+
+
+def _find_presence(part: Rates, times_s: NDArray[np.float64], step_s: float) -> NDArray[np.bool_]:
+    """Return whether a series exists at each time, given the usual step of all series."""
+    own_s = np.setdiff1d(part.times_s, part.empty_times_s)
+    if part.source == "counts":
+        return np.asarray((times_s >= own_s[0]) & ((times_s < own_s[-1]) | (own_s[-1] == times_s[-1])))
+    # A series that was sampled a little earlier or later than the others has not begun or ended in between.
+    margin_s = 0.99 * min(step_s, part.step_s)
+    exists = (times_s >= own_s[0] - margin_s) & (times_s <= own_s[-1] + margin_s)
+    is_regular = len(own_s) > 2 and np.ptp(np.diff(own_s)) < step_s / 2 and part.step_s <= _GAP_STEPS * step_s
+    if part.source == "rates" and (part.time_base == "date" or part.empty_times_s) and not is_regular:
+        exists &= np.searchsorted(own_s, times_s - margin_s) < np.searchsorted(own_s, times_s + margin_s, "right")
+    return np.asarray(exists)
+
+
+def describe_load(load: Load) -> str:
+    """Return the peak and the mean of a load that `build_load` built, which show a wrong unit at a glance."""
+    rates = np.asarray(load.rates_per_s)
+    mean = np.average((rates[1:] + rates[:-1]) / 2, weights=np.diff(load.times_s))
+    peak_text, mean_text = (f"{rate:,.0f}" if rate >= 100 else f"{rate:.3g}" for rate in (rates.max(), mean))
+    return f"a peak of {peak_text}/s and a mean of {mean_text}/s"
 
 
 def build_load(rates: Rates, origin_s: float, duration_s: float, scale: float, *, is_stepped: bool) -> Load:

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Sequence
-from dataclasses import dataclass, field
-from typing import Final, Literal
+from dataclasses import dataclass, field, replace
+from typing import Any, Final, Literal
 from zoneinfo import ZoneInfo
 
 from argosy.simulation.scenario import ScenarioError
@@ -18,7 +18,7 @@ CHOICES: Final = {
     "date_order": ("dmy", "mdy", "ymd"),
     "time_unit": ("ms", "s", "m", "h", "d", "excel"),
     "duplicates": ("step", "sum", "last"),
-    "values": ("per-second", "per-minute", "per-hour", "per-row", "counter"),
+    "values": ("per-second", "per-minute", "per-hour", "per-row", "counter", "requests"),
     "load_shape": ("linear", "step"),
 }
 """The values of the text fields of `LoadFormat`."""
@@ -53,6 +53,13 @@ class Samples:
     time_base: TimeBase = "date"
     period_s: float | None = None
     """The time that a value counts requests over, if the file says so: 60 for `req/min`."""
+    meaning: Literal["", "counts", "requests"] = ""
+    """Whether the layout says that a value counts the period that starts at its time. For `requests`, the rows of a
+    log were counted, so `--values` does not apply."""
+    unclear: str = ""
+    """Why the values cannot be read without `--values`, as the end of a sentence about the series."""
+    duplicates: str = ""
+    """The layout's default for `--duplicates`."""
     assumptions: Sequence[str] = ()
 
 
@@ -68,6 +75,17 @@ class Series:
     metric: str = ""
     """What is measured. Series with labels can be added up only if this is the same."""
     has_numbers: bool = True
+    role: Literal["load", "part", "other"] = "load"
+    """A `part` is included in the file's load, and an `other` is not load. `--column` selects them."""
+
+    def amend(self, notes: Sequence[str] = (), **fields: Any) -> Series:
+        """Return the series with these assumptions and fields in its samples."""
+
+        def read() -> Samples:
+            samples = self.read()
+            return replace(samples, assumptions=[*samples.assumptions, *notes], **fields)
+
+        return replace(self, read=read)
 
 
 def check_series_count(file: str, count: int) -> None:

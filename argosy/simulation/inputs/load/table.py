@@ -13,6 +13,7 @@ from typing import Final, NamedTuple
 from argosy.objects.durations import SECONDS_PER_UNIT
 from argosy.simulation.inputs.load.dates import read_moment
 from argosy.simulation.inputs.load.numbers import is_load_unit, read_number
+from argosy.simulation.inputs.load.parts import LOG_HINT
 from argosy.simulation.inputs.load.series import check_series_count, split_words
 from argosy.simulation.inputs.load.times import is_time, is_unix_time
 from argosy.simulation.inputs.values import quote
@@ -22,7 +23,7 @@ MAX_LINES: Final = 200_000
 MAX_LINE_CHARS: Final = 1_000_000
 MAX_CELLS: Final = 2_000_000
 SAMPLE_ROWS: Final = 100
-_SEPARATORS: Final = ("\t", ";", "|", ",", " ")
+SEPARATORS: Final = ("\t", ";", "|", ",", " ")
 _SEPARATOR_LINE: Final = re.compile(r'"?sep=(.)"?[,;\t ]*', re.IGNORECASE)
 _COMMENT: Final = re.compile(r'\s*"?(#(?!N/A|[A-Z/0]+[!?]|##+[,;\t])|//|```)')
 _RULE: Final = re.compile(r"[-=+|:\s]*")
@@ -60,11 +61,11 @@ class Table:
 def read_table(file: str, text: str) -> Table:
     """Find the table in `text`, whose lines end with a line feed. Raises ScenarioError."""
     if text.count("\n") > MAX_LINES:
-        raise ScenarioError(f"{file} has more than {MAX_LINES:,} lines; export it with a longer step")
+        raise ScenarioError(f"{file} has more than {MAX_LINES:,} lines; export it with a longer step. {LOG_HINT}")
     written = text.split("\n")
     if long := next((number for number, line in enumerate(written, start=1) if len(line) > MAX_LINE_CHARS), None):
         raise ScenarioError(f"{file} line {long} has more than {MAX_LINE_CHARS:,} characters; export fewer series")
-    lines = ["" if _COMMENT.match(line) or _RULE.fullmatch(line) else line.partition(" # ")[0] for line in written]
+    lines = ["" if is_remark(line) else line.partition(" # ")[0] for line in written]
     if declared := _SEPARATOR_LINE.fullmatch(lines[0]):
         separator, lines[0] = declared[1], ""
     else:
@@ -77,7 +78,7 @@ def read_table(file: str, text: str) -> Table:
         place = (
             f"{file} line {rows[:2][-1].line}: cannot read {quote(written[rows[:2][-1].line - 1])}" if rows else file
         )
-        raise ScenarioError(f"{place if len(rows) > 1 else f'{file} has no rows of data'}. {_EXAMPLE}")
+        raise ScenarioError(f"{place if len(rows) > 1 else f'{file} has no rows of data'}. {_EXAMPLE}. {LOG_HINT}")
     above = rows[:first] or _read_commented_header(written, rows[0], separator)
     time_columns = _find_time_columns(file, above[-SAMPLE_ROWS:], rows[first])
     while first and is_time(rows[first - 1].get(time_columns[0])):  # These rows have a time but no valid number.
@@ -95,16 +96,21 @@ def read_table(file: str, text: str) -> Table:
     return Table(separator, names or [""] * width, time_columns, body, skipped)
 
 
+def is_remark(line: str) -> bool:
+    """Return whether a line is a comment, a horizontal rule or empty."""
+    return bool(_COMMENT.match(line) or _RULE.fullmatch(line))
+
+
 def _choose_separator(lines: Sequence[str]) -> str:
     """Return the separator with which the most lines have a time and a number."""
     filled = [line[:4096] for line in lines if line]
     sample = filled[: SAMPLE_ROWS // 2] + filled[-SAMPLE_ROWS // 2 :]
 
     def count_data(separator: str) -> int:
-        return sum(_is_data(_clean(next(_reader([line], separator, is_strict=False)))) for line in sample)
+        return sum(_is_data(clean_cells(next(_reader([line], separator, is_strict=False)))) for line in sample)
 
     # A space also separates words, so it is the last resort.
-    best = max(_SEPARATORS[:-1], key=count_data)
+    best = max(SEPARATORS[:-1], key=count_data)
     return best if count_data(best) or any(mark in "".join(sample[-1:]) for mark in ";|") else " "
 
 
@@ -116,7 +122,7 @@ def _reader(lines: Sequence[str], separator: str, *, is_strict: bool) -> Iterato
     return csv.reader(ended, delimiter=separator, skipinitialspace=True, strict=is_strict)
 
 
-def _clean(cells: Sequence[str]) -> list[str]:
+def clean_cells(cells: Sequence[str]) -> list[str]:
     """Return the cells with plain spaces and digits, and without empty ones at the end."""
     cleaned = [(cell if cell.isascii() else unicodedata.normalize("NFKC", cell)).strip() for cell in cells]
     while cleaned and not cleaned[-1]:
@@ -129,7 +135,7 @@ def _split_rows(file: str, lines: Sequence[str], separator: str) -> Iterator[Row
     try:
         for written in _reader(lines, separator, is_strict=True):
             check_series_count(file, len(written) - 2)
-            if cells := _clean(written):
+            if cells := clean_cells(written):
                 yield Row(line, cells)
             line += 1 + sum(cell.count("\n") for cell in written)
     except csv.Error:
@@ -139,7 +145,7 @@ def _split_rows(file: str, lines: Sequence[str], separator: str) -> Iterator[Row
 def _is_data(cells: Sequence[str]) -> bool:
     """Return whether one cell is a time and another is a number."""
     times = list(islice((index for index, cell in enumerate(cells) if is_time(cell)), 2))
-    if not times or any(map(_is_time_name, cells[:1])):  # A header can have numbers, such as `Time,200,500`.
+    if not times or any(map(is_time_name, cells[:1])):  # A header can have numbers, such as `Time,200,500`.
         return False
     return any(read_number(cell) and times != [index] for index, cell in enumerate(cells))
 
@@ -147,12 +153,13 @@ def _is_data(cells: Sequence[str]) -> bool:
 def _read_commented_header(lines: Sequence[str], first: Row, separator: str) -> list[Row]:
     """Return the comment right above the first row if it is a header, such as `# time,web`."""
     comment = lines[first.line - 2].lstrip("#/ ")[:4096] if first.line > 1 else ""
-    cells = _clean(next(_reader([comment], separator, is_strict=False)))
-    is_header = len(cells) == len(first.cells) and any(map(_is_time_name, cells))
+    cells = clean_cells(next(_reader([comment], separator, is_strict=False)))
+    is_header = len(cells) == len(first.cells) and any(map(is_time_name, cells))
     return [Row(first.line - 1, cells)] if is_header else []
 
 
-def _is_time_name(name: str) -> bool:
+def is_time_name(name: str) -> bool:
+    """Return whether a column's name says that it holds times."""
     words = set(split_words(name)) - {"in", "of", "since", "start", "hh", "mm", "ss"}
     return bool(words) and all(word in _TIME_WORDS or word in SECONDS_PER_UNIT for word in words)
 
@@ -161,7 +168,7 @@ def _find_time_columns(file: str, above: Sequence[Row], first: Row) -> tuple[int
     """Return the column with the time, or those with the date and the time of day."""
     candidates = [column for column, cell in enumerate(first.cells) if is_time(cell)]
     headers = [row for row in above if not any(map(is_time, row.cells[:1]))][-2:]
-    named = [column for column in candidates if any(_is_time_name(row.get(column)) for row in headers)]
+    named = [column for column in candidates if any(is_time_name(row.get(column)) for row in headers)]
     moments = {column: moment for column in named + candidates if (moment := read_moment(first.cells[column]))}
     dates = [column for column, moment in moments.items() if moment.time_s is None]
     clocks = [column for column, moment in moments.items() if not moment.dates]
@@ -181,7 +188,7 @@ def _find_time_columns(file: str, above: Sequence[Row], first: Row) -> tuple[int
 
 def _take_header(file: str, above: Sequence[Row], time_column: int) -> list[str]:
     """Return the columns' names from the rows above the data, or an empty list if there is no header."""
-    is_below_header = any(len(row.cells) > 1 and _is_time_name(row.get(time_column)) for row in above[-2:-1])
+    is_below_header = any(len(row.cells) > 1 and is_time_name(row.get(time_column)) for row in above[-2:-1])
     if not above or (len(above[-1].cells) == 1 and not is_below_header):
         return []
     last = above[-1]
@@ -190,14 +197,14 @@ def _take_header(file: str, above: Sequence[Row], time_column: int) -> list[str]
             f"{file} line {last.line + 1}: the times are called durations; list when each rate starts instead, in a "
             "column called `time`"
         )
-    if not _is_time_name(last.get(time_column)) and (len(last.cells) == 1 or any(map(read_number, last.cells))):
+    if not is_time_name(last.get(time_column)) and (len(last.cells) == 1 or any(map(read_number, last.cells))):
         raise ScenarioError(
             f"{file} line {last.line}: {quote(last.get(time_column))} is not a time; correct it. If this line is the "
             "header, call that column `time`"
         )
     if len(above) == 1 or len(names := above[-2].cells) < len(last.cells) or any(map(read_number, names)):
         return last.cells
-    has_lost_time = _is_time_name(above[-2].get(time_column)) and not _is_time_name(last.get(time_column))
+    has_lost_time = is_time_name(above[-2].get(time_column)) and not is_time_name(last.get(time_column))
     has_units = all(is_load_unit(cell) for column, cell in enumerate(last.cells) if cell and column != time_column)
     if has_lost_time or (has_units and all(names)):
         return [f"{name} ({last.get(column)})" if last.get(column) else name for column, name in enumerate(names)]

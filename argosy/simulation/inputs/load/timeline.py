@@ -8,7 +8,7 @@ from datetime import UTC, datetime
 from typing import Final
 
 from argosy.simulation.inputs.load.dates import Moment, read_moment, to_unix_s
-from argosy.simulation.inputs.load.rates import Rates, build_load
+from argosy.simulation.inputs.load.rates import Rates, build_load, describe_load
 from argosy.simulation.inputs.load.series import LoadFormat
 from argosy.simulation.inputs.load.times import DAY_S
 from argosy.simulation.inputs.values import format_duration
@@ -35,7 +35,9 @@ class Timeline:
     def end_s(self, rates: Rates) -> float:
         """Return how long a series lasts from the start. One that stops a step short of a full hour fills it."""
         last_s = rates.times_s[-1] - self.origin_s(rates)
-        return last_s + -last_s % 3600 if -last_s % 3600 <= min(rates.step_s, 900) else last_s
+        is_regular = len(rates.times_s) > 2 and abs(rates.times_s[-1] - rates.times_s[-2] - rates.step_s) < 1
+        fills_hour = is_regular and rates.source != "counts" and -last_s % 3600 <= min(rates.step_s, 900)
+        return last_s + -last_s % 3600 if fills_hour else last_s
 
     def fit(self, label: str, rates: Rates, duration_s: float, scale: float, assumptions: list[Note]) -> Load:
         """Return a workload's load for the run, and add what that assumes. Raises ScenarioError if none is in it."""
@@ -47,7 +49,7 @@ class Timeline:
             )
         texts = list(rates.assumptions)
         if len(rates.times_s) > 1:
-            if not self.options.load_shape:
+            if not self.options.load_shape and rates.source != "counts":
                 texts.append("The load changes linearly between points. Change this with `--load-shape step`.")
             if first_s > rates.step_s:
                 texts.append(f"The load starts after {format_duration(first_s)}, and has its first value until then.")
@@ -60,10 +62,11 @@ class Timeline:
                 texts.append(
                     f"The load lasts {format_duration(last_s)}, and the rest is cut off. Change this with --hours."
                 )
+        load = build_load(rates, self.origin_s(rates), duration_s, scale, is_stepped=rates.is_stepped(self.options))
+        if rates.source != "model":
+            texts.insert(0, f"The load has {describe_load(load)}.")
         assumptions += [Note(label, text) for text in texts]
-        return build_load(
-            rates, self.origin_s(rates), duration_s, scale, is_stepped=self.options.load_shape == "step"
-        )
+        return load
 
 
 def build_timeline(loads: Collection[Rates], start: str, options: LoadFormat) -> Timeline:

@@ -29,6 +29,7 @@ def test_a_comparison_fails_for_the_variant_that_breaks_an_assertion() -> None:
     done = invoke("--compare", "fast.yaml", "--assert", "lost<0.1%", "--json", "--recording", "out/run.rec")
     assert done.exit_code == 1, done.stderr
     assert [variant["name"] for variant in json.loads(done.stdout)["variants"]] == ["base", "fast"]
+    assert "The load of web has a peak of 200/s and a mean of 200/s." in done.stderr
     # A pod with a limit of 500m and an idle use of 5m serves 99 requests of 5ms per second.
     assert done.stderr.endswith("\nargosy: --assert lost<0.1% failed for base: it was 50.5%\n")
     assert "lost&lt;0.1%" in Path("simulation.html").read_text(encoding="utf-8")
@@ -36,13 +37,13 @@ def test_a_comparison_fails_for_the_variant_that_breaks_an_assertion() -> None:
 
 
 def test_an_assertion_is_inconclusive_if_the_loads_target_is_ignored() -> None:
-    write("rollout.yaml", {**deployment("shop"), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"})
+    write("shop.yaml", {**deployment("shop"), "apiVersion": "apps.kruise.io/v1alpha1", "kind": "CloneSet"})
     write("load.csv", "time,shop\n0,10\n")
-    done = invoke("-f", "rollout.yaml", "--assert", "lost<0.1%", "--json")
+    done = invoke("-f", "shop.yaml", "--assert", "lost<0.1%", "--json")
     report = json.loads(done.stdout)
     assert (done.exit_code, report["verdict"], report["passed"]) == (3, "inconclusive", False)
     for text in (done.stderr, report["doubts"][0]["reason"], Path("simulation.html").read_text(encoding="utf-8")):
-        assert "The load is for Rollout default/shop, which is not simulated; it went to web." in text
+        assert "The load is for CloneSet default/shop, which is not simulated; it went to web." in text
 
 
 def test_an_assertion_is_inconclusive_if_a_misspelt_column_is_left_out() -> None:

@@ -46,7 +46,7 @@ def test_a_complete_model_leaves_nothing_to_assume_about_workloads_and_nodes() -
     assert rates_at(scenario, 0, 300) == {"web": [2, 4]}
     taints = ({"key": "pool", "value": "spot", "effect": "NoSchedule"}, {"key": "gpu", "effect": "NoExecute"})
     assert msgspec.structs.astuple(scenario.node_groups[0]) == (
-        ("spot", 0, 0, 8, 3.5, 8 << 30, 30, {}, ("east",), {"pool": "spot"}, taints, 120, 0.05, True, False)
+        ("spot", 0, 0, 8, 3.5, 8 << 30, 30, {}, ("east",), (), {"pool": "spot"}, taints, 120, 0.05, True, False)
     )
     assert scenario.events == (
         types.ZoneOutage(at_s=600, zone="east", duration_s=300),

@@ -81,6 +81,8 @@ def test_a_dump_loses_what_tied_it_to_its_cluster() -> None:
         (manifest("v1", "Secret", "x"), "does not affect"),
         (manifest("v1", "Pod", "x", {"annotations": {"helm.sh/hook": "test-success"}}), "Helm test"),
         (manifest("batch/v1", "Job", "x", {"annotations": {"helm.sh/hook": "pre-delete"}}), "Helm hook"),
+        (manifest("v1", "Pod", "x", {"annotations": {"kubernetes.io/config.mirror": "1"}}), "static pod"),
+        ({**manifest("v1", "Pod", "x"), "status": {"phase": "Succeeded"}}, "has finished"),
         (hpa("webb"), "is not simulated; did you mean Deployment default/web?"),
     ],
 )
@@ -137,3 +139,28 @@ def test_bad_manifests_are_rejected_with_the_cause(file: str, text: str, message
 def test_a_malformed_workload_is_left_for_the_api_server_to_reject(wrong: object) -> None:
     template = {"metadata": wrong, "spec": wrong}
     assert names(build(manifest("apps/v1", "Deployment", "x", template=template, replicas=wrong))) == ["Deployment/x"]
+
+
+@pytest.mark.parametrize("spec", [deployment("web")["spec"], {"workloadRef": {"kind": "Deployment", "name": "old"}}])
+def test_an_argo_rollout_becomes_a_deployment(spec: dict[str, Any]) -> None:
+    hashed = {"app": "web", "rollouts-pod-template-hash": "abc"}
+    strategy = {"canary": {"maxSurge": 2, "steps": [{"setWeight": 20}]}}
+    scaler = hpa("web")
+    scaler["spec"]["scaleTargetRef"].update(apiVersion="argoproj.io/v1alpha1", kind="Rollout")
+    objects = [
+        manifest("argoproj.io/v1alpha1", "Rollout", "web", replicas=3, strategy=strategy, **spec),
+        manifest("apps/v1", "ReplicaSet", "web-abc", {"labels": hashed}),
+        manifest("v1", "Service", "web", selector=hashed),
+        scaler,
+        *([{**deployment("web"), "metadata": {"name": "old"}}] if "workloadRef" in spec else []),
+    ]
+    scenario = build(*objects)
+    rolling = {"type": "RollingUpdate", "rollingUpdate": {"maxSurge": 2}}
+    assert [each["spec"] for each in scenario.objects] == [
+        {"selector": {"app": "web"}},
+        {**deployment("web")["spec"], "replicas": 3, "strategy": rolling},
+        hpa("web")["spec"],
+    ]
+    assert "Rollout default/web: It is simulated as a Deployment" in notes(scenario.assumptions)
+    assert not scenario.doubts
+    assert build(*objects, model="events: [{at: 1m, rollout: {workload: web}}]").doubts

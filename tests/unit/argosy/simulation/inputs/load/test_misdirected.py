@@ -6,7 +6,7 @@ from argosy.simulation.inputs.build import build_scenarios
 from argosy.simulation.inputs.flags import InputFlags
 from tests.unit.argosy.simulation.inputs.samples import deployment, write
 
-ROLLOUT = {**deployment("web"), "apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"}
+CLONE_SET = {**deployment("web"), "apiVersion": "apps.kruise.io/v1alpha1", "kind": "CloneSet"}
 NAMED = {"apiVersion": "example.com/v1", "metadata": {"name": "web"}}
 DATABASE = {**NAMED, "kind": "Database", "spec": {"instances": 3}}
 SERVICE = {**NAMED, "apiVersion": "v1", "kind": "Service", "spec": {"selector": {"app": "web"}}}
@@ -15,11 +15,11 @@ SERVICE = {**NAMED, "apiVersion": "v1", "kind": "Service", "spec": {"selector": 
 @pytest.mark.parametrize(
     ("other", "columns", "flag", "outcome"),
     [
-        (ROLLOUT, "Web (req/s)", "", "it went to redis."),
-        (ROLLOUT, "rps", "", "it went to redis."),
-        (ROLLOUT, "web,redis", "", "it was left out."),
-        (ROLLOUT, "redis", "", ""),
-        (ROLLOUT, "web", "redis=", ""),
+        (CLONE_SET, "Web (req/s)", "", "it went to redis."),
+        (CLONE_SET, "rps", "", "it went to redis."),
+        (CLONE_SET, "web,redis", "", "it was left out."),
+        (CLONE_SET, "redis", "", ""),
+        (CLONE_SET, "web", "redis=", ""),
         (SERVICE, "web", "", "it went to redis."),
         (DATABASE, "web", "", "it went to redis."),
         (DATABASE, "rps", "", ""),

@@ -78,3 +78,67 @@ def test_a_pod_counts_only_while_it_has_samples() -> None:
 def test_an_unclear_assignment_is_rejected(load: str, flags: dict[str, Any], message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         build(*APPS, load=load, **flags)
+
+
+@pytest.mark.parametrize(
+    ("header", "rows"),
+    [
+        ("web-0,web-1,web-2", ["10,,", "10,,", ",10,", ",10,", ",,10"]),
+        ("web-0,web-1", ["5,5", "10,", ",", "10,", "5,5"]),
+        ("web-0,web-1", ["5,", ",5"] * 3),
+        ("200,404,5xx", ["7,2,1"] * 5),
+        ("GET /,POST /cart,Total", ["7,3,10"] * 5),
+    ],
+)
+def test_the_columns_of_a_panel_count_each_request_once(header: str, rows: list[str]) -> None:
+    load = f"Time,{header}\n" + "".join(f"2026-03-14 09:0{at},{row}\n" for at, row in enumerate(rows))
+    assert rates_at(build(load=load), 0, 60, 120, 180, 240) == {"web": [10] * 5}
+
+
+def test_the_series_of_other_namespaces_are_left_out() -> None:
+    load = promtool({'app="web", namespace="default"': 1, 'app="web", namespace="staging"': 4})
+    assert rates_at(build(load=load), 0) == {"web": [1]}
+
+
+@pytest.mark.parametrize("label", ["namespace", "cluster", "reporter"])
+def test_series_of_several_sources_are_added_only_on_request(label: str) -> None:
+    load = promtool({f'app="web", {label}="a"': 1, f'app="web", {label}="b"': 4, f'app="db", {label}="a"': 9})
+    with pytest.raises(ScenarioError, match=f"`--column web={label}=a`"):
+        build(load=load)
+    assert rates_at(build(load=load, columns=[f"web={label}=a"]), 0) == {"web": [1]}
+    assert rates_at(build(load=load, columns=["web=a+b"]), 0) == {"web": [5]}
+
+
+def behind_one_service(*names: str) -> list[Any]:
+    apps = [deployment(name) for name in names]
+    for app in apps:
+        app["spec"]["template"]["metadata"]["labels"]["tier"] = "web"
+    return [*apps, manifest("v1", "Service", "web", selector={"tier": "web"})]
+
+
+@pytest.mark.parametrize("name", ["stable", "web"])
+@pytest.mark.parametrize(
+    "flags",
+    [
+        {"load": "time,rps\n0,6"},
+        {"load": "time,web\n0,6"},
+        {"load": "0,6", "loads": ["service/web=load.csv"]},
+        {"load": "time,a,b\n0,6,1", "columns": ["web=a"]},
+        {"model": "workloads: {web: {load: 3, loadScale: 2}}"},
+    ],
+)
+def test_the_workloads_of_a_service_share_its_load(name: str, flags: dict[str, Any]) -> None:
+    scenario = build(*behind_one_service(name, "canary"), hpa(name), **flags)
+    assert rates_at(scenario, 0) == {"canary": [6], name: [6]}
+    assert ({each.pool for each in scenario.workloads}, scenario.doubts) == ({"default/web"}, ())
+
+
+def test_workloads_with_loads_of_their_own_share_nothing() -> None:
+    scenario = build(*behind_one_service("web", "canary"), load="time,web,canary\n0,9,1")
+    assert rates_at(scenario, 0) == {"canary": [1], "web": [9]}
+    assert not any(each.pool for each in scenario.workloads)
+
+
+def test_unnamed_load_that_fits_several_workloads_is_in_doubt() -> None:
+    (doubt,) = build(*APPS, hpa("web"), hpa("api-server"), load="0,1").doubts
+    assert "--load WORKLOAD=FILE" in doubt.remedy

@@ -16,7 +16,10 @@ def test_load_between_points_follows_the_shape(shape: str, expected: list[int]) 
 def test_the_run_covers_the_load_and_the_events_by_default() -> None:
     assert build(load=LOAD).duration_s == 3 * 3600
     assert build(load="23:57,1\n23:58,1\n23:59,1", start="2026-03-14").duration_s == 24 * 3600
-    assert build(load="0,1\n5m,2").duration_s == 3600
+    assert build(load="0,1\n5m,2").duration_s == 300
+    assert build(load="0,1\n50m,2", model="events: [{at: 40m, upgrade: }]").duration_s == 3000
+    assert build(load="0,1").duration_s == 3600
+    assert build(model="workloads: {web: {load: {0: 1, 5m: 9}}}").duration_s == 3600
     assert build(model="events: [{at: 2h, upgrade: }]").duration_s == 2.5 * 3600
 
 

@@ -1,0 +1,89 @@
+"""Reads CloudWatch metrics: the responses of GetMetricStatistics and GetMetricData, and tables made from them.
+
+The `Sum` of a metric counts the requests in the period that starts at its timestamp. No response states the period.
+"""
+
+from __future__ import annotations
+
+import re
+from collections import defaultdict
+from dataclasses import replace
+from typing import Any, Final
+
+from argosy.simulation.inputs.load.csv_series import CsvSeries, build_json_series
+from argosy.simulation.inputs.load.exports.records import Header
+from argosy.simulation.inputs.load.series import LoadFormat, Series
+from argosy.simulation.inputs.load.table import read_table
+from argosy.simulation.inputs.objects import dig
+from argosy.simulation.scenario import ScenarioError
+
+_STATISTICS: Final = ("Sum", "SampleCount", "Average", "Maximum", "Minimum")
+_REQUEST_METRIC: Final = re.compile(r"(^| )(RequestCount|NumberOfMessagesSent|Invocations)( Sum)?$")
+"""The default labels of metrics whose only useful statistic is the Sum."""
+
+
+def read_statistics(file: str, data: Any, options: LoadFormat) -> list[Series]:
+    """Return a series for each statistic in the output of `aws cloudwatch get-metric-statistics`."""
+    points = dig(data, "Datapoints", default=[])
+    label = dig(data, "Label", default="")
+    found = []
+    for name in _STATISTICS:
+        if pairs := [(dig(each, "Timestamp"), each[name]) for each in points if dig(each, name) is not None]:
+            labels = {"unit": dig(points[0], "Unit", default=""), "label": label}
+            found.append(replace(build_json_series(file, name, pairs, options), labels=labels))
+    return _choose_statistic(found)
+
+
+def read_statistics_csv(file: str, text: str, _header: Header, options: LoadFormat) -> list[Series]:
+    """Return the series of a table whose columns are the fields of data points, such as `Timestamp,Sum,Unit`."""
+    return _choose_statistic(CsvSeries(file, read_table(file, text), options, ("unit",)).split())
+
+
+def _choose_statistic(found: list[Series]) -> list[Series]:
+    described = []
+    for series in found:
+        unit, statistic = series.labels.get("unit", "").casefold(), series.metric.casefold()
+        if statistic == "sum" and any("PerTarget" in value for value in series.labels.values()):
+            described.append(series.amend(unclear="is the load of one target, whereas RequestCount is that of all"))
+        elif (statistic, unit) == ("average", "count/second"):
+            described.append(series.amend(period_s=1.0))
+        elif statistic == "sum" and unit in ("count", "none"):
+            described.append(series.amend(meaning="counts"))
+        else:
+            other = series.amend(unclear="is not a Sum with the unit Count")
+            described.append(replace(other, role="other"))
+    if any(series.role == "load" for series in described):
+        return described
+    return [replace(series, role="load") for series in described]
+
+
+def read_metric_data(file: str, data: Any, options: LoadFormat) -> list[Series]:
+    """Return the series in the output of `aws cloudwatch get-metric-data`. Raises ScenarioError."""
+    pages: dict[tuple[str, str], list[tuple[Any, Any]]] = defaultdict(list)
+    statuses = {}
+    for result in dig(data, "MetricDataResults", default=[]):
+        key = dig(result, "Id", default=""), dig(result, "Label", default="")
+        times, values = dig(result, "Timestamps", default=[]), dig(result, "Values", default=[])
+        if len(times) != len(values):
+            raise ScenarioError(f"{file} has {len(times)} timestamps for {len(values)} values; export it again")
+        pages[key] += zip(times, values, strict=True)
+        statuses[key] = dig(result, "StatusCode", default="Complete")
+    if data.get("NextToken") or set(statuses.values()) - {"Complete"}:
+        raise ScenarioError(f"{file} has only a part of CloudWatch's result; export all of its pages")
+    return [
+        _describe_by_label(replace(build_json_series(file, label or id_, pairs, options), labels={"id": id_}))
+        for (id_, label), pairs in pages.items()
+        if pairs
+    ]
+
+
+def read_labeled_csv(file: str, text: str, _header: Header, options: LoadFormat) -> list[Series]:
+    """Return the series of a table that does not name the statistic, such as the console's download."""
+    return [_describe_by_label(series) for series in CsvSeries(file, read_table(file, text), options).split()]
+
+
+def _describe_by_label(series: Series) -> Series:
+    # The Average, Minimum and Maximum of such a metric are always 1.
+    if _REQUEST_METRIC.search(series.metric) and any((value or 0) > 1 for value in series.read().values):
+        return series.amend(meaning="counts")
+    return series.amend(unclear="is from CloudWatch, but the file does not name its statistic")

@@ -1,0 +1,139 @@
+"""Turns logs with one row per request into rates: access logs, and any CSV or JSON Lines with `--values requests`."""
+
+from __future__ import annotations
+
+import math
+import re
+from collections import defaultdict
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import replace
+from functools import partial
+from itertools import islice
+from typing import Final, NamedTuple
+
+import numpy as np
+
+from argosy.simulation.inputs.load.dates import read_moment
+from argosy.simulation.inputs.load.exports.records import Header, read_json_lines, split_lines
+from argosy.simulation.inputs.load.series import MAX_SERIES, LoadFormat, Samples, Series
+from argosy.simulation.inputs.load.table import is_time_name
+from argosy.simulation.inputs.load.times import TimeColumn, count_midnights, is_unix_time
+from argosy.simulation.inputs.objects import dig
+from argosy.simulation.inputs.values import MAX_DURATION_S, format_duration, quote
+from argosy.simulation.scenario import ScenarioError
+
+MAX_REQUESTS: Final = 2_000_000
+ACCESS_LOG_TIME: Final = re.compile(r'\[([0-9]{2}/[A-Za-z]{3}/[0-9]{4}):([0-9:]{8} [-+][0-9]{4})\] "')
+_LONGEST_BIN_S: Final = 10
+_TARGET_FIELDS: Final = ("workload", "deployment", "service", "app")
+
+
+class Request(NamedTuple):
+    """One row of a log."""
+
+    line: int
+    time: str
+    part: str = ""
+    """The name by which `--column` selects the row, such as a sampler's label."""
+    weight: int = 1
+
+
+def count_requests(
+    file: str, name: str, rows: Iterable[Request], options: LoadFormat, notes: Sequence[str] = (), time_name: str = ""
+) -> list[Series]:
+    """Return the rate of all requests as a series called `name`, and then that of each part. Raises ScenarioError."""
+    requests = list(islice(rows, MAX_REQUESTS + 1))
+    if not requests:
+        raise ScenarioError(f"{file} has no requests; export it again")
+    if len(requests) > MAX_REQUESTS:
+        raise ScenarioError(f"{file} has more than {MAX_REQUESTS:,} requests; pass a part of it, or export rates")
+
+    def locate(index: int) -> str:
+        return f"{file} line {requests[index].line}"
+
+    times = TimeColumn(time_name, [each.time for each in requests], locate, options, "point").parse()
+    seconds = np.array(count_midnights(times.seconds, locate) if times.base == "clock" else times.seconds)
+    offsets_s = np.round(seconds - seconds.min(), 4)
+    if offsets_s.max() > MAX_DURATION_S:
+        raise ScenarioError(
+            f"{locate(int(offsets_s.argmax()))} is more than {MAX_DURATION_S // 86_400} days after the first "
+            "request; keep only the period to simulate"
+        )
+    # Times without seconds would otherwise put a minute's requests into one second.
+    is_by_minute = offsets_s.any() and not (seconds % 60).any()
+    bin_s = 60 if is_by_minute else min(_LONGEST_BIN_S, math.ceil(offsets_s.max() / 3600) or 1)
+    bins = (offsets_s // bin_s).astype(int)
+    weights = np.array([each.weight for each in requests])
+
+    def read(indexes: Sequence[int]) -> Samples:
+        counts = np.bincount(bins[indexes], weights[indexes], bins.max() + 1)
+        counted = f"The log's requests ({counts.sum():,.0f}) are counted in intervals of {format_duration(bin_s)}."
+        return Samples(
+            times_s=(seconds.min() + bin_s * np.arange(len(counts))).tolist(),
+            values=counts.tolist(),
+            locate=lambda _: file,
+            time_base=times.base,
+            period_s=bin_s,
+            meaning="requests",
+            assumptions=[counted, *notes, *times.assumptions],
+        )
+
+    parts = defaultdict(list)
+    for index, request in enumerate(requests):
+        parts[request.part].append(index)
+    total = Series(file=file, name=name, metric=name, read=partial(read, range(len(requests))))
+    return [
+        total,
+        *(
+            replace(total, name=part, labels={"name": part}, read=partial(read, indexes), role="part")
+            for part, indexes in parts.items()
+            if len(parts) < MAX_SERIES and any(parts)
+        ),
+    ]
+
+
+def list_access_log(file: str, text: str) -> Iterator[Request]:
+    """Yield the requests of a log in the Common or Combined Log Format. Raises ScenarioError."""
+    for number, line in enumerate(split_lines(text), start=1):
+        if time := ACCESS_LOG_TIME.search(line):
+            yield Request(number, f"{time[1]} {time[2]}")
+        elif line:
+            raise ScenarioError(f"{file} line {number}: {quote(line)} is not a request; remove such lines")
+
+
+def list_json_log(file: str, text: str) -> Iterator[Request]:
+    """Yield a request for each line of JSON. Raises ScenarioError."""
+    for number, value in read_json_lines(file, text):
+        fields = dig(value, default={})
+        time = next((str(fields[name]) for name in fields if is_time_name(name) and _is_date(str(fields[name]))), "")
+        yield Request(number, time, next((str(fields[name]) for name in _TARGET_FIELDS if name in fields), ""))
+
+
+def read_csv_log(file: str, text: str, headers: Sequence[Header], options: LoadFormat) -> list[Series]:
+    """Return the series of a table in which each row is a request. Raises ScenarioError."""
+    header, columns = _find_times(file, text, headers)
+    target = next((name for name in _TARGET_FIELDS if name in header.names), None)
+    rows = (
+        Request(row.line, " ".join(map(row.get, columns)), header.get(row, target) if target else "")
+        for row in header.read_rows(file, text)
+    )
+    return count_requests(file, "requests", rows, options, time_name=header.names[columns[0]] if header.names else "")
+
+
+def _is_date(cell: str) -> bool:
+    moment = read_moment(cell)
+    return is_unix_time(cell) or bool(moment and moment.dates and moment.time_s is not None)
+
+
+def _find_times(file: str, text: str, headers: Sequence[Header]) -> tuple[Header, list[int]]:
+    """Return the header, which has no names if the file has none, and the columns of the requests' times."""
+    for header in headers:
+        if {"date", "time"} <= set(header.names):
+            return header, [header.names.index("date"), header.names.index("time")]
+        if header.separator != " " and (named := [at for at, name in enumerate(header.names) if is_time_name(name)]):
+            first = next(header.read_rows(file, text), None)
+            dated = [at for at, cell in enumerate(first.cells if first else ()) if _is_date(cell)]
+            return header, ([at for at in named if at in dated] or dated or named)[:1]
+        if dated := [at for at, cell in enumerate(header.names) if _is_date(cell)]:
+            return Header(header.line - 1, header.separator, []), dated[:1]
+    raise ScenarioError(f"{file} has no column with the requests' times; call that column `time`")

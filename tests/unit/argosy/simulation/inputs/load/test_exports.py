@@ -1,0 +1,146 @@
+"""Tests that each tool's export gives the load that the tool measured, or an error that names the flag to pass."""
+
+import json
+from typing import Any
+
+import pytest
+
+from argosy.simulation.scenario import ScenarioError
+from tests.unit.argosy.simulation.inputs.samples import build, deployment, notes, rates_at
+
+START_S = 1_773_478_800  # 2026-03-14 09:00 UTC
+MINUTES = [f"2026-03-14T09:0{minute}:00Z" for minute in (0, 1, 3)]
+MILLISECONDS = [(START_S + 60 * minute) * 1000 for minute in (0, 1, 3)]
+COUNTS = [600, 1200, 300]
+HITS = "sum:trace.http.request.hits{service:web}"
+
+
+def log(header: str, row: str) -> str:
+    """Return a log with three requests in its first second, none in the next, and two in the last."""
+    rows = (row.replace("UNIX", str(START_S + at)).replace("CLOCK", f"09:00:0{at}") for at in (0, 0, 2, 0, 2))
+    return "\n".join([header, *rows])
+
+
+def table(header: str, row: str) -> str:
+    return "\n".join([header, *map(row.format, MINUTES, COUNTS)])
+
+
+def statistics(name: str, label: str = "RequestCount") -> str:
+    points = [
+        {"Timestamp": at, name: count, "Minimum": 1, "Unit": "Count"}
+        for at, count in zip(MINUTES, COUNTS, strict=True)
+    ]
+    return json.dumps({"Label": label, "Datapoints": points[::-1]})
+
+
+def metric_data(label: str, status: str = "Complete") -> str:
+    pages = [
+        {"Id": "m1", "Label": label, "Timestamps": MINUTES[part], "Values": COUNTS[part], "StatusCode": code}
+        for part, code in ((slice(1, 3), "PartialData"), (slice(1), status))
+    ]
+    return json.dumps({"MetricDataResults": pages})
+
+
+def datadog(query: str) -> str:
+    points = list(zip(map(float, MILLISECONDS), COUNTS, strict=True))
+    return json.dumps({"status": "ok", "series": [{"expression": query, "interval": 60, "pointlist": points}]})
+
+
+def datadog_v2(unit: Any) -> str:
+    attributes = {"series": [{"group_tags": [], "unit": unit}], "times": MILLISECONDS, "values": [COUNTS]}
+    return json.dumps({"data": {"type": "timeseries_response", "attributes": attributes}})
+
+
+@pytest.mark.parametrize(
+    ("load", "values"),
+    [
+        (log("metric_name,timestamp,metric_value", "http_reqs,UNIX,1.0\nhttp_req_duration,UNIX,83.1"), ""),
+        (log("", '{"metric":"http_reqs","type":"Point","data":{"time":"2026-03-14TCLOCK.123456789Z"}}'), ""),
+        (log("timeStamp;elapsed;label", "UNIX250;9;home\nUNIX250;9;home-0"), ""),
+        (log("timeStamp,elapsed,label,URL", "UNIX000,9,home,http://web/\nUNIX000,0,Debug Sampler,null"), ""),
+        (
+            log(
+                "timeStamp,elapsed,label,responseMessage",
+                'UNIX000,9,home,"O\nK"\nUNIX000,9,visit,"Number of samples in transaction : 1, number of failing"',
+            ),
+            "",
+        ),
+        (log("", '192.0.2.1 - - [14/Mar/2026:CLOCK +0000] "GET / HTTP/1.1" 200 5'), ""),
+        (log("TIMESTAMP,In,Out", "2026-03-14 CLOCK.9799600,4808,10"), "requests"),
+        (log("time,status", "UNIX,200"), "requests"),
+        (log("time,n", "UNIX,1"), "requests"),
+        (log("", "UNIX"), "requests"),
+        (log("", '{"ts": UNIX, "path": "/"}'), "requests"),
+    ],
+)
+def test_the_rows_of_a_log_are_counted(load: str, values: str) -> None:
+    if values:
+        with pytest.raises(ScenarioError, match="`--values requests`"):
+            build(load=load)
+    scenario = build(load=load, values=values)
+    assert (scenario.duration_s, rates_at(scenario, 0.5, 1.5, 2.5)) == (3, {"web": [3, 0, 2]})
+    assert "a peak of 3/s and a mean of 1.67/s" in notes(scenario.assumptions)
+
+
+def test_a_log_is_split_by_the_workloads_that_it_names() -> None:
+    load = log("timeStamp,elapsed,label", "UNIX000,1,web\nUNIX000,1,api\nUNIX000,1,api")
+    assert rates_at(build(deployment("web"), deployment("api"), load=load), 0) == {"api": [6], "web": [3]}
+    with pytest.raises(ScenarioError, match=r"only some of its parts \(web, api\)"):
+        build(load=load)
+    assert rates_at(build(load=load, loads=["web=load.csv"]), 0) == {"web": [9]}
+
+
+@pytest.mark.parametrize(
+    ("load", "values"),
+    [
+        (statistics("Sum"), ""),
+        (table("Timestamp,Sum,Unit", "{},{},Count"), ""),
+        (metric_data("app/shop RequestCount"), ""),
+        (metric_data("mine"), "per-row"),
+        (table("Id,m1\nStatusCode,Complete\nMessages,\nFull label,mine\nLabel,mine", "{},{}"), "per-row"),
+        (datadog(f"{HITS}.as_count()"), ""),
+        (datadog(HITS), "per-row"),
+        (datadog(f"{HITS}.as_rate() * 60"), "per-row"),
+        (datadog_v2(None), "per-row"),
+        (table("query,group,time,value", "sum:hits{{*}}.as_count(),,{},{}"), ""),
+    ],
+)
+def test_counts_are_divided_by_their_period(load: str, values: str) -> None:
+    if values:
+        with pytest.raises(ScenarioError, match="`--values per-row`"):
+            build(load=load)
+    scenario = build(load=load, values=values)
+    assert (scenario.duration_s, rates_at(scenario, 30, 90, 150, 210)) == (240, {"web": [10, 20, 0, 5]})
+
+
+@pytest.mark.parametrize("load", [datadog(f"{HITS}.as_rate()"), datadog_v2([{"name": "hit"}, {"name": "second"}])])
+def test_the_rates_of_datadog_are_per_second(load: str) -> None:
+    assert rates_at(build(load=load), 0, 60, 180) == {"web": COUNTS}
+
+
+@pytest.mark.parametrize(("columns", "rate"), [([], 10), (["web=Requests/s"], 10), (["web=/cart"], 4)])
+def test_the_total_of_locust_is_not_added_to_its_parts(columns: list[str], rate: int) -> None:
+    rows = "UNIX,9,GET,/,6,50\nUNIX,9,GET,/cart,3,50\nUNIX,9,POST,/cart,1,50\nUNIX,9,,Aggregated,10,150"
+    scenario = build(load=log("Timestamp,User Count,Type,Name,Requests/s,Total Request Count", rows), columns=columns)
+    assert rates_at(scenario, 0) == {"web": [rate]}
+
+
+@pytest.mark.parametrize(
+    ("load", "message"),
+    [
+        ('{"metrics": {"http_reqs": {"count": 5}}}', "k6's summary"),
+        ("Type,Name,Request Count,Requests/s\n,Aggregated,5,1", "_stats_history.csv"),
+        ('<?xml version="1.0"?>\n<testResults>', "output_format=csv"),
+        ("timeStamp,elapsed,label\n", "has no requests"),
+        (f"timeStamp,elapsed,label\n{START_S}000,1,a\nsoon,1,a", "line 3: 'soon' is not a time"),
+        ('{"Datapoints": []}', "no data points"),
+        (statistics("Minimum"), "is not a Sum"),
+        (statistics("Sum", "RequestCountPerTarget"), "the load of one target"),
+        (metric_data("RequestCount", "PartialData"), "only a part"),
+        (table("Time,sum(rate(hits[1m])) * 60", "{},{}"), "multiplies or divides a rate"),
+        ("time,n\n" + "".join(f"{START_S + at / 7},5\n" for at in range(30)), "--values requests"),
+    ],
+)
+def test_an_export_that_is_not_a_load_is_rejected(load: str, message: str) -> None:
+    with pytest.raises(ScenarioError, match=message):
+        build(load=load)
