@@ -40,7 +40,15 @@ SOAK_GROUPS = (
     SoakGroup("machines", _cluster_tests("firewall", "join", "join_ipv6", "planes", "planes_over_time")),
     SoakGroup("cluster", ("tests/e2e/cluster",)),
     SoakGroup("histories", ("tests/e2e/faults/test_histories.py",), parts=8),
-    SoakGroup("explore", ("tests/e2e/faults/test_explore.py", "tests/e2e/faults/test_public_bugs.py"), parts=5),
+    SoakGroup(
+        "explore",
+        (
+            "tests/e2e/faults/test_explore.py",
+            "tests/e2e/faults/test_explore_checks.py",
+            "tests/e2e/faults/test_public_bugs.py",
+        ),
+        parts=5,
+    ),
     SoakGroup("pod-matrix", ("tests/e2e/faults/test_pod_matrix.py",)),
     SoakGroup("faults", ("tests/e2e/faults",)),
     SoakGroup("network", ("tests/e2e/network",)),

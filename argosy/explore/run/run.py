@@ -130,6 +130,8 @@ class _Run:
             failure = cause.failure if isinstance(cause, RunFailed) else None
             self._is_conclusive = isinstance(cause, RunFailed) or cause.is_conclusive
         fired_s = self._injection.fired_s
+        if failure is not None and self._is_upgrade and not fired_s:
+            raise SetupError("\n    ".join([f"with --upgrade-from, {failure.summarize()}", *failure.output]))
         is_tested = self._is_conclusive and fired_s > 0
         outcome = Outcome(failure, is_tested=is_tested, has_fired=fired_s > 0, faults=self._injection.faults)
         if self._baseline is None or job.merged_steps:

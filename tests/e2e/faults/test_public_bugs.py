@@ -69,7 +69,7 @@ def test_a_public_bug_is_found_without_a_hint(name: str, tmp_path: Path) -> None
 @pytest.mark.timeout(1800)
 @pytest.mark.parametrize("name", BUGS)
 def test_a_fixed_operator_has_no_findings(name: str, tmp_path: Path) -> None:
-    report = explore_sample(name, tmp_path, is_fixed=True)
+    report = explore_sample(name, tmp_path, "--fault=faults", is_fixed=True)
     assert not report["findings"]
     assert list(report["points"].values()).count("passed") >= MIN_FAULTY_RUNS
 
@@ -79,7 +79,8 @@ def test_a_fixed_operator_has_no_findings(name: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("is_fixed", [False, True], ids=["buggy", "fixed"])
 def test_a_missed_deletion_behind_a_finalizer_reveals_a_stale_cache(is_fixed: bool, tmp_path: Path) -> None:
     scenario = OPERATORS / "scenarios" / "claim_cleanup"
-    report = explore(OPERATORS / "name_cache.py", scenario, tmp_path, "--patience=10s", is_fixed=is_fixed)
+    flags = ("--fault=faults", "--patience=10s")
+    report = explore(OPERATORS / "name_cache.py", scenario, tmp_path, *flags, is_fixed=is_fixed)
     expected = [] if is_fixed else [["ConfigMap default/zk is missing"]]
     assert [finding["differences"] for finding in report["findings"]] == expected
 

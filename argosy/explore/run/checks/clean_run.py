@@ -6,6 +6,7 @@ from typing import Final
 
 from argosy.explore.core.checks.clean_run import Problem, find_problems
 from argosy.explore.core.findings import Failure
+from argosy.explore.core.points import Point, build_api_faults
 from argosy.explore.core.trace import READS
 from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.world import RunFailed
@@ -51,8 +52,18 @@ async def check_write_loop(branch: Branch) -> None:
         if count_writes() - before < LOOP_WRITES_PER_S * LOOP_WINDOW_S:
             return
     # The operator's time runs slowly on a loaded machine, where a heartbeat would otherwise look like a loop.
-    if (writes := count_writes() - first) >= LOOP_WRITES_PER_S * waited_s:
+    writes = count_writes() - first
+    if writes >= LOOP_WRITES_PER_S * waited_s or await _stops_without_events(branch):
         detail = f"the operator never stops writing {ref}"
         evidence = [f"It changed the object {writes} times in {waited_s:.0f} s; each write may trigger the next."]
         cause = ("write-loop", ref.resource)
         raise RunFailed(Failure("problem", branch.point.step, detail=detail, evidence=evidence, cause=cause))
+
+
+async def _stops_without_events(branch: Branch) -> bool:
+    """Return whether the operator stops writing once its watches stall, which a timer would not."""
+    world = branch.world
+    for fault in build_api_faults(Point("stall", branch.point.step), world.operator_users):
+        await world.api.create(fault)
+    await branch.pause(LOOP_WINDOW_S)
+    return world.activity.unwritten_s > LOOP_WINDOW_S / 2

@@ -5,9 +5,10 @@ from __future__ import annotations
 from argosy.explore.core.checks import clean_run, history
 from argosy.explore.core.checks.harm import find_harm
 from argosy.explore.core.findings import Difference, Failure
-from argosy.explore.run.checks.branch import Branch, NotApplicable
+from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.settling import SLOW_CHANGE_S
 from argosy.explore.run.world import RunFailed
+from argosy.explore.settings import SetupError
 
 
 async def restart(branch: Branch) -> None:
@@ -21,8 +22,10 @@ async def upgrade(branch: Branch) -> None:
     """Replace the previous version with the operator, and fail on any harm or if it cannot take over."""
     world = branch.world
     settings = branch.job.settings
-    if not settings.upgrade_from or not any(call.is_change and call.step for call in world.trace.calls):
-        raise NotApplicable
+    if not settings.upgrade_from:
+        raise SetupError("an upgrade needs the previous version; pass its command with --upgrade-from")
+    if not any(call.is_change and call.step for call in world.trace.calls):
+        raise SetupError("the operator of --upgrade-from does not react to the scenario; check its command")
     before = branch.objects
     fresh = history.Expected(branch.baseline, branch.point.step)
     await world.kill_operators()
