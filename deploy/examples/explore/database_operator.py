@@ -11,11 +11,12 @@ SERVICES = ResourceName("", "v1", "services")
 
 
 class Databases(Controller[None]):
-    name, watches, writes = "databases", (DATABASES, SECRETS), (SECRETS, SERVICES)
+    name, watches, writes = "databases", (DATABASES, SECRETS, SERVICES), (SECRETS, SERVICES)
 
     def __init__(self, context: Context[None]) -> None:
         super().__init__(context)
         self.enqueue_changes(self.informer(DATABASES))
+        self.enqueue_changes(self.informer(SERVICES))  # A Service has the name of its Database.
 
     async def reconcile(self, key: str) -> None:
         database = self.informer(DATABASES).get(key)

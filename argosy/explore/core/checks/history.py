@@ -47,7 +47,7 @@ class Expected(NamedTuple):
 def is_record(ref: Ref, obj: JsonObject) -> bool:
     """Return whether an object stands for something that happened once, such as a Job."""
     if ref.resource == "pods":
-        return meta.spec(obj).get("restartPolicy", "Always") != "Always"
+        return meta.spec(obj).get("restartPolicy") in ("Never", "OnFailure")
     return bool(_RECORD.fullmatch(ref.kind))
 
 
