@@ -56,7 +56,7 @@ def build_cloudwatch_source(
         if name == _QUEUE:
             return _STATISTICS[statistic](each_minute)
         total = mean_arrivals(workload, end_s, period_s) * period_s
-        return total / max(fmean(each_minute), 1) if name == "RequestCountPerTarget" else total
+        return total * workload.share / max(fmean(each_minute), 1) if name == "RequestCountPerTarget" else total
 
     each = " for each ready pod" if name == "RequestCountPerTarget" else ""
     return MetricSource(read, f"the {statistic.lower()} of {signal.value}{each} in periods of {period_s} s", delay_s)

@@ -48,7 +48,7 @@ class Scraper:
         key = (workload, signal, lookback_s)
         if key not in self._tracked:
             count = math.ceil(lookback_s / self.interval_s) + 2
-            value = self._measure(workload, Signal.ARRIVED if signal.is_counter else signal)
+            value = self._measure(workload, signal, is_initial=True)
             self._tracked[key] = Samples(deque([value] * count, count), self.scraped_s, self.interval_s)
             self._handled.setdefault(workload, workload.handled_total)
         return self._tracked[key]
@@ -61,28 +61,29 @@ class Scraper:
         """Add a sample to each signal. The traffic must have been accounted for until `now_s`."""
         self.scraped_s = now_s
         for (workload, signal, _), samples in self._tracked.items():
-            samples.values.appendleft(self._measure(workload, signal))
+            samples.values.appendleft(self._measure(workload, signal, is_initial=now_s <= 0))
             samples.newest_s = now_s
         for workload in self._handled:
             self._handled[workload] = workload.handled_total
             workload.spikes.on_sample(now_s)
 
-    def _measure(self, workload: WorkloadState, signal: Signal) -> float | None:
+    def _measure(self, workload: WorkloadState, signal: Signal, *, is_initial: bool) -> float | None:
         if signal is Signal.QUEUE:
             return count_messages(workload)
         if not signal.is_counter:
             return workload.ready if signal is Signal.READY else workload.supply.desired
-        # The warm-up begins without pods, but stands for a cluster that has been serving the initial load.
-        if signal is Signal.ARRIVED or self.scraped_s <= 0:
+        if signal is Signal.ARRIVED:
             return mean_arrivals(workload, self.scraped_s, self.interval_s)
+        if is_initial:  # The warm-up begins without pods, but stands for a cluster that has been serving its load.
+            return mean_arrivals(workload, self.scraped_s, self.interval_s) * workload.share
         handled = workload.handled_total - self._handled[workload]
         return handled / self.interval_s if handled or workload.ready else None
 
 
 def mean_arrivals(workload: WorkloadState, end_s: float, window_s: float) -> float:
-    """Return the mean rate of the workload's share of its load in the window that ends at `end_s`."""
+    """Return the mean rate at which load reaches the workload's Service in the window that ends at `end_s`."""
     assert workload.curve is not None
-    return workload.curve.mean(end_s - window_s, end_s) * workload.share
+    return workload.curve.mean(end_s - window_s, end_s)
 
 
 def count_messages(workload: WorkloadState) -> int:

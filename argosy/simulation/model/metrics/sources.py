@@ -117,7 +117,7 @@ class SourceBuilder:
         """Return the source for a PromQL query. `declared` says what its series measure, whatever their labels."""
         interval_s = self._scraper.interval_s
         meanings: dict[str, None] = {}
-        loads: set[tuple[WorkloadState, Signal]] = set()
+        loads: dict[tuple[WorkloadState, Signal], str] = {}
         lookbacks_s = [0.0]
 
         def select(selector: ast.VectorSelector, lookback_s: float, as_counter: bool) -> Selection:
@@ -129,13 +129,16 @@ class SourceBuilder:
             where = "" if measured is workload else f" at {measured.label}"
             meanings[f"{selector.name} as {signal.value}{where}"] = None
             lookbacks_s.append(lookback_s)
-            if signal in SIGNALS.values():
-                loads.add((measured, signal))
+            series = f"{selector.name}{selector.matchers}"
+            if signal in SIGNALS.values() and loads.setdefault((measured, signal), series) != series:
+                raise NotUnderstoodError("the query combines series that each have an unknown share of the load")
             return Selection(self._scraper.track(measured, signal, lookback_s), shape, lambda: max(measured.ready, 1))
 
         read = compile_query(query, select, adds_series=declared is not None)
         description = " and ".join(meanings) or "a constant"
-        return MetricSource(read, description, max(lookbacks_s) + interval_s, loads == {(workload, Signal.HANDLED)})
+        return MetricSource(
+            read, description, max(lookbacks_s) + interval_s, set(loads) == {(workload, Signal.HANDLED)}
+        )
 
     def _resolve(
         self, workload: WorkloadState, selector: ast.VectorSelector, declared: str | None, *, as_counter: bool
@@ -154,6 +157,9 @@ class SourceBuilder:
         if not given:
             _check_matchers(selector)
             workload = self._find_measured(workload, selector)
+            labels = {each.name for each in selector.matchers.matchers}
+            if signal is Signal.ARRIVED and workload.model.pool and "destination_workload" in labels:
+                return workload, Signal.HANDLED, Shape.MANY  # Only its part of the Service's load counts.
         if name == "up" or (as_counter and (given or signal is Signal.HANDLED)):
             return workload, signal, Shape.PER_POD
         is_split = as_counter or (name.startswith("kafka_") and not name.endswith("_sum"))

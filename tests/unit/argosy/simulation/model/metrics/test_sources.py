@@ -11,6 +11,7 @@ from argosy.control_plane.autoscaler.event_driven.triggers.trigger import Trigge
 from argosy.simulation.inputs.metric_delays import apply_metric_delays
 from argosy.simulation.inputs.model_file import read_flag
 from argosy.simulation.model.journal import Journal
+from argosy.simulation.model.latency import LatencyEstimator
 from argosy.simulation.model.metrics.client import ModelMetrics
 from argosy.simulation.model.metrics.names import Signal, find_metric_signal
 from argosy.simulation.model.metrics.triggers import ModelTriggers
@@ -75,6 +76,7 @@ def test_a_query_is_evaluated(query: str, expected: float) -> None:
     [
         ('sum(rate(http_requests_total{code=~"5.."}[1m]))', "unknown share"),
         ("sum(rate(failed_http_requests_total[1m]))", "not a known"),
+        (f"sum({OWN}) + sum(rate(api_requests_total[1m]))", "combines series"),
         ("sum(http_requests_total)", "only within a rate"),
         (OWN, "several series"),
         (f"sum by (code) ({OWN})", "several series"),
@@ -99,7 +101,7 @@ def test_an_assertion_neither_passes_nor_fails_with_an_unknown_trigger(assertion
     bench = Bench()
     with pytest.raises(TriggerReadError):
         bench.read("datadog", query="sum:requests{*}.as_count()")
-    run = Result(seed=1, duration_s=300, workloads=(bench.web.finish(()),))
+    run = Result(seed=1, duration_s=300, workloads=(bench.web.finish(LatencyEstimator(1)),))
     assert parse_assertion(assertion).check(bench.scenario, [run]).verdict == "inconclusive"
 
 
@@ -108,6 +110,12 @@ def test_the_model_file_declares_a_series_or_a_whole_value() -> None:
     assert Bench(metrics={"prometheus": "rate"}).read(query="increase(hits[30s])") == 12_000
     late = MetricModel(measures="rate", factor=60, delay_s=45, is_per_pod=True)
     assert Bench(metrics={"datadog": late}).read("datadog") == 1500
+
+
+def test_a_proxy_counts_the_load_of_the_whole_service() -> None:
+    bench = Bench()
+    bench.web.share = 0.5
+    assert bench.read(query=f"sum(rate({PROXY}[1m]))") == 300
 
 
 def test_absent_pods_report_no_traffic() -> None:
