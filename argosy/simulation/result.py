@@ -241,10 +241,33 @@ class Variant(Struct, frozen=True):
     """The assumed inputs that `--sensitivity` can vary."""
 
 
+class Backtest(Struct, frozen=True, kw_only=True):
+    """How well the inputs that were fitted to the first half of a workload's history predict the second half."""
+
+    workload: str
+    fitted: dict[str, str]
+    """The values by field, as in a model file."""
+    unfitted: tuple[str, ...]
+    """The fields that keep their defaults, because the history does not determine them."""
+    duration_s: float
+    actual: Series
+    simulated: Series
+    mean_error: float
+    """Like `max_error`, this is an absolute difference in desired replicas."""
+    max_error: float
+    relative_error: float
+    """The mean error divided by the mean of the actual replicas."""
+
+    @property
+    def peak(self) -> float:
+        return max(1.0, *self.actual.values, *self.simulated.values)
+
+
 class Study(Struct, frozen=True):
     """All variants of one `argosy simulate`. There is more than one only with `--compare`."""
 
     variants: tuple[Variant, ...]
+    history: Backtest | None = None
 
     @property
     def checks(self) -> list[Check]:

@@ -119,6 +119,14 @@ class PrometheusClient:
         except (KeyError, TypeError, ValueError, AttributeError) as error:
             raise PrometheusError(f"cannot parse the response to {promql}: {error!r}") from None
 
+    async def query_range(self, promql: str, start_s: float, end_s: float, step_s: float) -> list[object]:
+        """Run a range query, and return its series as the API encodes them. Raises PrometheusError on failure."""
+        query = urlencode({"query": promql, "start": start_s, "end": end_s, "step": step_s})
+        found = await self._get_data(f"/api/v1/query_range?{query}")
+        if not isinstance(found, dict) or not isinstance(result := found.get("result"), list):
+            raise PrometheusError(f"the query {promql} returned no list of series")
+        return result
+
     async def _get_data(self, path: str) -> object:
         response = await self._send(path, self._timeout_s)
         if len(response.body) >= MAX_RESPONSE_BYTES:

@@ -57,6 +57,7 @@ PACKAGES_BY_REQUIREMENT: Final[dict[str, tuple[str, ...]]] = {
     "my_print_defaults": ("mariadb-client-core",),
     "rabbitmq-server": ("rabbitmq-server",),
     "epmd": ("erlang-base",),
+    "prometheus": ("prometheus",),
 }
 """Each requirement's package names in the order of FAMILIES. A single name applies to all."""
 OCI_RUNTIMES: Final = ("crun", "runc")
@@ -72,7 +73,7 @@ OPTIONAL_DEBIAN_REQUIREMENTS: Final = ("docker-registry", "nginx's stream module
 """The requirements of `--local-registry` and of TLS, TCP and UDP Gateways, whose names differ elsewhere."""
 TEST_REQUIREMENTS: Final = (
     *("runc", "docker-registry", "etcd", "etcdctl", "h2load", "node", "chromium", "newuidmap"),
-    *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd"),
+    *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd", "prometheus"),
 )
 """The programs that Argosy's own tests need. Only Debian's package names are known."""
 SERVICE_BY_PACKAGE: Final = {
@@ -83,6 +84,7 @@ SERVICE_BY_PACKAGE: Final = {
     "postgresql": "postgresql",
     "rabbitmq-server": "rabbitmq-server",
     "erlang-base": "epmd",
+    "prometheus": "prometheus",
 }
 """The service that each Debian package would start. Clusters run their own instances instead."""
 

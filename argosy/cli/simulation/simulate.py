@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import sys
 import traceback
+from collections.abc import Sequence
 from dataclasses import dataclass
 from pathlib import Path
 from typing import TYPE_CHECKING, Annotated, Final
@@ -17,7 +18,7 @@ from argosy.cli.options import command_from_dataclass, format_error
 
 if TYPE_CHECKING:
     from argosy.simulation.inputs.flags import InputFlags
-    from argosy.simulation.result import Study
+    from argosy.simulation.result import Backtest, Result, Study
     from argosy.simulation.scenario import Scenario
 
 BAD_INPUT: Final = 2
@@ -31,6 +32,7 @@ FLAG_HEADINGS: Final = {
     "Scenario options": "--filename --from-cluster --context --kubeconfig --namespace --load --model --hours "
     "--start --nodes --node-group --cpu-per-request --startup --flag",
     "Load file options": "--column --load-shape --values --decimal --date-order --time-unit --time-zone --duplicates",
+    "History options": "--prometheus --history --history-for --history-period --history-query",
     "Run options": "--compare --name --assert --seed --seeds --sensitivity --jobs",
     "Output options": "--html --json --recording --help",
 }
@@ -90,6 +92,13 @@ class Options:
     time_unit: Annotated[str, _option("UNIT", "Unit of times that are plain numbers: ms, s, m, h, d or excel.")] = ""
     time_zone: Annotated[str, _option("ZONE", "Zone of times that have none. Default: UTC.")] = ""
     duplicates: Annotated[str, _option("RULE", "What two values for one time mean: step, sum or last.")] = ""
+    prometheus: Annotated[str, _option("URL", "Fit the model to a workload's history, and show its error.")] = ""
+    history: Annotated[str, _option("DIRECTORY", "Like --prometheus, but from saved range queries.")] = ""
+    history_for: Annotated[str, _option("WORKLOAD", "Whose history it is. Default: the only autoscaled one.")] = ""
+    history_period: Annotated[str, _option("LENGTH[@END]", "The period to query. Default: the last 6h.")] = ""
+    history_query: Annotated[
+        Repeated, _option("NAME=QUERY", "Replace the query for requests, cpu, replicas or ready. Repeatable.")
+    ] = None
     compare: Annotated[
         Repeated, _option("[NAME=]PATH", "Also run a variant with these manifests and model changes. Repeatable.")
     ] = None
@@ -150,8 +159,10 @@ def _run(options: Options) -> Study:
     from argosy.base.optional_dependencies import require_cluster_extra
 
     require_cluster_extra()
+    from msgspec.structs import replace
+
     from argosy.host import RealClock
-    from argosy.simulation.inputs.build import build_scenarios, list_side_paths
+    from argosy.simulation.inputs.build import list_side_paths
     from argosy.simulation.study.assertions import parse_assertion
     from argosy.simulation.study.plan import Plan
     from argosy.simulation.study.progress import ProgressLine
@@ -162,7 +173,8 @@ def _run(options: Options) -> Study:
         if not least <= (number := getattr(options, flag[2:])) <= most:
             raise ValueError(f"{flag} {number}: must be between {least} and {most}")
     assertions, flags = [parse_assertion(text) for text in options.assertions or ()], _read_input_flags(options)
-    scenarios = build_scenarios(flags)
+    workers = options.jobs or min(os.cpu_count() or 1, MAX_DEFAULT_JOBS)
+    scenarios, backtest = _build_scenarios(options, flags, workers)
     for scenario in scenarios:
         for assertion in assertions:
             assertion.validate(scenario)
@@ -185,8 +197,8 @@ def _run(options: Options) -> Study:
     _print_loads(scenarios[0])
     print(plan.describe(), file=sys.stderr)
     with ProgressLine(sys.stderr, RealClock()) as progress:
-        results = run_jobs(jobs, options.jobs or min(os.cpu_count() or 1, MAX_DEFAULT_JOBS), progress.show)
-    study = plan.build_study(results)
+        results = run_jobs(jobs, workers, progress.show)
+    study = replace(plan.build_study(results), history=backtest)
     _write_reports(study, html, as_json=options.as_json)
     for path in [*[html] * bool(html), *recordings]:
         print(f"Wrote {path}.", file=sys.stderr)
@@ -201,6 +213,32 @@ def _print_loads(scenario: Scenario) -> None:
     lines = [f"The load of {name} has {describe_load(load)}." for name, load in loads.items() if load]
     for line in (*lines, *(f"Note: {doubt.reason} {doubt.remedy}" for doubt in scenario.doubts)):
         print(sanitize_line(line, sys.maxsize), file=sys.stderr)
+
+
+def _build_scenarios(options: Options, flags: InputFlags, workers: int) -> tuple[list[Scenario], Backtest | None]:
+    from argosy.host import RealClock
+    from argosy.simulation.history.fit import build_fitted_scenarios
+    from argosy.simulation.history.queries import HistoryFlags
+    from argosy.simulation.inputs.build import build_scenarios
+    from argosy.simulation.study.messages import Job
+    from argosy.simulation.study.progress import ProgressLine
+    from argosy.simulation.study.runner import run_jobs
+
+    def run(scenarios: Sequence[Scenario]) -> list[Result]:
+        with ProgressLine(sys.stderr, RealClock()) as progress:
+            return run_jobs([Job(each, options.seed) for each in scenarios], workers, progress.show)
+
+    history = HistoryFlags(
+        url=options.prometheus,
+        directory=options.history,
+        workload=options.history_for,
+        period=options.history_period,
+        queries=options.history_query or (),
+    )
+    if history == HistoryFlags():
+        return build_scenarios(flags), None
+    print("Fitting the model to the history.", file=sys.stderr)
+    return build_fitted_scenarios(flags, history, run, RealClock().now())
 
 
 def _read_input_flags(options: Options) -> InputFlags:

@@ -57,14 +57,12 @@ class _Draft:
     """The Deployments that stand for Argo Rollouts."""
 
 
-def build_scenarios(flags: InputFlags) -> list[Scenario]:
+def build_scenarios(flags: InputFlags, base: Setup | None = None) -> list[Scenario]:
     """Read all input, and return the base scenario and one for each `--compare`. Raises UserError."""
     options, namespace = flags.read_load_format(), flags.namespace or "default"
-    if check_dns_label(namespace):
-        raise ScenarioError(f"--namespace {namespace}: a namespace has lower-case letters, digits and dashes only")
     if len(flags.compare) >= MAX_VARIANTS:
         raise ScenarioError(f"--compare can be given at most {MAX_VARIANTS - 1} times")
-    base = _read_base(flags, namespace)
+    base = base or read_base(flags)
     setups = [base, *(read_variant(text, base, namespace) for text in flags.compare)]
     names = [setup.name for setup in setups]
     if repeated := [name for name in names if names.count(name) > 1]:
@@ -89,7 +87,10 @@ def list_side_paths(flags: InputFlags) -> list[str]:
     return [path for path in (*paths, *(path for text in flags.compare for path in split_variant(text)[1])) if path]
 
 
-def _read_base(flags: InputFlags, namespace: str) -> Setup:
+def read_base(flags: InputFlags) -> Setup:
+    """Read the objects and models of the base scenario. Raises UserError."""
+    if check_dns_label(namespace := flags.namespace or "default"):
+        raise ScenarioError(f"--namespace {namespace}: a namespace has lower-case letters, digits and dashes only")
     if not (flags.files or flags.from_cluster):
         raise ScenarioError("there is nothing to simulate; pass manifests with -f, or use --from-cluster")
     if (flags.context or flags.kubeconfig) and not flags.from_cluster:

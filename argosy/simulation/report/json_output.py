@@ -40,6 +40,7 @@ def render_json(study: Study) -> bytes:
         "doubts": study.doubts,
         "not_modeled": OMISSIONS,
         "variants": variants,
+        **({"history": study.history} if study.history else {}),
     }
     text = orjson.dumps(document, default=_encode, option=orjson.OPT_INDENT_2 | orjson.OPT_APPEND_NEWLINE).decode()
     return _CONTROL.sub(lambda match: f"\\u{ord(match[0]):04x}", text).encode()

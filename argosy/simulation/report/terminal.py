@@ -13,11 +13,12 @@ from rich.text import Text
 
 from argosy.simulation.report import tables
 from argosy.simulation.report.answer import PHASES, describe_scope, summarize, write_answer
+from argosy.simulation.report.backtest import describe_backtest
 from argosy.simulation.report.charts import collect_node_lines, collect_workload_lines
 from argosy.simulation.report.notes import OMISSIONS, NoteGroup, describe_variations, group_notes, list_events
-from argosy.simulation.report.series import Steps, find_peaks
+from argosy.simulation.report.series import Floats, Steps, find_peaks
 from argosy.simulation.report.spikes import describe_spike, describe_wait, has_phases, select_spikes
-from argosy.simulation.result import Study
+from argosy.simulation.result import Backtest, Study
 from argosy.simulation.units import format_count, format_time
 from argosy.why.explanation import sanitize_line
 
@@ -65,6 +66,8 @@ def _build_parts(study: Study, console: Console) -> Iterator[RenderableType]:
     if variations := describe_variations(study):
         yield ""
         yield _text(variations)
+    if study.history:
+        yield from _history_section(study.history, console)
     yield from _note_section("Assumed", group_notes(study, "assumptions"))
     yield from _note_section("Ignored", group_notes(study, "ignored"))
     yield from _note_section("Not modeled", [NoteGroup(text, []) for text in OMISSIONS])
@@ -127,6 +130,21 @@ def _note_section(title: str, groups: Sequence[NoteGroup], style: str = "bold") 
     yield items
 
 
+def _history_section(test: Backtest, console: Console) -> Iterator[RenderableType]:
+    yield ""
+    yield _text("Compared with history", "bold")
+    yield _text(describe_backtest(test))
+    starts_s = np.linspace(0, test.duration_s, min(max(console.width - 30, 12), MAX_CHART_COLUMNS), endpoint=False)
+    for title, steps in (("Actual", Steps.of(test.actual)), ("Simulated", Steps.of(test.simulated))):
+        chart = _draw_blocks(find_peaks(steps, starts_s) / test.peak, console)
+        yield Text(f"{title:<10}{chart} peak {format_count(steps.peak())}", no_wrap=True)
+
+
+def _draw_blocks(fractions: Floats, console: Console) -> str:
+    blocks = " .:-=+*#@" if console.options.ascii_only else " ▁▂▃▄▅▆▇█"
+    return "".join(blocks[level] for level in np.ceil(fractions * (len(blocks) - 1)).astype(int))
+
+
 def _draw_charts(study: Study, console: Console) -> RichTable:
     """Draw each series as one line of blocks. The variants of a series share its scale."""
     runs = [variant.runs[0] for variant in study.variants]
@@ -135,7 +153,6 @@ def _draw_charts(study: Study, console: Console) -> RichTable:
     duration_s = max(run.duration_s for run in runs)
     width = min(max(console.width - 30 - max(name.cell_len for name in names), 12), MAX_CHART_COLUMNS)
     starts_s = np.linspace(0, duration_s, width, endpoint=False)
-    blocks = " .:-=+*#@" if console.options.ascii_only else " ▁▂▃▄▅▆▇█"
     drawn = RichTable.grid(padding=(0, 1))
     for title, key, color in _CHARTS:
         variants = [each.get(key, Steps(np.empty(0), np.empty(0))) for each in lines]
@@ -143,7 +160,7 @@ def _draw_charts(study: Study, console: Console) -> RichTable:
         for at, steps in enumerate(variants if scale else ()):
             # For pods and nodes, a short dip says more than a short peak.
             peaks = find_peaks(steps, starts_s, lowest=key.startswith("ready"))
-            chart = "".join(blocks[level] for level in np.ceil(peaks / scale * (len(blocks) - 1)).astype(int))
+            chart = _draw_blocks(peaks / scale, console)
             peak = f"peak {format_count(steps.peak())}"
             drawn.add_row("" if at else title, names[at], Text(chart, color, no_wrap=True), peak)
     drawn.add_row("", "", Text("0s" + format_time(duration_s).rjust(width - 2), "dim"), "")

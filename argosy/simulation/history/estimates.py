@@ -1,0 +1,58 @@
+"""Estimates the model's inputs from measurements, and computes how far a simulation is from them."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import numpy as np
+
+from argosy.simulation.history.measurements import Measurements
+from argosy.simulation.report.series import Floats, Steps
+from argosy.simulation.result import Series
+
+BLOCK_S: Final = 600.0
+"""CPU and requests are averaged over this long, because their queries have different windows."""
+MIN_BLOCKS: Final = 6
+MAX_SIMILARITY: Final = 0.99
+"""If the pods follow the requests more closely than this cosine, their shares of the CPU cannot be told apart."""
+
+
+def estimate_idle_cores(history: Measurements) -> float | None:
+    """Return the CPU of a pod without load by least squares, or None if the history does not show it."""
+    blocks = min(int(history.times_s[-1] // BLOCK_S), len(history.cpu))
+    if blocks < MIN_BLOCKS:
+        return None
+    requests, pods, cpu = (
+        np.array([block.mean() for block in np.array_split(each, blocks)])
+        for each in (history.requests, history.ready, history.cpu)
+    )
+    if requests @ pods >= MAX_SIMILARITY * np.linalg.norm(requests) * np.linalg.norm(pods):
+        return None
+    per_request_s, idle_cores = np.linalg.lstsq(np.column_stack((requests, pods)), cpu)[0]
+    return max(float(idle_cores), 0.0) if per_request_s > 0 else None
+
+
+def estimate_cpu_per_request_s(history: Measurements, idle_cores: float) -> float | None:
+    """Return the CPU time of a request, or None if there were no requests or no CPU beyond the idle pods'."""
+    busy, requests = float(history.cpu.sum() - idle_cores * history.ready.sum()), float(history.requests.sum())
+    return busy / requests if busy > 0 and requests else None
+
+
+def estimate_time_to_ready_s(history: Measurements) -> float | None:
+    """Return how long added pods typically took to become ready, or None if none did."""
+    waits = []
+    for start in np.flatnonzero(np.diff(history.replicas) > 0) + 1:
+        wanted = history.replicas[start]
+        end = start + np.argmax((history.ready[start:] >= wanted) | (history.replicas[start:] < wanted))
+        if history.ready[end] >= wanted > history.ready[start - 1]:
+            waits.append(history.unix_s[end] - history.unix_s[start])
+    if not waits:
+        return None
+    # The mean resolves less than one step. Waits far above the median were for nodes, which are simulated.
+    typical_s = np.quantile(waits, 0.5, method="lower")
+    return float(np.mean([each for each in waits if each <= 2 * typical_s + history.step_s]))
+
+
+def compute_errors(history: Measurements, simulated: Series) -> Floats:
+    """Return by how many replicas a simulation differs from the history at each of its times."""
+    return np.abs(Steps.of(simulated).values_at(history.times_s) - history.replicas)
