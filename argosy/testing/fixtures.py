@@ -5,7 +5,6 @@ from __future__ import annotations
 import contextlib
 import json
 import os
-import warnings
 from collections.abc import Iterator, Sequence
 from typing import Final
 
@@ -14,21 +13,21 @@ import pytest
 from argosy.base import optional_dependencies, well_known
 from argosy.base.errors import UserError
 from argosy.host import RealClock
-from argosy.testing import clusters, leftovers
+from argosy.testing import leftovers
 from argosy.testing.clusters import Cluster
 from argosy.testing.failures import CommandFailed, should_hide_traceback
-from argosy.testing.lapses import check_lapses
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
-from argosy.testing.reports import add_summary_note, clusters_of
+from argosy.testing.ownership import clusters_of, heal_after
+from argosy.testing.reports import add_summary_note
 
 KEPT_CLUSTER_NAME: Final = "pytest"
 """The cluster name that `--keep-cluster` uses by default."""
 __tracebackhide__ = should_hide_traceback
 
 
-@pytest.fixture(autouse=True)
+@pytest.fixture
 def _argosy_checks(request: pytest.FixtureRequest) -> Iterator[None]:
-    """Apply `heal_faults` and `_containers`. If they were autouse, a project's fixtures of those names would be."""
+    """Apply `heal_faults` and `_containers`, which a project may override. `ChecksPlugin` adds this to tests."""
     if clusters_of(request.node):
         request.getfixturevalue("_containers")
         request.getfixturevalue("heal_faults")
@@ -50,26 +49,7 @@ def heal_faults(request: pytest.FixtureRequest) -> Iterator[None]:
 def _healing(request: pytest.FixtureRequest) -> Iterator[None]:
     begun_s = RealClock.now()
     yield
-    api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
-    while clusters.harmed:
-        from argosy.deploy.chaos.api import Chaos
-        from argosy.deploy.chaos.pods import probe
-        from argosy.deploy.spec.layout import Layout
-
-        while probe.running:
-            probe.running.pop().stop()
-        name = clusters.harmed.pop()
-        if os.path.isdir(Layout(name).run_dir):
-            chaos = Chaos(name, clusters.lapses.append)
-            chaos.api_faults = api_faults
-            chaos.heal()
-    for fault in api_faults:
-        with contextlib.suppress(UserError):  # The test may have stopped or removed the cluster.
-            if problem := fault.finish():
-                warnings.warn(pytest.PytestWarning(problem), stacklevel=1)
-    healed = list(clusters.lapses)
-    clusters.lapses.clear()
-    check_lapses(request.node, clusters_of(request.node), healed, begun_s)
+    heal_after(request.node, begun_s)
 
 
 @pytest.fixture

@@ -1,14 +1,31 @@
-"""Keeps the plugin's fixtures from overriding those of other plugins, because pytest loads it in every project."""
+"""Keeps the plugin's fixtures out of the projects that do not use them, because pytest loads it in every project.
+
+They do not override the fixtures of other plugins, and hooks take the place of an autouse fixture.
+"""
 
 from __future__ import annotations
 
+import contextlib
+import functools
+import os
 import sys
+import warnings
+from collections.abc import Generator
 from itertools import takewhile
 from typing import Final
 
 import pytest
 
+from argosy.base.errors import UserError
+from argosy.host import RealClock
+from argosy.testing import clusters
+from argosy.testing.clusters import Cluster
+from argosy.testing.failures import should_hide_traceback
+from argosy.testing.lapses import check_lapses
+
 FIXTURES: Final = ("cluster", "cluster_flags", "cluster_kubectl", "simulated_cluster", "heal_faults")
+CHECKS: Final = "_argosy_checks"
+__tracebackhide__ = should_hide_traceback
 
 
 def yield_to_earlier_plugins(config: pytest.Config) -> None:
@@ -22,3 +39,91 @@ def yield_to_earlier_plugins(config: pytest.Config) -> None:
     patch = pytest.MonkeyPatch()
     patch.setattr(own, "__dir__", lambda: visible)
     config.add_cleanup(patch.undo)
+
+
+class ChecksPlugin:
+    """Makes `CHECKS` each test's first function-scoped fixture, once a wider fixture has provided a cluster.
+
+    Until then, a finalizer in the same position heals the clusters that a test starts itself.
+    """
+
+    def __init__(self) -> None:
+        self._has_cluster = False
+        self._unprepared: pytest.Item | None = None
+        """The test that is being set up, until its first function-scoped fixture begins."""
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_runtest_setup(self, item: pytest.Item) -> Generator[None, None, None]:
+        """Give a test either the fixture or the finalizer."""
+        __tracebackhide__ = True
+        self._unprepared = item
+        self._add_fixture()
+        try:
+            yield
+            self._add_finalizer()
+        finally:
+            self._unprepared = None
+        given = getattr(item, "funcargs", {})
+        if (
+            CHECKS not in given
+            and isinstance(given.get("cluster"), Cluster)
+            and item.get_closest_marker("containers")
+        ):
+            given["cluster"].need_containers()
+
+    @pytest.hookimpl(wrapper=True)
+    def pytest_fixture_setup(self, fixturedef: pytest.FixtureDef[object]) -> Generator[None, object, object]:
+        """Notice a test's first function-scoped fixture, and any wider one that provides a cluster."""
+        __tracebackhide__ = True
+        if fixturedef.argname == CHECKS:
+            self._unprepared = None
+        elif fixturedef.scope == "function":
+            self._add_finalizer()
+        value = yield
+        # Unlike isinstance, this does not evaluate a lazy proxy.
+        if fixturedef.scope != "function" and (issubclass(type(value), Cluster) or clusters.used):
+            self._has_cluster = True
+            self._add_fixture()
+        return value
+
+    def _add_fixture(self) -> None:
+        item = self._unprepared
+        if self._has_cluster and isinstance(item, pytest.Function) and CHECKS not in item.fixturenames:
+            definitions = item._fixtureinfo.name2fixturedefs  # pytest has no public way to read the scopes.
+            scopes = [definitions[name][-1].scope if definitions.get(name) else "" for name in item.fixturenames]
+            item.fixturenames.insert([*scopes, "function"].index("function"), CHECKS)
+
+    def _add_finalizer(self) -> None:
+        if (item := self._unprepared) is not None:
+            item.addfinalizer(functools.partial(heal_after, item, RealClock.now()))
+            self._unprepared = None
+
+
+def clusters_of(item: pytest.Item) -> list[Cluster]:
+    """Return the clusters that a test received as fixtures or otherwise used."""
+    given = (getattr(item, "funcargs", None) or {}).values()
+    return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())
+
+
+def heal_after(item: pytest.Item, begun_s: float) -> None:
+    """Heal the faults that a test left active, and report those that lapsed or never fired."""
+    api_faults, clusters.api_faults[:] = list(clusters.api_faults), []
+    while clusters.harmed:
+        from argosy.deploy.chaos.api import Chaos
+        from argosy.deploy.chaos.pods import probe
+        from argosy.deploy.spec.layout import Layout
+
+        while probe.running:
+            probe.running.pop().stop()
+        name = clusters.harmed.pop()
+        if os.path.isdir(Layout(name).run_dir):
+            chaos = Chaos(name, clusters.lapses.append)
+            chaos.api_faults = api_faults
+            chaos.heal()
+    for fault in api_faults:
+        with contextlib.suppress(UserError):  # The test may have stopped or removed the cluster.
+            if problem := fault.finish():
+                warnings.warn(pytest.PytestWarning(problem), stacklevel=1)
+    healed = list(clusters.lapses)
+    clusters.lapses.clear()
+    check_lapses(item, clusters_of(item), healed, begun_s)

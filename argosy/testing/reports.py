@@ -11,9 +11,10 @@ import pytest
 from argosy.base import optional_dependencies
 from argosy.host import RealClock
 from argosy.objects.errors import ApiError
-from argosy.testing import clusters, options, ownership, results
+from argosy.testing import clusters, options, results
 from argosy.testing.clusters import Cluster
 from argosy.testing.options import OPTIONS_STASH_KEY, PluginOptions
+from argosy.testing.ownership import ChecksPlugin, clusters_of, yield_to_earlier_plugins
 from argosy.testing.recordings import TestRecording
 from argosy.testing.simulated.plugin import SimulationPlugin
 
@@ -26,9 +27,10 @@ def pytest_configure(config: pytest.Config) -> None:
     """Read the `--argosy-*` options, declare the markers, and register the plugins that the options need."""
     config.addinivalue_line("markers", "containers: needs a cluster whose nodes run real containers")
     config.addinivalue_line("markers", "faults_may_lapse: a fault that lapses causes a warning instead of a failure")
-    ownership.yield_to_earlier_plugins(config)
+    yield_to_earlier_plugins(config)
     chosen = config.stash[OPTIONS_STASH_KEY] = options.read_options(config)
     config.pluginmanager.register(SimulationPlugin(config))
+    config.pluginmanager.register(ChecksPlugin())
     Cluster.skips = chosen.containers == "skip"
     Cluster.records = chosen.recording != "never"
     if chosen.explore_socket:
@@ -190,12 +192,6 @@ class FailureReporter:
 
 def _is_wanted(choice: str, report: pytest.TestReport) -> bool:
     return choice != "never" if report.failed else choice == "always" and report.when == "call"
-
-
-def clusters_of(item: pytest.Item) -> list[Cluster]:
-    """Return the clusters that a test received as fixtures or otherwise used."""
-    given = (getattr(item, "funcargs", None) or {}).values()
-    return list(({each.name: each for each in given if isinstance(each, Cluster)} | clusters.used).values())
 
 
 def _describe_cluster_state(cluster: Cluster, message: str, begun_s: float) -> list[str]:

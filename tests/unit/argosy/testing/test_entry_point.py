@@ -40,7 +40,40 @@ def _containers(): raise AssertionError("nobody requested this")
 @pytest.mark.simulated("own")
 def test_own(cluster, simulated_cluster, request):
     assert (cluster, simulated_cluster, request.node.name) == ("theirs", "own", "test_own[own]")
+    assert sorted(request.fixturenames) == ["cluster", "request", "simulated_cluster"]
     assert not {"grpc", "aiohttp", "google.protobuf", "msgspec"} & sys.modules.keys()
+"""
+
+
+RELATED = """
+import pytest
+from argosy.testing import Cluster, clusters
+
+class Idle(Cluster):
+    name, spawned, api_only = "absent", [], True
+    def __init__(self): ...
+    def need_containers(self): pytest.skip()
+
+@pytest.fixture(scope="module")
+def cluster(): return Idle()
+
+@pytest.fixture
+def harming():
+    yield
+    clusters.harmed.add("absent")
+
+@pytest.fixture
+def pod(): raise AssertionError("this needs containers")
+
+@pytest.mark.parametrize("turn", [1, 2])
+def test_without_a_cluster_fixture(harming, turn): assert not clusters.harmed
+
+@pytest.mark.containers
+@pytest.mark.parametrize("turn", [1, 2])
+def test_skipped(pod, cluster, turn): ...
+
+def test_with_one(harming, cluster, request): assert "heal_faults" in request.fixturenames
+def test_last(): assert not clusters.harmed
 """
 
 
@@ -53,6 +86,10 @@ def run_unrelated(directory: Path, plugin: str, test: str) -> str:
 
 def test_a_project_keeps_its_own_fixtures_and_markers(tmp_path: Path) -> None:
     assert "= 1 passed in" in run_unrelated(tmp_path, OTHER_PLUGIN, UNRELATED)
+
+
+def test_the_checks_surround_the_function_fixtures_of_tests_that_use_clusters(tmp_path: Path) -> None:
+    assert "= 4 passed, 2 skipped in" in run_unrelated(tmp_path, "", RELATED)
 
 
 def test_an_old_pytest_runs_other_tests_and_explains_the_missing_fixture(tmp_path: Path) -> None:
