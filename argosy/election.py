@@ -93,6 +93,11 @@ class LeaderElector:
         return max(0.0, self._lead_until_s - self._host.clock.monotonic())
 
     @property
+    def transitions(self) -> int:
+        """How many times the Lease had changed hands when this candidate last saw it."""
+        return int(meta.spec(self._observed_lease or {}).get("leaseTransitions") or 0)
+
+    @property
     def expires_in_s(self) -> float:
         """The seconds until another candidate may take over from this one. Zero if that has happened."""
         if self.leader != self._config.identity:

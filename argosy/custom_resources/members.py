@@ -39,6 +39,16 @@ def of(value: Any) -> list[Member] | None:
     return None
 
 
+def key_of(value: Any, name: str) -> str | None:
+    """Return the name in JSON of an instance's field, or None if its class has no such field."""
+    if isinstance(value, msgspec.Struct):
+        return next((field.encode_name for field, _ in _struct_fields(type(value)) if field.name == name), None)
+    if pydantic_models.has_fields(value):
+        declared = type(value).model_fields.get(name)
+        return None if declared is None else declared.serialization_alias or name
+    return name if hasattr(value, name) else None
+
+
 def _stands_for_absent(value: object, default: object) -> bool:
     if isinstance(default, float) and not math.isfinite(default):
         # JSON has no such number, but an absent field is read as its default. NaN does not equal itself.
@@ -70,12 +80,12 @@ def _list_keys(hint: object) -> Sequence[str]:
 
 
 def _of_pydantic(model: Any) -> list[Member]:
-    dumped = pydantic_models.encode(model)
+    dumped = pydantic_models.dump_fields(model)
     found = []
     for name, field in type(model).model_fields.items():
         key = field.serialization_alias or name
         if key in dumped:
-            value = pydantic_models.field_value(getattr(model, name), dumped[key])
+            value = dumped[key]
             is_omitted = _stands_for_absent(value, field.default)
             found.append(Member(key, value, is_omitted, name in model.model_fields_set))
     return found + [Member(key, dumped[key]) for key in model.model_extra or ()]

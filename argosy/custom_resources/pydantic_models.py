@@ -2,11 +2,20 @@
 
 from __future__ import annotations
 
+import contextlib
 import math
 import sys
+from dataclasses import dataclass
 from typing import Any
 
 import msgspec
+
+
+@dataclass(frozen=True)
+class Unconvertible:
+    """Stands in for a value that pydantic could not serialize, so that the other fields can still be converted."""
+
+    message: str
 
 
 def is_model(cls: object) -> bool:
@@ -36,7 +45,51 @@ def encode(value: Any) -> Any:
     """Convert a pydantic model to JSON data, as msgspec's `enc_hook`. Raises TypeError for anything else."""
     if not is_model(type(value)):
         raise TypeError(f"a value of type {type(value).__name__} cannot be converted to JSON")
-    return value.model_dump(mode="json", by_alias=True, warnings=False)
+    return _dump(value)
+
+
+def _dump(model: Any, include: set[str] | None = None) -> Any:
+    try:
+        return model.model_dump(mode="json", by_alias=True, warnings=False, include=include)
+    except ValueError as error:
+        raise TypeError(f"a value in {type(model).__name__} cannot be converted to JSON: {error}") from None
+
+
+def dump_fields(model: Any) -> dict[str, Any]:
+    """Return a model's fields by their names in JSON, with an `Unconvertible` for what JSON cannot hold."""
+    keys = {name: field.serialization_alias or name for name, field in type(model).model_fields.items()}
+    values = {name: getattr(model, name, None) for name in keys} | (model.model_extra or {})
+    whole = None
+    with contextlib.suppress(TypeError):
+        whole = _dump(model)
+    fields = {}
+    for name, value in values.items():
+        key = keys.get(name, name)
+        try:
+            dumped = _dump(model, {name}) if whole is None else whole
+        except TypeError as error:
+            failures: list[Unconvertible] = []
+            parts = _dump_parts(value, failures)
+            # If no part is at fault, a custom serializer failed, and the value must not be stored without it.
+            fields[key] = parts if failures else Unconvertible(str(error))
+        else:
+            if key in dumped:
+                fields[key] = field_value(value, dumped[key])
+    return fields
+
+
+def _dump_parts(value: Any, failures: list[Unconvertible]) -> Any:
+    if isinstance(value, dict):
+        return {key: _dump_parts(item, failures) for key, item in value.items()}
+    if isinstance(value, list | tuple):
+        return [_dump_parts(item, failures) for item in value]
+    is_struct = isinstance(value, msgspec.Struct)
+    try:
+        dumped = msgspec.to_builtins(value) if is_struct else sys.modules["pydantic_core"].to_jsonable_python(value)
+    except (TypeError, ValueError):
+        failures.append(Unconvertible(f"a value of type {type(value).__name__} cannot be converted to JSON"))
+        return value if is_struct or has_fields(value) else failures[-1]
+    return field_value(value, dumped)
 
 
 def field_value(value: Any, dumped: Any) -> Any:

@@ -6,6 +6,7 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any, Final
 
+from argosy.cel.string_formats import is_known_format
 from argosy.custom_resources.markers import INT_OR_STRING, PRESERVE_UNKNOWN, Field, Rule
 from argosy.objects.types import JsonObject
 
@@ -62,6 +63,8 @@ class _Rewriter:
         schema: JsonObject = {}
         for keyword, value in rest.items():
             schema |= self._keyword(keyword, value, where)
+        if "format" in schema and not is_known_format(schema["format"], schema.get("type", "")):
+            del schema["format"]  # The API server would ignore it with a warning.
         if schema.get("default", ...) is None:  # Such a field is left out instead of being null.
             del schema["default"]
             schema.pop("nullable", None)

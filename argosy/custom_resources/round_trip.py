@@ -132,17 +132,23 @@ class _Writer:
             return [self.write(*pair) for pair in zip(value, self._match(value, place.items, keys), strict=True)]
         elif isinstance(value, set | frozenset):
             plain = sorted(map(to_json, value), key=_order)  # Equal sets must never look like a change.
+        elif isinstance(value, pydantic_models.Unconvertible):
+            self._report(value.message)
+            plain = None
         elif (found := members.of(value)) is not None:
             return self._write_object(value, found, origin_of(value) or place)
         else:
             try:
                 plain = msgspec.to_builtins(value, enc_hook=pydantic_models.encode)
             except TypeError as error:
-                if self.problems is None:
-                    raise
-                self.problems.append(str(error))
+                self._report(str(error))
                 plain = None
         return msgspec.to_builtins(place.raw) if _is_unchanged(plain, place) else plain
+
+    def _report(self, problem: str) -> None:
+        if self.problems is None:
+            raise TypeError(problem) from None
+        self.problems.append(problem)
 
     def _write_object(self, value: object, found: list[Member], origin: Origin) -> JsonObject:
         is_new = origin_of(value) is None and origin.value is not value
@@ -176,12 +182,16 @@ class _Writer:
                 if each not in taken and (identity := identify(each.view)):
                     free[identity].append(each)
             for index, item in enumerate(items if free else ()):
-                if found[index] is _NEW and (candidates := free.get(identify(to_json(item)))):
+                if found[index] is _NEW and (candidates := free.get(identify(_salvaged_json(item)))):
                     found[index] = candidates.pop()
         # A conversion has to rebuild every item, and may rename its key.
         if self.is_conversion and len(old) == len(found):
             return list(old) if all(new in (_NEW, each) for new, each in zip(found, old, strict=True)) else found
         return found
+
+
+def _salvaged_json(value: object) -> Any:
+    return _Writer(defaults=True, is_conversion=False, problems=[]).write(value, _NEW)
 
 
 def _is_unchanged(plain: object, place: Origin) -> bool:

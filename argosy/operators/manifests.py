@@ -2,19 +2,28 @@
 
 from __future__ import annotations
 
+import asyncio
+import contextlib
 import warnings
 from collections.abc import Iterator, Sequence
 from typing import Final
 
 from argosy import custom_resources
+from argosy.base.errors import UserError
+from argosy.client import Client
 from argosy.objects import meta
+from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 from argosy.operators import rbac
 from argosy.operators.declaration import Declaration
 from argosy.operators.options import HTTP_PORT, WEBHOOK_PORT, check_namespaces
+from argosy.operators.resource_types import ResourceType
 from argosy.operators.webhooks import configurations
+from argosy.sdk.loop_thread import LoopThread
+from argosy.sdk.scopes import ResourceScopes
 
 RBAC_GROUP: Final = "rbac.authorization.k8s.io"
+DISCOVERY_TIMEOUT_S: Final = 10.0
 USER_ID: Final = 65532
 """The conventional ID of a container's unprivileged user."""
 
@@ -38,7 +47,8 @@ def render(
     watched = watch_namespaces or declared.namespaces
     endpoint = configurations.Endpoint(f"{name}-webhook" if declared.webhooks else "", own["namespace"])
     crds = custom_resources.crds(declared.own_models())
-    _warn_about_guesses(declared, own["namespace"], watched)
+    _warn_about_crds(declared)
+    scopes = _find_unstated_scopes(declared, own["namespace"]) if watched else {}
     for crd in crds:
         if meta.name(crd) in declared.webhooks.converted():
             crd["spec"]["conversion"] = configurations.conversion(endpoint)
@@ -48,9 +58,11 @@ def render(
         # A namespace that the user chose may hold other things, which `kubectl delete -f` must not remove.
         *([] if namespace else [_object("v1", "Namespace", {"name": own["namespace"]})]),
         _object("v1", "ServiceAccount", own),
-        *_roles(own, rbac.rules(declared, own["namespace"], watched)),
+        *_roles(name, own, rbac.rules(declared, own["namespace"], watched, scopes)),
     ]
     if declared.webhooks:
+        # Manifests without webhooks leave this role behind with the configurations, which that version then clears.
+        objects += _roles(f"{name}:webhooks", own, {"": rbac.webhook_removal_rules(name)})
         ports = [{"name": "https", "port": configurations.SERVICE_PORT, "targetPort": "webhook"}]
         service = {"selector": _labels(name), "ports": ports}
         # The operator fills the Secret. It is listed here so that `kubectl delete -f` removes it.
@@ -67,7 +79,7 @@ def render(
     return [meta.copy_object(obj) for obj in objects]
 
 
-def _warn_about_guesses(declared: Declaration, namespace: str, watched: Sequence[str]) -> None:
+def _warn_about_crds(declared: Declaration) -> None:
     for model in declared.own_models():
         if model.definition.owns_crd is None and model not in (declared.crds or ()):
             warnings.warn(
@@ -76,12 +88,45 @@ def _warn_about_guesses(declared: Declaration, namespace: str, watched: Sequence
                 "owns_crd=True if the CRD is yours, or owns_crd=False if it belongs to other software.",
                 stacklevel=4,
             )
-    for name in rbac.of_unknown_scope(declared, namespace) if watched else ():
+
+
+def _find_unstated_scopes(declared: Declaration, namespace: str) -> dict[str, bool]:
+    """Return whether each resource that is named without a scope is namespaced, if known, and warn about it."""
+    unknown = rbac.of_unknown_scope(declared, namespace)
+    found = _discover_scopes(unknown) if unknown else {}
+    for each in unknown:
+        name = f"{each.name.plural}.{each.name.version}.{each.name.group}"
+        source = "was read from the current cluster" if str(each) in found else "is unknown"
+        where = "only in the watched namespaces" if found.get(str(each), True) else "cluster-wide"
         warnings.warn(
-            f"The scope of {name} is unknown, so these manifests allow reading it in the whole cluster, and writing "
-            f"it only in the watched namespaces. Name it as '{name}:Namespaced' or '{name}:Cluster'.",
+            f"The scope of {name} {source}, so these manifests allow it {where}. "
+            f"Name it as '{name}:Namespaced' or '{name}:Cluster'.",
             stacklevel=4,
         )
+    return found
+
+
+def _discover_scopes(types: Sequence[ResourceType]) -> dict[str, bool]:
+    """Return whether each resource is namespaced, if the current context's cluster is reachable and serves it.
+
+    A guess would either lock the operator out of a cluster-scoped resource, or let it read every namespace.
+    """
+    thread = LoopThread()  # The caller's thread may have a running event loop.
+    try:
+        return thread.run(_discover(types))
+    finally:
+        thread.stop()
+
+
+async def _discover(types: Sequence[ResourceType]) -> dict[str, bool]:
+    found = {}
+    with contextlib.suppress(ApiError, UserError, ValueError, OSError):
+        async with Client.connect(transport="rest", patience_s=0) as client, asyncio.timeout(DISCOVERY_TIMEOUT_S):
+            scopes = ResourceScopes(client.get_raw)
+            for each in types:
+                if await scopes.kind(*each.name[:3]):
+                    found[str(each)] = await scopes.is_namespaced(*each.name[:3])
+    return found
 
 
 def _labels(name: str) -> JsonObject:
@@ -92,12 +137,12 @@ def _object(api_version: str, kind: str, metadata: JsonObject, **fields: object)
     return {"apiVersion": api_version, "kind": kind, "metadata": metadata, **fields}
 
 
-def _roles(account: JsonObject, rules: dict[str, list[JsonObject]]) -> Iterator[JsonObject]:
+def _roles(name: str, account: JsonObject, rules: dict[str, list[JsonObject]]) -> Iterator[JsonObject]:
     for namespace, listed in rules.items():
         kind = "Role" if namespace else "ClusterRole"
-        metadata = {"name": account["name"], **({"namespace": namespace} if namespace else {})}
+        metadata = {"name": name, **({"namespace": namespace} if namespace else {})}
         yield _object(f"{RBAC_GROUP}/v1", kind, metadata, rules=listed)
-        role = {"apiGroup": RBAC_GROUP, "kind": kind, "name": account["name"]}
+        role = {"apiGroup": RBAC_GROUP, "kind": kind, "name": name}
         subjects = [{"kind": "ServiceAccount", **account}]
         yield _object(f"{RBAC_GROUP}/v1", f"{kind}Binding", metadata, roleRef=role, subjects=subjects)
 

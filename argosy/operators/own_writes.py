@@ -10,6 +10,7 @@ import enum
 import re
 from collections import defaultdict, deque
 from collections.abc import Callable
+from contextlib import AbstractContextManager
 from dataclasses import dataclass, field
 from typing import Final, NamedTuple
 
@@ -17,6 +18,7 @@ import orjson
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+from argosy.sdk.writing import write_log
 
 MAX_CHANGES: Final = 256
 """How many changes are remembered for one key. Any beyond that only cause an extra run."""
@@ -32,7 +34,7 @@ _NUMBER: Final = re.compile(rb"\b[0-9a-f][0-9a-f-]{7,}\b|(?<![\w-])-?\d[\d.]*(e-
 
 
 class Change(NamedTuple):
-    """One update of an object. A relist that merges it with another update gives a different pair of versions."""
+    """One change of an object. A relist that merges it with another update gives a different pair of versions."""
 
     uid: str
     old_version: str
@@ -43,22 +45,29 @@ class Change(NamedTuple):
         """Return the change from `old` to `new`."""
         return cls(meta.uid(new), meta.resource_version(old), meta.resource_version(new))
 
+    @property
+    def write(self) -> write_log.Write:
+        """The part of the change that the response to its write shows."""
+        return write_log.Write(self.uid, self.new_version)
+
 
 @dataclass
 class _Run:
     seen: set[Change] = field(default_factory=set)
     """The events so far. They are held back, because one may arrive before the response to its write."""
     own: list[Change] = field(default_factory=list)
-    children: list[Change] = field(default_factory=list)
+    """The framework's writes of the status and finalizers."""
 
 
 class OwnWrites:
-    """Queues keys for updates, except for those that a run of the same key made."""
+    """Queues keys for changes, except for those that a run of the same key made."""
 
     def __init__(self, enqueue: Callable[[str], None]) -> None:
         self.enqueue = enqueue
         self._runs: dict[str, _Run] = {}
         self._expected: dict[str, deque[Change]] = defaultdict(lambda: deque(maxlen=MAX_CHANGES))
+        self._by_user_code: dict[str, deque[write_log.Write]] = {}
+        """What user code has written since each key's last successful run."""
 
     def saw(self, key: str, change: Change) -> None:
         """Queue `key` for a change that an informer reported, unless it is an own write."""
@@ -69,31 +78,39 @@ class OwnWrites:
                 del self._expected[key]
         elif run is not None and len(run.seen) < MAX_CHANGES:
             run.seen.add(change)
-        else:
+        elif run is not None or change.write not in self._user_writes(key):
             self.enqueue(key)
+
+    def _user_writes(self, key: str) -> list[write_log.Write]:
+        return list(self._by_user_code.get(key, ()))  # A handler's thread may be appending.
 
     def begin(self, key: str) -> None:
         """Record that a run of `key` starts."""
         self._runs[key] = _Run()
 
-    def wrote(self, key: str, change: Change, *, is_child: bool = False) -> None:
-        """Record a write to the reconciled object, or to one that it owns."""
+    def recording(self, key: str) -> AbstractContextManager[None]:
+        """Record the writes that user code makes in this block, through any client."""
+        return write_log.recording(self._by_user_code.setdefault(key, deque(maxlen=MAX_CHANGES)))
+
+    def wrote(self, key: str, change: Change) -> None:
+        """Record the framework's write to the reconciled object."""
         run = self._runs.get(key)
         if run is not None and change.old_version != change.new_version:
-            (run.children if is_child else run.own).append(change)
+            run.own.append(change)
 
     def let_through(self, key: str) -> None:
         """Let the run's last write queue the key after all. The next run then finds that write in the cache."""
         del self._runs[key].own[-1:]
 
     def end(self, key: str, *, failed: bool) -> None:
-        """Record that a run has ended. Its writes to owned objects queue the key, unless it is in backoff."""
+        """Record that a run has ended. The writes of user code queue the key, unless it is in backoff."""
         run = self._runs.pop(key)
-        ignored = run.own + run.children if failed else run.own
-        for change in ignored:
+        if not failed:
+            self._by_user_code.pop(key, None)
+        for change in run.own:
             if change not in run.seen:
                 self._expected[key].append(change)
-        if run.seen.difference(ignored):
+        if {change.write for change in run.seen.difference(run.own)}.difference(self._user_writes(key)):
             self.enqueue(key)
 
     def forget(self, key: str) -> None:

@@ -2,15 +2,15 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final
 
 from argosy.objects.types import JsonObject
 from argosy.operators.declaration import Declaration
 from argosy.operators.reconciler import Permission, Reconciler
-from argosy.operators.resource_types import resolve
+from argosy.operators.resource_types import ResourceType, resolve
 from argosy.operators.watches import declared as as_watches
-from argosy.operators.webhooks.configurations import PLURALS, secret_name
+from argosy.operators.webhooks.configurations import GROUP, PLURALS, secret_name
 
 READ: Final = ("get", "list", "watch")
 VERBS: Final = (*READ, "create", "update", "patch", "delete", "deletecollection")
@@ -39,8 +39,6 @@ def permissions(declared: Declaration, namespace: str) -> Iterator[Permission]:
         # The Secret is created with server-side apply, for which RBAC does limit `create` to a name.
         verbs = ("list", "watch", "create", "update", "patch")
         yield Permission("secrets", verbs, names=(secret_name(name),), namespace=namespace)
-        for plural in PLURALS:  # Another version may have left webhooks of a type that this one lacks.
-            yield Permission(plural, ("list", "patch"), names=(name,))
     for hook in declared.webhooks.hooks:
         plural = f"{'mutating' if hook.is_mutating else 'validating'}webhookconfigurations"
         yield Permission(plural, ("list", "watch", "patch"), names=(name,))
@@ -71,27 +69,37 @@ def _known_scopes(needed: list[Permission]) -> dict[str, bool]:
     return implied | {str(type_): type_.namespaced for type_, _ in resolved if type_.is_scope_known}
 
 
-def of_unknown_scope(declared: Declaration, namespace: str) -> list[str]:
-    """Return the resources, as `PLURAL.VERSION.GROUP`, whose scope only a cluster could tell."""
+def of_unknown_scope(declared: Declaration, namespace: str) -> list[ResourceType]:
+    """Return the resources whose scope only a cluster can tell."""
     needed = list(permissions(declared, namespace))
     known = _known_scopes(needed)
-    names = [type_.name for each in needed if str(type_ := resolve(each.resource)) not in known]
-    return sorted({f"{name.plural}.{name.version}.{name.group}" for name in names})
+    return list({str(type_): type_ for each in needed if str(type_ := resolve(each.resource)) not in known}.values())
 
 
-def rules(declared: Declaration, namespace: str, watched: Sequence[str]) -> dict[str, list[JsonObject]]:
-    """Return the RBAC rules by namespace. Those under the empty string belong in a ClusterRole."""
+def webhook_removal_rules(name: str) -> list[JsonObject]:
+    """Return the rules with which any version of an operator can remove the webhooks of another."""
+    return [
+        {"apiGroups": [GROUP], "resources": [plural], "resourceNames": [name], "verbs": ["list", "patch"]}
+        for plural in PLURALS
+    ]
+
+
+def rules(
+    declared: Declaration, namespace: str, watched: Sequence[str], discovered: Mapping[str, bool]
+) -> dict[str, list[JsonObject]]:
+    """Return the RBAC rules by namespace. Those under the empty string belong in a ClusterRole.
+
+    `discovered` says which resources of unknown scope are namespaced. The others are assumed to be.
+    """
     verbs: dict[tuple[str, str, str, tuple[str, ...]], set[str]] = {}
     needed = list(permissions(declared, namespace))
-    is_namespaced = _known_scopes(needed)
+    is_namespaced = {**discovered, **_known_scopes(needed)}
     for each in needed:
         if isinstance(each.verbs, str) or isinstance(each.names, str):
             raise ValueError(f"the verbs and names of {each} must be lists")
         type_ = resolve(each.resource)
         plural = f"{type_.name.plural}/{each.subresource}".rstrip("/")
         limited = (each.namespace,) if each.namespace else watched
-        if str(type_) not in is_namespaced and (reads := set(each.verbs) & set(READ)):
-            verbs.setdefault(("", type_.name.group, plural, tuple(each.names)), set()).update(reads)
         for space in limited if limited and is_namespaced.get(str(type_), True) else ("",):
             verbs.setdefault((space, type_.name.group, plural, tuple(each.names)), set()).update(each.verbs)
     found: dict[str, list[JsonObject]] = {}

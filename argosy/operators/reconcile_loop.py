@@ -63,10 +63,9 @@ class Attempt:
         """The object's `namespace/name`."""
         return meta.key(self.obj)
 
-    def has_new_status(self) -> bool:
-        """Return whether user code has changed the status so far."""
-        current, problems = status.salvage(self.copy)
-        return bool(problems) or current != self.initial_status
+    def has_changed(self, result: status.Salvaged) -> bool:
+        """Return whether `result` differs from the status that user code was given."""
+        return bool(result.problems) or result.fields != self.initial_status
 
 
 class ReconcileLoop(Controller[Any]):
@@ -97,9 +96,7 @@ class ReconcileLoop(Controller[Any]):
         if declared.labels and self._finalizers:
             everything = context.informers.metadata_of(self._primary.type.name)
             self._unselected = Unselected(self._primary, everything, self._finalizers, self.queue.add)
-        surroundings = Surroundings(
-            self.operator_name, self._caches, self._own_writes, self._user_code, self.events, self.host.clock
-        )
+        surroundings = Surroundings(self.operator_name, self._caches, self._user_code, self.events, self.host.clock)
         self._reconciler = declared._create(surroundings, self.config, logs.get(self.name))
         Triggers(self.name, self._caches, self._own_writes).connect(self._reconciler)
 
@@ -238,10 +235,12 @@ class ReconcileLoop(Controller[Any]):
         attempt = Attempt(step, obj, copy, before)
         try:
             again_s = await self._call(attempt)
-            status.of(copy)  # A status that cannot be converted to JSON fails the run.
+            result = status.salvage(copy)
+            if result.problems:
+                raise TypeError(result.problems[0])
         except PermanentError as error:
             self._give_up(obj, describe_error(error))
-            return await self._save_and_follow_up(attempt, wants_to_wait=True)
+            return await self._save_and_follow_up(attempt, status.salvage(copy), wants_to_wait=True)
         except asyncio.CancelledError:
             # The Lease may be lost, so the term decides about writing the status. A thread can still add to it.
             self._keep_new_status(attempt)
@@ -254,13 +253,13 @@ class ReconcileLoop(Controller[Any]):
             elif error.code == 409 and self.queue.failures(attempt.key) >= QUIET_CONFLICTS:
                 log.warning("reconcile keeps failing", controller=self.name, key=attempt.key, error=error.message)
                 self.events.event(obj, "Warning", "ReconcileFailed", describe_error(error))
-            if attempt.has_new_status():
-                await self._try_to_save(attempt)
+            if attempt.has_changed(result := status.salvage(copy)):
+                await self._try_to_save(attempt, result)
             raise
         if step is Step.FINALIZE and again_s is None:
-            await self._release(attempt)
+            await self._release(attempt, result)
             return None
-        follow_up_s = await self._save_and_follow_up(attempt, wants_to_wait=again_s is not None)
+        follow_up_s = await self._save_and_follow_up(attempt, result, wants_to_wait=again_s is not None)
         return again_s if follow_up_s is None else follow_up_s
 
     async def _call(self, attempt: Attempt) -> float | None:
@@ -268,7 +267,7 @@ class ReconcileLoop(Controller[Any]):
         deadline = asyncio.timeout(timeout_s)
         method = attempt.step.value
         try:
-            with attempt.jobs.tracking():
+            with attempt.jobs.tracking(), self._own_writes.recording(attempt.key):
                 async with deadline:
                     again_s = await self._user_code.call(getattr(self._reconciler, method), attempt.copy)
         except TimeoutError as error:
@@ -284,40 +283,42 @@ class ReconcileLoop(Controller[Any]):
             raise TypeError(f"a reconciler must return None or a number of seconds, not {again_s!r}")
         return again_s
 
-    async def _release(self, attempt: Attempt) -> None:
+    async def _release(self, attempt: Attempt, result: status.Salvaged) -> None:
         """Remove the finalizer, after saving the status of an object that will outlive that."""
         obj = attempt.obj
-        if attempt.has_new_status() and not meta.is_deleting(obj):
-            self._keep_status(attempt)
+        if attempt.has_changed(result) and not meta.is_deleting(obj):
+            self._keep_status(attempt, result)
             obj = await self._objects.save_status(attempt.key) or obj
-        elif attempt.has_new_status() and not self._finalizers.issuperset(meta.finalizers(obj)):
-            await self._try_to_save(attempt)
+        elif attempt.has_changed(result) and not self._finalizers.issuperset(meta.finalizers(obj)):
+            await self._try_to_save(attempt, result)
         await self._objects.set_finalizers(obj, remove=self._finalizers)
         self._objects.unsaved.pop(attempt.key, None)
 
-    def _keep_status(self, attempt: Attempt) -> None:
-        current, problems = status.salvage(attempt.copy)
+    def _keep_status(self, attempt: Attempt, result: status.Salvaged) -> None:
+        current, problems = result
         if problems:
             log.warning("cannot save a part of the status", controller=self.name, key=attempt.key, error=problems[0])
         self._objects.unsaved[attempt.key] = UnsavedStatus(attempt.obj, current, attempt.initial_status)
 
     def _keep_new_status(self, attempt: Attempt) -> None:
-        if attempt.has_new_status():
-            self._keep_status(attempt)
+        if attempt.has_changed(result := status.salvage(attempt.copy)):
+            self._keep_status(attempt, result)
 
-    async def _try_to_save(self, attempt: Attempt) -> None:
-        self._keep_status(attempt)
+    async def _try_to_save(self, attempt: Attempt, result: status.Salvaged) -> None:
+        self._keep_status(attempt, result)
         try:
             await self._objects.save_status(attempt.key)
         except ApiError as error:
             if not self._report_access(error):
                 log.warning("cannot save the status", controller=self.name, key=attempt.key, error=error.message)
 
-    async def _save_and_follow_up(self, attempt: Attempt, *, wants_to_wait: bool) -> float | None:
+    async def _save_and_follow_up(
+        self, attempt: Attempt, result: status.Salvaged, *, wants_to_wait: bool
+    ) -> float | None:
         """Save the status of a finished run. Return the delay of a later run that this change needs, or None."""
         obj = attempt.obj
-        status.mark_observed(attempt.copy)
-        self._keep_status(attempt)
+        status.mark_observed(attempt.copy, result.fields)
+        self._keep_status(attempt, result)
         written = await self._objects.save_status(meta.key(obj)) or obj
         progress = progress_between(meta.status(obj), meta.status(written))
         if progress is not Progress.NONE and not passes_filter(self._primary, obj, written):

@@ -24,9 +24,8 @@ from argosy.events import EventRecorder
 from argosy.host import Clock
 from argosy.objects import errors, meta
 from argosy.objects.types import JsonObject
-from argosy.operators import status
+from argosy.operators import field_ownership, status
 from argosy.operators.caches import Cached, ReconcilerCaches
-from argosy.operators.own_writes import Change, OwnWrites
 from argosy.operators.resource_types import AnyObject, ResourceLike, as_dict, metadata_of
 from argosy.operators.user_code import UserCode, is_async
 from argosy.operators.watches import EventFilter, declared
@@ -65,7 +64,6 @@ class Surroundings:
 
     operator_name: str
     caches: ReconcilerCaches
-    own_writes: OwnWrites
     user_code: UserCode
     events: EventRecorder
     clock: Clock
@@ -220,13 +218,14 @@ class Reconciler(Generic[T]):
         Its kind must be in `owns`, and its namespace defaults to the owner's. It is deleted with its owner. No
         request is sent if only its status or other people's metadata changed since the last call. Raises
         PermanentError if the object exists and belongs to someone else; with `adopt`, one that has no controller is
-        taken over.
+        taken over, and so are the applied fields: dropping one later removes it, even if someone else created it.
         """
         surroundings = self._surroundings
         body = as_dict(obj)
         cached = surroundings.owned_cache(body)
         parent = surroundings.outline(owner)
         body = _controlled(body, parent, cached.type.namespaced, surroundings.operator_name)
+        body = field_ownership.without_string_data(body)
         key = meta.key(body)
         existing = cached.informer.get(key)
         if existing is not None and cached.applied.get(key) == _digest(body, existing):
@@ -242,10 +241,10 @@ class Reconciler(Generic[T]):
                 cached.blocking.setdefault(key, set()).add(meta.key(parent))
                 raise
         stored = await cached.handle.apply(body, field_manager=surroundings.operator_name, force=True)
+        if adopt and (patch := field_ownership.sole_ownership_patch(stored, surroundings.operator_name)):
+            stored = await cached.handle.patch(meta.name(stored), patch, namespace=meta.namespace(stored))
         if not cached.watch.metadata_only:  # Metadata cannot show whether the rest has drifted.
             cached.applied[key] = _digest(body, stored)
-        if existing is not None:
-            surroundings.own_writes.wrote(meta.key(parent), Change.between(existing, stored), is_child=True)
         return stored
 
     async def _check_takeover(self, cached: Cached, existing: JsonObject, parent: JsonObject, adopt: bool) -> None:

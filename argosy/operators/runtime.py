@@ -39,6 +39,7 @@ from argosy.operators.resource_types import ResourceType, resolve
 from argosy.operators.term import Term, Unsaved
 from argosy.operators.user_code import UserCode, is_async
 from argosy.operators.watchdog import Watchdog
+from argosy.operators.webhooks import configurations, leftovers
 from argosy.operators.webhooks.server import WebhookServer
 from argosy.tasks import background
 
@@ -323,13 +324,22 @@ class Runtime:
         self._term = Term(context, self._unsaved, lambda: self._stop_by_s == math.inf and self._holds_lease())
         work = self._term.run(self._declared.controller_classes(), self._holds_lease)
         try:
-            if (server := self._webhooks) is None:
-                await work
-            else:
+            if (server := self._webhooks) is not None:
                 await threads.run_beside(self._webhook_loop.run(lambda: self._register_webhooks(server)), work)
+            elif self._elector is not None and self._elector.transitions:
+                await threads.run_beside(self._clear_webhooks(), work)
+            else:
+                await work
         finally:
             self._term = None
             self._informers = None
+
+    async def _clear_webhooks(self) -> None:
+        """Remove any webhooks that an earlier leader's version had, and then wait until cancelled."""
+        for plural in configurations.PLURALS:
+            clear = functools.partial(leftovers.clear, self._client, plural, self._declared.name, self._namespace)
+            await self._retry(plural, "patch", clear)
+        await asyncio.Event().wait()
 
     async def _register_webhooks(self, server: WebhookServer) -> None:
         from argosy.operators.webhooks.registration import Registrar

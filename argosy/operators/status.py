@@ -7,18 +7,18 @@ from __future__ import annotations
 
 import contextlib
 import functools
-import math
 import typing
-from typing import Any
+from typing import Any, NamedTuple
 
 import orjson
 
-from argosy.custom_resources import CustomResource, lenient
+from argosy.custom_resources import CustomResource, lenient, members
 from argosy.custom_resources.round_trip import field_to_json, to_json
 from argosy.objects import conditions, meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.operators.resource_types import metadata_of
+from argosy.sdk.writing.encoding import replace_non_finite
 
 
 def prepare(obj: Any) -> None:
@@ -45,59 +45,36 @@ def _as_condition(status_class: type, condition: JsonObject) -> Any:
     return lenient.decode_field(status_class, "conditions", [condition])[0]
 
 
-def of(obj: Any) -> JsonObject:
-    """Return a copy of an object's `status` as a dictionary, which is empty if the object has no status.
+class Salvaged(NamedTuple):
+    """A copy of a status without the values that cannot be converted to JSON, and an error message for each."""
 
-    Raises TypeError if a value cannot be converted to JSON.
-    """
+    fields: JsonObject
+    problems: list[str]
+
+
+def salvage(obj: Any) -> Salvaged:
+    """Convert an object's status, which may be absent. Raises TypeError if no part of it can be converted."""
     problems: list[str] = []
-    status: JsonObject = _finite(_convert(obj), "status", problems)
-    if problems:
+    fields = _convert(obj, problems)
+    if fields is None and problems:  # An empty status would erase what is stored.
         raise TypeError(problems[0])
-    return status
+    return Salvaged(replace_non_finite(fields or {}, "status", problems), problems)
 
 
-def _finite(value: Any, path: str, problems: list[str]) -> Any:
-    """Replace each NaN and infinity with None and report it. JSON encoders would write null without an error."""
-    if isinstance(value, dict):
-        return {key: _finite(item, f"{path}.{key}", problems) for key, item in value.items()}
-    if isinstance(value, list | tuple):
-        return [_finite(item, f"{path}[{index}]", problems) for index, item in enumerate(value)]
-    if isinstance(value, float) and not math.isfinite(value):
-        problems.append(f"{path} is {value}, which cannot be converted to JSON; use None or a string")
-        return None
-    return value
-
-
-def _convert(obj: Any) -> JsonObject:
-    if not isinstance(obj, CustomResource):
-        plain = meta.copy_object(obj.get("status") or {})
+def _convert(obj: Any, problems: list[str]) -> Any:
+    if not isinstance(obj, CustomResource) and isinstance(obj.get("status"), dict):
         with contextlib.suppress(TypeError):
-            orjson.dumps(plain)  # A status that the client cannot send would stay unsaved and block the object.
-            return plain
-    return field_to_json(obj, "status") or {}
+            orjson.dumps(
+                obj["status"]
+            )  # A status that the client cannot send would stay unsaved and block the object.
+            return meta.copy_object(obj["status"])
+    return field_to_json(obj, "status", problems)
 
 
-def salvage(obj: Any) -> tuple[JsonObject, list[str]]:
-    """Return the status without the values that cannot be converted to JSON, and an error message for each."""
-    problems: list[str] = []
-    try:
-        return of(obj), problems
-    except TypeError:
-        rest = field_to_json(obj, "status", problems)
-        if rest is None:  # The status itself is such a value, and an empty one would erase what is stored.
-            raise
-        return _finite(rest, "status", problems), problems
-
-
-def mark_observed(obj: Any) -> None:
-    """Set an object's `status.observedGeneration` to its `metadata.generation`.
-
-    Do nothing unless the status is an instance of a class that declares an `observed_generation` field.
-    """
-    status = getattr(obj, "status", None)
-    if status is not None and hasattr(status, "observed_generation"):
-        status.observed_generation = meta.generation(metadata_of(obj))
+def mark_observed(obj: Any, fields: JsonObject) -> None:
+    """Set observedGeneration in an object's converted status, if its class has an `observed_generation` field."""
+    if key := members.key_of(getattr(obj, "status", None), "observed_generation"):
+        fields[key] = meta.generation(metadata_of(obj))
 
 
 def set_condition(obj: Any, type_: str, value: bool | None, reason: str, message: str, now_s: float) -> None:

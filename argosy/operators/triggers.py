@@ -11,6 +11,7 @@ from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.operators.caches import Cached, ReconcilerCaches
 from argosy.operators.own_writes import Change, OwnWrites
+from argosy.sdk.writing import write_log
 
 log = logs.get("argosy.operator")
 
@@ -63,15 +64,20 @@ class Triggers:
             self._own_writes.enqueue(key)
 
     def _follow(self, cached: Cached, keys_of: KeysOf) -> None:
-        def enqueue(obj: JsonObject) -> None:
-            self._enqueue(keys_of(obj))
+        def added(obj: JsonObject) -> None:
+            for key in keys_of(obj):
+                self._own_writes.saw(key, Change(meta.uid(obj), "", meta.resource_version(obj)))
+
+        def deleted(obj: JsonObject) -> None:
+            for key in keys_of(obj):
+                self._own_writes.saw(key, Change(meta.uid(obj), "", write_log.DELETED))
 
         def updated(old: JsonObject, new: JsonObject) -> None:
             if passes_filter(cached, old, new):
                 for key in dict.fromkeys((*keys_of(old), *keys_of(new))):
                     self._own_writes.saw(key, Change.between(old, new))
 
-        cached.informer.add_handler(added=enqueue, updated=updated, deleted=enqueue)
+        cached.informer.add_handler(added=added, updated=updated, deleted=deleted)
 
     def _owner_keys(self, obj: JsonObject) -> list[str]:
         owner = meta.controller_of(obj) or {}

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from typing import Any, Final, TypeAlias
@@ -15,6 +16,7 @@ from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
 from argosy.sdk.caller import RequestSender
 from argosy.sdk.process import stream_messages
+from argosy.sdk.writing.encoding import encode_json
 
 _REASONS: Final = {
     400: "BadRequest",
@@ -87,7 +89,7 @@ async def send(
     """Send a request and collect its response. This implements `Client.request`."""
     if json is not None and body:
         raise ValueError("pass either body or json, not both")
-    content = orjson.dumps(json) if json is not None else body.encode() if isinstance(body, str) else body
+    content = encode_json(json) if json is not None else body.encode() if isinstance(body, str) else body
     given = [pb.Header(name=name, value=value) for name, value in (headers or {}).items()]
     request = pb.RawRequest(path=path, method=method.upper(), body=content, headers=given)
     messages = stream_messages(client, "Raw", request.SerializeToString(), retry=request.method == "GET")
@@ -125,7 +127,7 @@ def status_error_of(code: int, body: bytes, retry_after: str) -> errors.ApiError
         reason = _REASONS.get(code, "InternalError" if code >= 500 else "")
         status = errors.status_error(code, reason, message or f"the server responded with status {code}").status
     status.setdefault("code", code)
-    if retry_after.isdecimal():
+    if re.fullmatch("[+-]?[0-9]{1,18}", retry_after.strip()):  # client-go ignores dates and fractions too.
         # In a Status, 0 would mean that the request should not be retried.
         status["details"] = {**(status.get("details") or {}), "retryAfterSeconds": max(1, int(retry_after))}
     return errors.ApiError(status)

@@ -24,6 +24,8 @@ from argosy.sdk.results import Event as Event
 from argosy.sdk.results import EventType as EventType
 from argosy.sdk.results import ObjectList as ObjectList
 from argosy.sdk.targets import checked_name as checked_name
+from argosy.sdk.writing import partial_objects, write_log
+from argosy.sdk.writing.encoding import encode_json
 
 if TYPE_CHECKING:
     from argosy.sdk.port_forward import PortForward
@@ -78,7 +80,7 @@ class Resource:
         """Return a handle whose lists and watches contain only apiVersion, kind and metadata, without managedFields.
 
         Annotations, which can hold a copy of the whole object, are included only with `annotations`. An aggregated
-        API may still return whole objects. Patch such an object; an update would erase what it lacks.
+        API may still return whole objects. `update` reads what such an object lacks, so `patch` is cheaper.
         """
         handle = Resource(
             self._client, self.group, self.version, self.plural, metadata_only=not annotations, lean=annotations
@@ -147,6 +149,11 @@ class Resource:
             self._client.warn(message.warnings)
         return self._client.parse_json(message.json)
 
+    async def _write(self, method: str, request: bytes) -> JsonObject:
+        response = self._object(await self._client.call(method, request, read=False))
+        write_log.record(response, is_deletion=method == "Delete")
+        return response
+
     async def get(self, name: str, *, namespace: str = "", subresource: str = "") -> JsonObject:
         """Return an object, or one of its subresources. Raises ApiError 404 if it does not exist."""
         request = pb.GetRequest(target=await self._object_target(name, namespace, subresource))
@@ -169,8 +176,12 @@ class Resource:
         """
         fetch = functools.partial(self._list_page, namespace, label_selector(labels), field_selector(fields))
         if limit:
-            return await fetch(resource_version, limit, continue_)
-        return await pager.list_all(fetch, resource_version, continue_)
+            listed = await fetch(resource_version, limit, continue_)
+        else:
+            listed = await pager.list_all(fetch, resource_version, continue_)
+        if self._metadata_only or self._annotated_metadata_only:
+            partial_objects.mark(listed.items, has_annotations=self._annotated_metadata_only)
+        return listed
 
     async def _list_page(
         self, namespace: str, labels: str, fields: str, resource_version: str, limit: int, continue_: str
@@ -280,7 +291,12 @@ class Resource:
 
     def _events(self, message: Response) -> Iterable[Event]:
         """Return a watch message's events, which are decoded one at a time. An ERROR event raises ApiError."""
-        return self._decode_events(message) if isinstance(message, bytes) else message["events"]
+        events = self._decode_events(message) if isinstance(message, bytes) else message["events"]
+        return map(self._mark_partial, events) if self._metadata_only or self._annotated_metadata_only else events
+
+    def _mark_partial(self, event: Event) -> Event:
+        partial_objects.mark([event.object], has_annotations=self._annotated_metadata_only)
+        return event
 
     def _decode_events(self, message: bytes) -> Iterator[Event]:
         batch, loads = pb.WatchEvents.FromString(message), self._client.parse_json
@@ -403,10 +419,10 @@ class Resource:
         build_target = self._checked_target if name or subresource else self.target
         request = pb.CreateRequest(
             target=build_target(name, namespace, subresource),
-            json=orjson.dumps(obj),
+            json=encode_json(obj),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
-        return self._object(await self._client.call("Create", request.SerializeToString(), read=False))
+        return await self._write("Create", request.SerializeToString())
 
     async def update(
         self,
@@ -418,12 +434,14 @@ class Resource:
         field_validation: str = "",
     ) -> JsonObject:
         """Replace an object and return the result. Raises ApiError 409 if its resourceVersion is outdated."""
+        if partial_objects.omitted_from(obj):
+            obj = partial_objects.complete(obj, await self.get(meta.name(obj), namespace=meta.namespace(obj)))
         request = pb.UpdateRequest(
             target=await self._object_target(meta.metadata(obj).get("name", ""), meta.namespace(obj), subresource),
-            json=orjson.dumps(obj),
+            json=encode_json(obj),
             options=self._client.write_options(dry_run, field_manager, field_validation),
         )
-        return self._object(await self._client.call("Update", request.SerializeToString(), read=False))
+        return await self._write("Update", request.SerializeToString())
 
     async def update_status(self, obj: JsonObject) -> JsonObject:
         """Replace an object's status and return the result. Conflicts raise ApiError 409, as in `update`."""
@@ -446,11 +464,11 @@ class Resource:
         request = pb.PatchRequest(
             target=await self._object_target(name, namespace, subresource),
             type=type.value,
-            body=orjson.dumps(patch),
+            body=encode_json(patch),
             options=self._client.write_options(dry_run, field_manager, field_validation),
             force=force,
         )
-        return self._object(await self._client.call("Patch", request.SerializeToString(), read=False))
+        return await self._write("Patch", request.SerializeToString())
 
     async def apply(
         self,
@@ -466,6 +484,9 @@ class Resource:
         Fields that this field manager set earlier and now omits are removed. Raises ApiError 409 if another manager
         owns a field with a different value, unless `force` is set. The object's managedFields are not sent.
         """
+        if partial_objects.omitted_from(obj):
+            stored = await self.get(meta.name(obj), namespace=meta.namespace(obj))
+            partial_objects.check_apply(obj, stored, field_manager or self._client.write_options().field_manager)
         return await self.patch(
             meta.metadata(obj).get("name", ""),
             meta.without_managed_fields(obj),
@@ -497,7 +518,7 @@ class Resource:
             options["dryRun"] = ["All"]
         target = await self._object_target(name, namespace)
         request = pb.DeleteRequest(target=target, options_json=orjson.dumps(options))
-        return self._object(await self._client.call("Delete", request.SerializeToString(), read=False))
+        return await self._write("Delete", request.SerializeToString())
 
     async def delete_collection(
         self,
@@ -526,7 +547,7 @@ class Resource:
             limit=limit,
             **{"continue": continue_},
         )
-        return self._object(await self._client.call("Delete", request.SerializeToString(), read=False))
+        return await self._write("Delete", request.SerializeToString())
 
 
 def _delete_options(grace_period_s: int | None, propagation: str, uid: str, resource_version: str) -> dict[str, Any]:

@@ -17,10 +17,11 @@ import orjson
 from argosy import logs
 from argosy.base.errors import describe_error
 from argosy.custom_resources.round_trip import to_json
-from argosy.objects import meta, selectors
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.operators import user_code
 from argosy.operators.resource_types import ResourceType
+from argosy.sdk.writing.encoding import check_finite
 
 log = logs.get("argosy.operator")
 
@@ -82,16 +83,14 @@ class AdmissionHook:
             user=request.get("userInfo") or {},
             dry_run=bool(request.get("dryRun")),
         )
-        if not self._is_meant(details.operation, old, new):
-            return await review_for_other_version(self.name, request)
         response: JsonObject = {"allowed": True}
         if details.operation == "UPDATE" and _only_advances_deletion(old, new, details.user):
             return response
         version = new.get("apiVersion", self.type.api_version)
         if not fnmatchcase(version, self.type.api_version.replace("*/", "*")):
-            if details.operation == "DELETE" or self.failure_policy == "Ignore":
-                return await review_for_other_version(self.name, request)
             message = f"this version of the operator cannot review {version}; retry when its rollout has finished"
+            if self.failure_policy == "Ignore":
+                return {**response, "warnings": [f"{self.name} was skipped: it cannot review {version}"]}
             return {"allowed": False, "status": {"code": 503, "reason": "ServiceUnavailable", "message": message}}
         try:
             response |= await self._decide(old, new, details)
@@ -106,11 +105,6 @@ class AdmissionHook:
                 message = f"{type(error).__name__}: {describe_error(error)}"
                 response = {"allowed": False, "status": {"code": 500, "message": message}}
         return {**response, "warnings": details.warnings} if details.warnings else response
-
-    def _is_meant(self, operation: str, old: JsonObject, new: JsonObject) -> bool:
-        """Return whether this webhook asks for such a request. Another version's may have the same name."""
-        selector = selectors.parse(self.labels)
-        return operation in self.operations and any(selector.matches(meta.labels(each)) for each in (old or new, new))
 
     async def _decide(self, old: JsonObject, new: JsonObject, details: AdmissionRequest) -> JsonObject:
         """Decode the objects and call the function. Return the response's patch, or raise Denied."""
@@ -144,19 +138,11 @@ class AdmissionHook:
         import jsonpatch
 
         after = to_json(obj if result is None else result, defaults=False, replaces=obj)
+        check_finite(after)
         operations = jsonpatch.make_patch(raw, after).patch
         if not operations:
             return {}
         return {"patchType": "JSONPatch", "patch": base64.b64encode(orjson.dumps(operations)).decode()}
-
-
-async def review_for_other_version(name: str, _request: JsonObject) -> JsonObject:
-    """Allow a request for a webhook that only another version of the operator has, with a warning.
-
-    One Service leads to both versions during a rollout, and to the old one for as long as the new one fails to start.
-    """
-    log.warning("allowed a request for another version's webhook", webhook=name)
-    return {"allowed": True, "warnings": [f"{name} was skipped: it belongs to another version of the operator"]}
 
 
 def _without(obj: JsonObject, *metadata_keys: str) -> JsonObject:

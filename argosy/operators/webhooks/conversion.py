@@ -12,6 +12,7 @@ from argosy.custom_resources.round_trip import to_json
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.operators import user_code
+from argosy.sdk.writing.encoding import check_finite
 
 Version = type[CustomResource]
 
@@ -32,6 +33,7 @@ async def convert(raw: JsonObject, source: Version, target: Version, function: C
         with contextlib.suppress(ValueError):  # A status of another shape is the function's to convert.
             target.from_dict({**converted, "status": raw["status"]})
             converted["status"] = raw["status"]
+    check_finite(converted)
     return converted
 
 

@@ -5,9 +5,7 @@ This follows controller-runtime's `pkg/webhook/conversion`. It does no I/O.
 
 from __future__ import annotations
 
-import functools
 import inspect
-import re
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any, Final, TypeVar
 
@@ -16,7 +14,7 @@ from argosy.base.errors import describe_error
 from argosy.objects import meta, selectors
 from argosy.objects.types import JsonObject
 from argosy.operators.resource_types import ResourceLike, resolve
-from argosy.operators.webhooks.admission import AdmissionHook, review_for_other_version
+from argosy.operators.webhooks.admission import AdmissionHook
 from argosy.operators.webhooks.conversion import Version, convert
 
 log = logs.get("argosy.operator")
@@ -45,14 +43,13 @@ class Webhooks:
         return bool(self.hooks or self.conversions)
 
     def review_at(self, path: str) -> Review | None:
-        """Return the function that responds to reviews at a URL path, or None if no webhook can have that path."""
+        """Return the function that responds to reviews at a URL path, or None if this version has none there."""
         if path == CONVERT_PATH:
             return self.convert
         for hook in self.hooks:
             if path == f"/{hook.name}":
                 return hook.review
-        is_possible = re.fullmatch("/(mutate|validate)-[a-z0-9-]{1,54}", path)
-        return functools.partial(review_for_other_version, path[1:]) if is_possible else None
+        return None
 
     def admission(
         self, verb: str, resource: ResourceLike, operations: Sequence[str], labels: str, failure_policy: str

@@ -24,7 +24,7 @@ from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.merge_patch import create_merge_patch
 from argosy.objects.types import JsonObject
-from argosy.operators.webhooks import configurations, takeover
+from argosy.operators.webhooks import configurations, leftovers, takeover
 from argosy.operators.webhooks.certificates import authorities
 from argosy.operators.webhooks.object_keeper import ObjectKeeper
 
@@ -82,7 +82,7 @@ class Registrar(ObjectKeeper):
         for handle, informer, wanted in self._admission:
             await self._register(handle, informer, wanted, bundle)
         while self._to_clear:
-            await self._clear(self._client.resource(configurations.GROUP, "v1", self._to_clear[-1]))
+            await leftovers.clear(self._client, self._to_clear[-1], self._operator_name, self._endpoint.namespace)
             self._to_clear.pop()
         for informer in self._crds:
             for crd in informer.list():
@@ -129,17 +129,6 @@ class Registrar(ObjectKeeper):
             {"webhooks": orjson.loads(replaced), "metadata": {"annotations": {REPLACED: None}}} if replaced else None
         )
         return patch
-
-    async def _clear(self, handle: Resource) -> None:
-        """Remove another version's webhooks from a kind of configuration that this version does not use."""
-        wanted = {"metadata": {"annotations": {configurations.DECLARED: "{}"}}, "webhooks": []}
-        try:
-            for found in (await handle.list(fields=f"metadata.name={self._operator_name}")).items:
-                if any(takeover.is_generated(hook, found) for hook in found.get("webhooks") or ()):
-                    await _patch(handle, found, takeover.take_over(found, wanted))
-        except ApiError as error:
-            if error.code != 403:  # Rules that were written by hand may not cover a kind that is not used.
-                raise
 
     async def _register_conversion(self, informer: Informer, crd: JsonObject, bundle: str) -> None:
         versions = {each.definition.version for each in self._server.webhooks.converted()[meta.name(crd)]}

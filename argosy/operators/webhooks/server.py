@@ -22,7 +22,7 @@ from argosy.daemon.exposition import MetricLines, render_family, render_histogra
 from argosy.host import Host
 from argosy.operators.options import WEBHOOK_PORT, OperatorOptions, join_address, listen, split_address
 from argosy.operators.webhooks.configurations import Endpoint
-from argosy.operators.webhooks.handlers import CONVERT_PATH, Webhooks
+from argosy.operators.webhooks.handlers import Webhooks
 from argosy.wire.histogram import Histogram
 from argosy.wire.http import describe_connection_error
 
@@ -104,19 +104,18 @@ class WebhookServer:
 
         review = self.webhooks.review_at(request.path)
         if review is None:
-            raise web.HTTPNotFound
-        is_own = request.path in (CONVERT_PATH, *(f"/{hook.name}" for hook in self.webhooks.hooks))
-        label = request.path if is_own else "other"  # Callers must not be able to add series without limit.
+            # The API server applies the webhook's failurePolicy, which only the version that has it can know.
+            raise web.HTTPNotFound(text="this version of the operator lacks the webhook; retry after its rollout\n")
         try:
             body = orjson.loads(await request.read())
             reply = {"apiVersion": body["apiVersion"], "kind": body["kind"]}
             uid = body["request"]["uid"]
         except (ValueError, KeyError, TypeError):
-            self._requests[label, "400"] += 1
+            self._requests[request.path, "400"] += 1
             return web.Response(status=400, text="expected an AdmissionReview or a ConversionReview\n")
-        with self._seconds.time_block(self._clock, label):
+        with self._seconds.time_block(self._clock, request.path):
             reply["response"] = {**await review(body["request"]), "uid": uid}
-        self._requests[label, "200"] += 1
+        self._requests[request.path, "200"] += 1
         return web.Response(body=orjson.dumps(reply), content_type="application/json")
 
     def metrics(self) -> list[MetricLines]:

@@ -243,3 +243,25 @@ def test_an_object_that_lost_its_label_while_the_operator_was_down_can_be_delete
     with running(Operator("copies", [Labelled]), api, space):
         api.delete("widget", "a", "-n", space)
     assert texts(api, space) == {"finalized": "a"}
+
+
+def test_an_adopted_secret_loses_the_keys_that_are_no_longer_applied(api: Cluster, space: str) -> None:
+    def secret(keys: str) -> JsonObject:
+        metadata = {"name": "a", "namespace": space}
+        return {"apiVersion": "v1", "kind": "Secret", "metadata": metadata, "stringData": dict.fromkeys(keys, "é")}
+
+    class Adopting(Reconciler[Widget]):
+        resource = Widget
+        owns = ("secrets",)
+
+        async def reconcile(self, widget: Widget) -> None:
+            await self.apply(widget, secret(widget.spec.text), adopt=True)
+            self.set_condition(widget, "Ready", True, "Applied")
+
+    api.ask(lambda client: client.secrets.create(secret("abz"), field_manager="kopf"))
+    with running(Operator("adopting", [Adopting]), api, space):
+        create(api, space, "a", text="abc")
+        api.wait("widget/a", "condition=Ready", "-n", space)
+        change(api, space, "a", text="a")
+        api.eventually(lambda: status(api, space, "a")["observedGeneration"], equals=2)
+        assert api.get("secret", "a", "-n", space)["data"] == {"a": "w6k=", "z": "w6k="}

@@ -1,10 +1,11 @@
 """pydantic models as the parts of a custom resource."""
 
-from datetime import datetime, timedelta
+from datetime import datetime, time, timedelta
+from pathlib import Path
 from typing import Annotated, Any, Literal
 
 import pytest
-from pydantic import BaseModel, Field, RootModel, SecretStr, create_model
+from pydantic import Base64Bytes, BaseModel, Field, RootModel, SecretStr, create_model
 
 import argosy
 from argosy.custom_resources.markers import INT_OR_STRING, PRESERVE_UNKNOWN
@@ -99,3 +100,9 @@ def test_what_a_crd_cannot_express_is_rejected_with_its_field(annotation: object
 def test_secrets_in_collections_are_not_stored_as_asterisks(annotation: Any, raw: Any) -> None:
     spec = create_model("Keys", keys=(annotation, ...))(keys=raw)
     assert Store(spec=spec).to_dict()["spec"] == {"keys": raw}
+
+
+@pytest.mark.parametrize("annotation", [bytes, Base64Bytes, Path, time])
+def test_a_format_that_the_api_server_would_warn_about_is_left_out(annotation: Any) -> None:
+    found = spec_schema(create_model("Part", odd=(annotation, ...), known=(datetime, ...)))["properties"]
+    assert found == {"odd": {"type": "string"}, "known": {"type": "string", "format": "date-time"}}

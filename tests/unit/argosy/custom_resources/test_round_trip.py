@@ -251,10 +251,10 @@ def test_setting_a_condition_leaves_the_rest_of_a_status_alone(status_class) -> 
     obj = Reported.from_dict({"status": {"id": 1, "conditions": [{**theirs, "type": "Ready"}, theirs]}})
     for type_ in ("Ready", "New"):
         status.set_condition(obj, type_, False, "Why", "", 0)
-    ready, same, new = status.of(obj)["conditions"]
+    ready, same, new = status.salvage(obj).fields["conditions"]
     assert (ready["status"], ready["severity"], same, new["type"]) == ("False", "Info", theirs, "New")
     assert obj.status.conditions[2].reason == "Why"
-    assert status.of(obj).keys() == {"id", "conditions"}
+    assert status.salvage(obj).fields.keys() == {"id", "conditions"}
 
 
 def test_unset_fields_tags_and_mixed_sets_are_written() -> None:

@@ -84,6 +84,12 @@ def test_a_number_that_is_not_finite_is_reported_unless_it_is_the_default(status
     given = status_class(text="id", loss={"steps": [0.5, number]})
     run = {"status": given} if status_class is dict else Run(status=given)
     problem = f"status.loss.steps[1] is {number}, which cannot be converted to JSON; use None or a string"
-    with pytest.raises(TypeError, match="cannot be converted to JSON"):
-        status.of(run)
     assert status.salvage(run) == ({"text": "id", "loss": {"steps": [0.5, None]}}, [problem])
+
+
+@pytest.mark.parametrize("value", [OSError(), b"\xff"])
+def test_a_pydantic_status_loses_only_the_value_that_is_not_json(value: object) -> None:
+    given = PydanticTraining(text="id", loss={"id": b"a", "all": [value, PydanticTraining(text="b", loss=value)]})
+    saved, problems = status.salvage({"status": given})
+    assert saved == {"text": "id", "loss": {"id": "a", "all": [None, {"text": "b", "loss": None}]}}
+    assert ["cannot be converted to JSON" in each for each in problems] == [True, True]

@@ -57,6 +57,7 @@ def test_webhooks_may_touch_only_their_own_objects() -> None:
     assert {each for each in grants(objects) if "leases" not in each} == {
         "op-system secrets op-webhook-ca: list watch create update patch",
         "* mutatingwebhookconfigurations op: list patch",
+        "* validatingwebhookconfigurations op: list patch",
         "* validatingwebhookconfigurations op: list watch patch",
     }
     (exempt,) = objects[-1]["webhooks"][0]["namespaceSelector"]["matchExpressions"]

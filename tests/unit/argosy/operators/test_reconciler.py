@@ -84,6 +84,49 @@ async def test_writing_an_owned_object_does_not_defeat_backoff() -> None:
         assert 10 < len(world.runs) < 20
 
 
+@pytest.mark.parametrize("target", ["itself", "child"])
+@scene(virtual_time)
+async def test_writes_through_the_client_do_not_defeat_backoff_but_those_of_others_end_it(*, target: str) -> None:
+    class Failing(Owning):
+        async def reconcile(self, widget: Widget) -> None:
+            self.config.runs.append(widget.spec.text)
+            if target == "itself":
+                patch = {"metadata": {"annotations": {"attempts": str(len(self.config.runs))}}}
+                await Widget.resource(self.client).patch("a", patch, namespace="ns")
+            else:
+                child = config_map("c", "ns")
+                child["metadata"]["ownerReferences"] = [meta.owner_reference(widget.to_dict())]
+                await self.client.configmaps.create(child)
+                await self.client.configmaps.delete("c", namespace="ns")
+            raise RuntimeError
+
+    async with World().running(Failing) as world:
+        await asyncio.sleep(45)
+        assert 10 < len(world.runs) < 20
+        await world.edit(spec={"text": "new"})
+        assert world.runs[-1] == "new"
+
+
+@scene(virtual_time)
+async def test_the_late_event_of_a_failed_runs_write_is_not_lost_once_a_retry_has_succeeded() -> None:
+    class Once(Owning):
+        async def reconcile(self, widget: Widget) -> None:
+            self.config.runs.append(len(self.owned(widget, "configmaps")))
+            if len(self.config.runs) == 1:
+                self.config.flowing.clear()
+                await self.apply(widget, self.child)
+                raise RuntimeError
+
+    world = World()
+    world.change(
+        "widgets", "ns/a", {"status": {"observedGeneration": meta.generation(world.widget), "conditions": []}}
+    )
+    async with world.running(Once):
+        world.flowing.set()
+        await asyncio.sleep(5)
+        assert world.runs == [0, 0, 1]
+
+
 @scene(virtual_time)
 async def test_wrong_calls_are_explained() -> None:
     class Wrong(Owning):

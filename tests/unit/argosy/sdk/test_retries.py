@@ -14,6 +14,7 @@ from argosy import ApiError, Client, Informer
 from argosy.client import SERVICE, STATUS_KEY
 from argosy.objects import errors
 from argosy.pb import api_pb2 as pb
+from argosy.sdk.raw_response import status_error_of
 from argosy.simulation.core import virtual
 from argosy.wire.rpc import Code, RpcError
 from tests.scene import scene, virtual_time
@@ -201,3 +202,11 @@ async def test_follow_outlasts_a_starting_server_but_not_a_lasting_rejection(*, 
 async def test_wait_reports_only_what_it_knows(*, outcomes: list, message: str) -> None:
     with pytest.raises(ApiError, match=f"after 5 s: {message}$"):
         await Script(*outcomes).pods.wait("a", condition="Ready", timeout_s=5)
+
+
+@pytest.mark.parametrize(
+    ("header", "delay_s"),
+    [("7", 7), ("+7", 7), ("-1", 1), ("1.5", 0), ("Fri, 31 Dec 2027 23:59:59 GMT", 0), ("\u0667", 0), ("9" * 20, 0)],
+)
+def test_retry_after_counts_only_if_it_is_an_integer_as_in_client_go(header: str, delay_s: int) -> None:
+    assert errors.retry_after_s(status_error_of(429, b"", header)) == delay_s

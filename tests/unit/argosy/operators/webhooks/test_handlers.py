@@ -200,20 +200,21 @@ def test_only_the_garbage_collector_may_orphan_an_object_that_breaks_a_rule() ->
     assert not respond(deny, "UPDATE", object={**STORED, "spec": {}}, oldObject=owned, userInfo=collector)["allowed"]
 
 
-def test_requests_for_the_webhooks_of_another_version_are_allowed_with_a_warning() -> None:
-    for response in (
-        respond(deny, "CREATE", object=STORED),
-        respond(deny, "DELETE", "a=b", oldObject=STORED),
-        respond(deny, "DELETE", oldObject={**STORED, "apiVersion": "operators.test/v2"}),
-        asyncio.run(Webhooks().review_at("/validate-widgets-2")({})),
-    ):
-        assert response["allowed"] and response["warnings"][0].startswith("validate-widgets")
-    assert Webhooks().review_at("/other") is None
-    labeled = {**STORED, "metadata": {"labels": {"a": "b"}}}
-    for old, new in ((labeled, STORED), (STORED, labeled)):
-        assert not respond(deny, "UPDATE", "a=b", object=new, oldObject=old)["allowed"]
+def test_no_request_is_allowed_without_a_review() -> None:
+    assert Webhooks().review_at("/validate-widgets-2") is None
+    # An administrator may have widened the webhook's operations or labels.
+    assert not respond(deny, "CREATE", object=STORED)["allowed"]
+    assert not respond(deny, "DELETE", "a=b", oldObject=STORED)["allowed"]
+    for operation in ("UPDATE", "DELETE"):
+        response = respond(lambda _obj: None, operation, oldObject={**STORED, "apiVersion": "operators.test/v2"})
+        assert not response["allowed"] and response["status"]["code"] == 503
 
 
-def test_a_write_that_both_versions_would_review_is_never_allowed_unseen() -> None:
-    response = respond(lambda _obj: None, "UPDATE", object={**STORED, "apiVersion": "operators.test/v2"})
-    assert not response["allowed"] and response["status"]["code"] == 503
+def test_a_number_that_is_not_finite_fails_a_mutation_or_conversion() -> None:
+    spec = WidgetSpec(copies=float("nan"))
+    assert "spec.copies is nan" in review("mutate", lambda _: Widget(spec=spec))["status"]["message"]
+    webhooks = Webhooks()
+    webhooks.conversion(Widget, Two)(lambda _: Two(spec=spec))
+    webhooks.conversion(Two, Widget)(deny)
+    response = asyncio.run(webhooks.convert({"desiredAPIVersion": "operators.test/v2", "objects": [STORED]}))
+    assert "spec.copies is nan" in response["result"]["message"]

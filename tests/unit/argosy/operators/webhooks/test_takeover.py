@@ -4,15 +4,23 @@ import asyncio
 import contextlib
 from types import SimpleNamespace
 
+import pytest
+
+from argosy import Operator, OperatorOptions
 from argosy.host import SeededRng
+from argosy.operators.operator import declaration_of
+from argosy.operators.runtime import Runtime
 from argosy.operators.webhooks import configurations, takeover
 from argosy.operators.webhooks.certificates import ServingCertificate
 from argosy.operators.webhooks.handlers import Webhooks
 from argosy.operators.webhooks.registration import ROLLOUT_S, Registrar
 from argosy.simulation.core import virtual
+from argosy.tasks import background
 from argosy.wire.memory import MemoryNetwork
 from tests.memory_api import MemoryApi
 from tests.scene import scene, virtual_time
+from tests.unit.argosy.operators.harness import World
+from tests.unit.argosy.operators.test_manifests import Base, grants
 from tests.unit.argosy.operators.webhooks.test_handlers import Two, Widget
 
 ENDPOINT = configurations.Endpoint("op-webhook", "ns")
@@ -109,3 +117,29 @@ async def test_a_leader_does_not_restore_a_conversion_that_an_upgrade_removed() 
         await crds.patch(name, {"spec": {**Two.crd()["spec"], "conversion": None}})
         await asyncio.sleep(10)
         assert "conversion" not in (await crds.get(name))["spec"]
+
+
+@pytest.mark.parametrize(("namespace", "left"), [("ns", 0), ("another-installation", 1)])
+@scene(virtual_time)
+async def test_a_version_without_webhooks_removes_those_of_its_predecessor(*, namespace: str, left: int) -> None:
+    world = World()
+    world.put("validatingwebhookconfigurations", manifest(version("pods")))
+    world.put("leases", {"metadata": {"name": "op", "namespace": namespace}, "spec": {}})
+    options = OperatorOptions(own_namespace=namespace)
+    runtime = Runtime(declaration_of(Operator("op", [Base])), options, await world.connect(), world.host)
+    task = asyncio.create_task(runtime.campaign())
+    await asyncio.sleep(30)
+    assert not task.done()
+    await background.cancel_and_wait(task)
+    assert len(world.one("validatingwebhookconfigurations", "op")["webhooks"]) == left
+
+
+def test_the_permission_to_remove_webhooks_outlasts_manifests_without_them() -> None:
+    operator = Operator("op", [Base])
+    without = operator.manifests()
+    operator.validate("pods")(lambda pod: None)
+    applied = {(each["kind"], each["metadata"]["name"]): each for each in operator.manifests() + without}
+    assert grants(list(applied.values())) - grants(without) == {
+        f"* {each} op: list patch" for each in configurations.PLURALS
+    }
+    assert applied["ClusterRoleBinding", "op:webhooks"]["roleRef"]["name"] == "op:webhooks"

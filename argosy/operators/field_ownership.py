@@ -1,0 +1,56 @@
+"""Makes sure that a field which a reconciler stops applying is removed.
+
+Server-side apply keeps a field for as long as any manager owns it. An adopted object's creator still owns the fields
+whose values did not change, a problem that client-go's `util/csaupgrade` solves for kubectl. And a manager that
+applies a Secret's `stringData` does not own the `data` that results.
+"""
+
+from __future__ import annotations
+
+import base64
+
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+
+def without_string_data(obj: JsonObject) -> JsonObject:
+    """Return a Secret with its `stringData` moved to `data`. Return any other or invalid object as it is."""
+    texts = obj.get("stringData")
+    is_secret = (obj["apiVersion"], obj["kind"]) == ("v1", "Secret")
+    if not (is_secret and isinstance(texts, dict) and all(isinstance(text, str) for text in texts.values())):
+        return obj
+    encoded = {key: base64.b64encode(text.encode()).decode() for key, text in texts.items()}
+    rest = {key: value for key, value in obj.items() if key != "stringData"}
+    return rest | {"data": (obj.get("data") or {}) | encoded}
+
+
+def sole_ownership_patch(stored: JsonObject, manager: str) -> JsonObject | None:
+    """Return the merge patch after which only `manager` owns the fields that it applied, or None if that is so.
+
+    The managers of subresources, such as an autoscaler, keep their share.
+    """
+    entries = meta.metadata(stored).get("managedFields") or []
+    main = [each for each in entries if not each.get("subresource")]
+    ours: JsonObject = next(
+        (each for each in main if (each.get("manager"), each.get("operation")) == (manager, "Apply")), {}
+    )
+    kept = []
+    for each in entries:
+        if each is ours or each not in main or not each.get("fieldsV1"):
+            kept.append(each)
+        elif rest := _difference(each["fieldsV1"], ours.get("fieldsV1") or {}):
+            kept.append({**each, "fieldsV1": rest})
+    if kept == entries:
+        return None
+    return {"metadata": {"resourceVersion": meta.resource_version(stored), "managedFields": kept}}
+
+
+def _difference(theirs: JsonObject, ours: JsonObject) -> JsonObject:
+    """Subtract two sets in the FieldsV1 format, where a member is an empty object or has the key `.`."""
+    rest = {}
+    for key, children in theirs.items():
+        if key not in ours:
+            rest[key] = children
+        elif key != "." and (left := _difference(children or {".": {}}, ours[key] or {".": {}})):
+            rest[key] = {} if left.keys() == {"."} else left
+    return rest

@@ -1,0 +1,1 @@
+"""The checks before a write is sent, and the record of it afterwards."""
