@@ -46,10 +46,11 @@ def add_failure_modes(
     )
     if not probes:
         return workload
-    text = "Overload does not fail readiness probes."
-    if "livenessProbe" in probes:
-        text = f"At {workload.overload_saturation:.0%} of its capacity, a pod fails only its liveness probe."
-    return replace(workload, overload_fails=choose("overloadFails", workload.overload_fails, text))
+    text = "Overload fails liveness probes, but not readiness probes."
+    workload = replace(workload, overload_fails=choose("overloadFails", workload.overload_fails, text))
+    if workload.stalling_probes:
+        choose("overloadAt", None, f"Probes time out at {workload.overload_saturation:.0%} of a pod's capacity.")
+    return workload
 
 
 def _needs_response(probe: JsonObject | None) -> bool:

@@ -85,12 +85,13 @@ class ProblemFinder:
                 "within their grace period."
             )
             self._journal.warn(workload.label, "preStop", text)
-        if "metricsResolution" in scenario.assumed and "metrics" in result.lost:
+        periods = [f"settings.{name}" for name in ("metricsResolution", "scrapeInterval") if name in scenario.assumed]
+        if periods and result.lost.keys() & {"metrics", "hpa"}:
             text = (
                 "The loss depends on the resolution of the metrics, which was assumed. With metrics that are a "
                 "minute apart, it can be several times as high."
             )
-            self._journal.warn(workload.label, "resolution", text, "settings.provider or settings.metricsResolution")
+            self._journal.warn(workload.label, "resolution", text, " and ".join(periods))
         if not workload.has_queue:
             self._check_overload(workload, scenario.duration_s)
 

@@ -21,11 +21,15 @@ _WORKLOAD_RANGES: Final[dict[str, tuple[str, Callable[[Workload], tuple[Any, Any
     "podSetup": ("pod_setup_s", lambda each: (each.pod_setup_s, 10.0)),
     "deregistrationDelay": ("deregistration_s", lambda each: (each.deregistration_s / 4, each.deregistration_s * 4)),
     "readinessGateDelay": ("readiness_gate_s", lambda each: (each.readiness_gate_s / 2, each.readiness_gate_s * 2)),
-    "overloadFails": ("overload_fails", lambda _: ("none", "all")),
+    # A failing readiness probe takes load off a pod, which can save it from the restart that loses the most.
+    "overloadFails": ("overload_fails", lambda each: ("none", "liveness" if each.stalling_probes else "all")),
+    "overloadAt": ("overload_saturation", lambda _: (4.0, 1.25)),
 }
 """For a field of the model file, the field of `Workload` and its better and worse value."""
-_SETTING_RANGES: Final[dict[str, dict[str, tuple[float, float]]]] = {
-    "metricsResolution": {"metrics_resolution_s": (15.0, 60.0)},
+_SETTING_RANGES: Final[dict[str, tuple[str, tuple[float, float]]]] = {
+    "metricsResolution": ("metrics_resolution_s", (15.0, 60.0)),
+    "scrapeInterval": ("scrape_interval_s", (15.0, 30.0)),
+    "cloudMetricsDelay": ("cloud_metrics_delay_s", (60.0, 300.0)),
 }
 _BOOT_TIME: Final = "bootTime"
 
@@ -86,7 +90,7 @@ def _vary(scenario: Scenario, inputs: Collection[str], *, is_worse: bool) -> Sce
             replace(each, boot_s=each.boot_s * factor) if each.is_boot_assumed else each
             for each in scenario.node_groups
         ),
-        **{field: ends[is_worse] for name in inputs for field, ends in _SETTING_RANGES.get(name, {}).items()},
+        **{field: ends[is_worse] for name, (field, ends) in _SETTING_RANGES.items() if name in inputs},
     )
 
 
