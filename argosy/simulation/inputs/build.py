@@ -170,6 +170,8 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         assumptions.append(
             Note("run", f"The provider is {provider}, as the Nodes' labels show.", "settings.provider")
         )
+    about_nodes: list[Note] = []
+    groups = build_node_groups(models, objects, catalog, about_nodes)
     objects.doubts += _doubt_rollouts(draft)
     manifests = {key: manifest.obj for key, manifest in objects.manifests.items()}
     for key, label in catalog.labels.items():
@@ -183,7 +185,7 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         workload = workloads.build_workload(key, catalog, fields, load, assumptions)
         built.append(replace(workload, doubts=(*doubts, *objects.doubts), pool=draft.loads.pools.get(key, "")))
         manifests[key] = put_application_first(key, catalog, fields.get("container", ""), assumptions)
-    groups = build_node_groups(models, objects, catalog, assumptions)
+    assumptions += about_nodes
     events = build_events(models, catalog, groups, duration_s, assumptions)
     ordered = _sort_for_creation(objects)
     scenario = Scenario(

@@ -6,13 +6,20 @@ import re
 from collections.abc import Sequence
 from typing import Any, Final
 
+from argosy.base.verdict import Doubt
 from argosy.config_file.documents import FieldPath
 from argosy.objects import quantity
 from argosy.scheduling.taints import first_untolerated
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.cluster.karpenter import add_node_pools
 from argosy.simulation.inputs.cluster.nodes import group_nodes
-from argosy.simulation.inputs.cluster.placement import ZONE_LABEL, GroupFields, list_placements
+from argosy.simulation.inputs.cluster.placement import (
+    ZONE_LABEL,
+    GroupFields,
+    Placement,
+    choose_group_name,
+    list_placements,
+)
 from argosy.simulation.inputs.cluster.selected_pools import build_selected_pools
 from argosy.simulation.inputs.model_file import MAX_NODES, Model, read_flag
 from argosy.simulation.inputs.objects import NODE_KINDS, ObjectSet
@@ -102,6 +109,7 @@ def _add_derived_groups(
     """
     placements, notes = list_placements(catalog), list[Note]()
     derived = group_nodes(objects, placements, notes)
+    has_nodes = bool(derived)
     add_node_pools(derived, objects, placements, notes)
     default = given.get(DEFAULTS.name)
     others = {name: fields for name, fields in given.items() if name != DEFAULTS.name}
@@ -112,22 +120,28 @@ def _add_derived_groups(
         objects.ignored += [Note(str(key), reason) for key, _ in objects.of_kinds(*NODE_KINDS) if derived]
         return given
     assumptions += notes
-    if default and not derived and "labels" not in default:
-        labeled = [fields["labels"] for fields in others.values() if "labels" in fields]
-        homeless = [each for each in placements if not any(map(each.accepts, labeled))]
-        pools = build_selected_pools(homeless, assumptions)
-        derived = {name: fields | default for name, fields in pools.items()}
-    elif default and derived and DEFAULTS.name not in derived:
-        open_names = [name for name, fields in derived.items() if not first_untolerated(fields["taints"], ())]
-        if open_names:  # Otherwise, pods without tolerations need the default group as well.
-            given = {**others, open_names[0]: default | others.get(open_names[0], {})}
-            if len(derived) > 1 and default.keys() & _SIZE_FIELDS:
-                assumptions.append(
-                    Note(f"node group {open_names[0]}", "--nodes sizes only this group.", "--node-group")
-                )
-        elif objects.of_kinds("Node") or all(each.tolerations or each.is_daemon for each in placements):
-            given = others if default.keys() == {"name"} else given
+    if default and not has_nodes and "labels" not in default:
+        hosts = [*derived.values(), *(fields for fields in others.values() if "labels" in fields)]
+        homeless = [each for each in placements if not any(_fits(each, fields) for fields in hosts)]
+        names = list_names(each.workload for each in homeless if not each.is_daemon)
+        if names and objects.of_kinds("NodePool"):
+            reason = f"No NodePool suits {names}, so default nodes were added."
+            objects.doubts.append(Doubt(reason, "Add the other NodePools or the Nodes, or use --node-group."))
+        if names or not derived:
+            for name, fields in build_selected_pools(homeless, assumptions).items():
+                derived[choose_group_name(name, derived)] = fields | default
+    if default and derived and DEFAULTS.name not in derived:
+        main = min(derived, key=lambda name: bool(first_untolerated(derived[name]["taints"], ())))
+        given = {**others, main: default | others.get(main, {})}
+        if len(derived) > 1 and default.keys() & _SIZE_FIELDS:
+            assumptions.append(Note(f"node group {main}", "--nodes sizes only this group.", "--node-group"))
     return {name: _override(derived.get(name, {}), given.get(name, {})) for name in derived | given}
+
+
+def _fits(placement: Placement, group: GroupFields) -> bool:
+    return placement.accepts(group["labels"]) and not first_untolerated(
+        group.get("taints", ()), placement.tolerations
+    )
 
 
 def _override(derived: GroupFields, given: GroupFields) -> GroupFields:

@@ -83,7 +83,7 @@ def add_node_pools(
         _share_limits(list(own.values()), pool, spare_nodes // len(pools))
         if not has_nodes:  # The scheduler spreads pods only over the domains that have a node.
             for group in own.values():
-                group["count"] = min(1, group["max"])
+                group["count"] = group["count"] or min(1, group["max"])
         sizes = ", ".join(f"{name} (up to {group['max']} nodes)" for name, group in own.items())
         text = (
             f"The cluster autoscaler scales it in place of Karpenter, as groups that divide its limits: {sizes}. "
@@ -157,6 +157,9 @@ def _is_as_good(group: GroupFields, proposed: GroupFields, placement: Placement)
 def _share_limits(groups: Sequence[GroupFields], pool: JsonObject, most_nodes: int) -> None:
     """Let the groups grow in turn until the pool's limits are reached. These count capacity, not allocatable."""
     left = dict(parse_amounts(dig(pool, "spec", "limits", default={})))
+    replicas = dig(pool, "spec", "replicas", default=-1)
+    if replicas >= 0:  # A static pool keeps this many nodes.
+        left["nodes"] = replicas
     sizes = [{**_list_amounts(group), "cpu": math.ceil(group["cpus"]) * 1000, "nodes": 1} for group in groups]
 
     def take(size: Mapping[str, float], count: int) -> None:
@@ -171,3 +174,5 @@ def _share_limits(groups: Sequence[GroupFields], pool: JsonObject, most_nodes: i
             if all(size.get(name, 0) <= amount for name, amount in left.items()):
                 group["max"] += 1
                 take(size, 1)
+    for group in groups if replicas >= 0 else ():
+        group.update(min=group["max"], count=group["max"])

@@ -25,6 +25,7 @@ GroupFields = dict[str, Any]
 class Placement:
     """What the pods of one workload require of a node."""
 
+    workload: str
     terms: list[list[JsonObject]]
     """A node must meet all requirements of one term. There is at least one term."""
     topology_keys: set[str]
@@ -65,6 +66,7 @@ def list_placements(catalog: Catalog) -> list[Placement]:
             requests = {}
         found.append(
             Placement(
+                workload=catalog.labels[key],
                 terms=terms,
                 topology_keys=topology_keys,
                 label_keys=topology_keys | {each["key"] for term in terms + preferred for each in term},

@@ -153,7 +153,7 @@ def build_json_series(file: str, name: str, pairs: Sequence[Any], options: LoadF
     """Return the series of a non-empty list of times and values from a JSON file."""
 
     def locate(index: int) -> str:
-        return f"{file}, {quote(name)}, sample {index + 1}"
+        return f"{file}, sample {index + 1}"
 
     def read() -> Samples:
         cells, values = [], []

@@ -29,10 +29,9 @@ from argosy.simulation.scenario import ScenarioError
 
 _OTHER_MEASURES: Final = frozenset(("ms", "latency", "percent", "cpu", "cores", "memory", "bytes"))
 _OWNER_LABELS: Final = ("workload", "deployment", "statefulset", "destination_workload")
-_WORKLOAD_LABELS: Final = (
-    *(*_OWNER_LABELS, "app", "app_kubernetes_io_name"),
-    *("exported_service", "service", "job", "container"),
-)
+_SHARED_LABELS: Final = ("app", "app_kubernetes_io_name", "exported_service", "service", "job", "container")
+"""The labels that can have the same value for all workloads behind a Service."""
+_WORKLOAD_LABELS: Final = (*_OWNER_LABELS, *_SHARED_LABELS)
 """The labels that most often name a workload. They are tried before all others."""
 _LOG_FIELDS: Final = frozenset(("status", "status_code", "code", "duration", "elapsed", "response_time", "size"))
 
@@ -184,9 +183,12 @@ def _choose_total_or_parts(
 
 def _match_series(series: Series, catalog: Catalog) -> list[Key]:
     """Return the targets that a series' labels or its name refer to."""
+    labels = series.labels
+    owners = {POD_SUFFIX.sub("", pod) for pod in (labels.get("pod", ""), series.metric) if POD_SUFFIX.search(pod)}
+    owners -= {labels.get(label, "") for label in _SHARED_LABELS}
+    owners |= {labels.get(label, "") for label in _OWNER_LABELS}
     for name in list_target_names(series):
-        is_workload = name in (series.labels.get(label) for label in _OWNER_LABELS)
-        if found := catalog.match(name) if is_workload else catalog.match_targets(name):
+        if found := catalog.match(name) if name in owners else catalog.match_targets(name):
             return [key for key in found if key.namespace == find_namespace(series)] or found
     return []
 

@@ -51,7 +51,7 @@ def _choose_statistic(found: list[Series]) -> list[Series]:
             described.append(series.amend(meaning="counts"))
         else:
             other = series.amend(unclear="is not a Sum with the unit Count")
-            described.append(replace(other, role="other"))
+            described.append(other if statistic == "sum" and unit != "count/second" else replace(other, role="other"))
     if any(series.role == "load" for series in described):
         return described
     return [replace(series, role="load") for series in described]

@@ -90,3 +90,15 @@ def test_the_labels_of_nodes_choose_the_provider() -> None:
     cluster = deployment("web"), node("n1", "main", label="kubernetes.azure.com/agentpool")
     assert build(*cluster).metrics_resolution_s == 60
     assert build(*cluster, model="settings: {provider: upstream}").metrics_resolution_s == 15
+
+
+def test_a_static_node_pool_has_a_fixed_size() -> None:
+    assert sizes(build(deployment("web"), manifest("karpenter.sh/v1", "NodePool", "apps", replicas=2))) == {
+        "apps": (2, 2, 2)
+    }
+
+
+def test_a_workload_that_no_node_pool_suits_is_in_doubt() -> None:
+    scenario = build(deployment("web"), deployment("api", nodeSelector={"rack": "9"}), node_pool(8, rack=["1"]))
+    assert list(sizes(scenario)) == ["apps", "default"]
+    assert "No NodePool suits api," in scenario.doubts[0].reason

@@ -134,6 +134,7 @@ def test_the_total_of_locust_is_not_added_to_its_parts(columns: list[str], rate:
         ("timeStamp,elapsed,label\n", "has no requests"),
         (f"timeStamp,elapsed,label\n{START_S}000,1,a\nsoon,1,a", "line 3: 'soon' is not a time"),
         ('{"Datapoints": []}', "no data points"),
+        (table("Timestamp,Sum,Unit", "{},{},Count") + "s", "Sum of Count, Sum of Counts"),
         (statistics("Minimum"), "is not a Sum"),
         (statistics("Sum", "RequestCountPerTarget"), "the load of one target"),
         (metric_data("RequestCount", "PartialData"), "only a part"),

@@ -137,6 +137,7 @@ def test_workloads_with_loads_of_their_own_share_nothing() -> None:
     scenario = build(*behind_one_service("web", "canary"), load="time,web,canary\n0,9,1")
     assert rates_at(scenario, 0) == {"canary": [1], "web": [9]}
     assert not any(each.pool for each in scenario.workloads)
+    assert rates_at(build(*behind_one_service("web", "canary"), load="time,web-0,web-1\n0,9,1"), 0) == {"web": [10]}
 
 
 def test_unnamed_load_that_fits_several_workloads_is_in_doubt() -> None:
