@@ -93,7 +93,7 @@ def _digest_file(path: str) -> str:
 
 def _list_code(settings: Settings) -> Iterator[str]:
     """Yield the files that the commands name, and the source files in the operator's directory."""
-    directory = "."
+    directory = settings.directory or "."
     words = [word for action in (*settings.setup, *settings.actions) for word in action.command]
     for command in (settings.operator, settings.upgrade_from):
         with contextlib.suppress(ValueError):  # The shell reports an open quote.

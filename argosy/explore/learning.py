@@ -228,10 +228,13 @@ def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
     lines = [f"the scenario {what_happened} without any fault{where}: {failure.detail}"]
     lines += [f"    {line}" for line in (*failure.output, *trace.refusals)]
     if failure.reason == "exit" and failure.detail.endswith(_NOT_FOUND):
-        lines.append("Check the command of --operator. It runs in a shell, in the current directory.")
+        lines.append(
+            "Check the command of --operator. It runs in a shell, in the project's or the current directory."
+        )
     elif failure.reason != "scenario" and not trace.calls:
         lines.append(
-            'The operator must run in the foreground and use $KUBECONFIG, as in `--kubeconfig "$KUBECONFIG"`.'
+            'The operator must run in the foreground and use $KUBECONFIG, as in `--kubeconfig "$KUBECONFIG"`. '
+            "If it works only in a pod, pass a DIRECTORY that has its Deployment."
         )
     elif failure.reason == "exit" and failure.step == 0:
         lines.append("If the operator needs CRDs or other objects to start, pass them with --setup.")

@@ -1,16 +1,19 @@
-"""Reads a scenario or its setup: a script, a manifest, or a directory of both."""
+"""Reads a scenario or its setup: scripts, manifests, kustomizations, charts, or a kuttl or Chainsaw test."""
 
 from __future__ import annotations
 
 import os
 import re
-import shlex
 import shutil
+from collections.abc import Iterable
 from pathlib import Path
 from typing import Final
 
 from argosy.deploy.lifecycle import manifests
+from argosy.explore import rendering
 from argosy.explore.settings import Action, SetupError
+from argosy.explore.suites import chainsaw, kuttl
+from argosy.objects.types import JsonObject
 
 CRD: Final = "CustomResourceDefinition"
 SETUP_KINDS: Final = (
@@ -18,16 +21,20 @@ SETUP_KINDS: Final = (
     *("Role", "RoleBinding", "ClusterRole", "ClusterRoleBinding"),
 )
 """The kinds that install an operator rather than exercise it."""
+WEBHOOK_KINDS: Final = ("ValidatingWebhookConfiguration", "MutatingWebhookConfiguration")
+MAX_LISTED: Final = 5
 _SCRIPT_SUFFIXES: Final = (".sh", ".bash")
 _DELETE: Final = re.compile(r"(?<![a-z])delete(?![a-z])", re.IGNORECASE)
 
 
-def read_scenario(path: str) -> tuple[list[Action], list[Action]]:
+def read_scenario(path: str, namespace: str = "default") -> tuple[list[Action], list[Action]]:
     """Read a scenario and return (setup actions to apply before the operator starts, the remaining actions).
 
     The setup consists of the installation objects at the start, such as namespaces and RBAC, and the first version of
-    every CRD. Raises UserError.
+    every CRD. A kuttl or Chainsaw test runs in `namespace`. Raises UserError.
     """
+    if test := _find_only_test(Path(path)):
+        return _read_test(test, namespace)
     setup: list[Action] = []
     actions: list[Action] = []
     defined: set[str] = set()
@@ -50,6 +57,56 @@ def read_scenario(path: str) -> tuple[list[Action], list[Action]]:
     return setup, actions
 
 
+def find_tests(files: Iterable[Path]) -> list[Path]:
+    """Return the directories of the kuttl and Chainsaw tests to which any of these files belong."""
+    files = list(files)
+    explicit = {file.parent for file in files if file.name in chainsaw.TEST_FILES}
+    numbered = {file.parent for file in files if explicit.isdisjoint(file.parents) and kuttl.is_test_file(file)}
+    return sorted(explicit | numbered)
+
+
+def build_namespace(name: str) -> JsonObject:
+    """Return the manifest of a Namespace."""
+    return {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": name}}
+
+
+def _find_only_test(path: Path) -> Path | None:
+    if path.name in chainsaw.TEST_FILES and path.is_file():
+        return path.parent
+    tests = find_tests(path / name for name in _list_files(path))
+    if len(tests) > 1 and path not in tests:
+        names = ", ".join(map(str, tests[:MAX_LISTED]))
+        raise SetupError(f"--scenario {path} has {len(tests)} kuttl or Chainsaw tests; pass one, such as {names}")
+    if tests and path not in tests and any(file.is_file() for file in path.glob("[0-9]*")):
+        raise SetupError(f"--scenario {path} has both steps and the test {tests[0]}, with assertions; pass only one")
+    return next(iter(tests), None)
+
+
+def _read_test(directory: Path, namespace: str) -> tuple[list[Action], list[Action]]:
+    files = [directory / name for name in chainsaw.TEST_FILES if (directory / name).is_file()]
+    actions = chainsaw.read_test(files[0], namespace) if files else kuttl.read_test(directory, namespace)
+    if not actions:
+        raise SetupError(f"the test {directory} has no steps")
+    names = sorted({action.namespace for action in actions} - {"default"})
+    early = [(str(directory), build_namespace(name)) for name in names]
+    early += [each for each in actions[0].objects if each[1]["kind"] == CRD and actions[0].verb == "merge"]
+    return [Action("apply", directory.name, early)] * bool(early), actions
+
+
+def _list_files(root: Path) -> list[str]:
+    names = (str(file.relative_to(root)) for file in root.rglob("*") if file.is_file())
+    return [name for name in names if not re.search(r"(^|/)(\.|argosy-results/)", name)]
+
+
+def _is_rendered(path: Path) -> bool:
+    return rendering.is_kustomization(path) or rendering.is_chart(path)
+
+
+def _find_step(root: Path, name: str) -> str:
+    """Return the outermost kustomization or chart that has the file `name`, or else that name."""
+    return str(next((parent for parent in reversed(Path(name).parents) if _is_rendered(root / parent)), name))
+
+
 def read_actions(path: str, flag: str) -> list[Action]:
     """Read the manifests and scripts at `path` as one `Action` per file, sorted so that `2-b` precedes `10-a`. Raises
     UserError or OSError.
@@ -57,14 +114,15 @@ def read_actions(path: str, flag: str) -> list[Action]:
     root = Path(path)
     if not root.exists():
         raise SetupError(f"{flag} {path}: no such file or directory")
-    if not root.is_dir():
+    if root.name in (*manifests.KUSTOMIZATION_FILES, rendering.CHART_FILE):
+        root = root.parent
+    if not root.is_dir() or _is_rendered(root):
         return [_read_file(root, root.name, can_delete=False)]
     suffixes = (*manifests.MANIFEST_SUFFIXES, *_SCRIPT_SUFFIXES)
-    files = {str(file.relative_to(root)): file for file in root.rglob("*") if file.suffix.lower() in suffixes}
-    names = [name for name in files if files[name].is_file() and not re.search(r"(^|/)(\.|argosy-results/)", name)]
+    names = {_find_step(root, name) for name in _list_files(root) if name.lower().endswith(suffixes)}
     if not names:
         raise SetupError(f"{flag} {path} has no files that end in {', '.join(suffixes)}")
-    actions = [_read_file(files[name], name, can_delete=True) for name in sorted(names, key=_natural_key)]
+    actions = [_read_file(root / name, name, can_delete=True) for name in sorted(names, key=_natural_key)]
     return [action for action in actions if action.objects or action.command]
 
 
@@ -74,12 +132,14 @@ def _natural_key(name: str) -> list[str]:
 
 
 def _read_file(file: Path, name: str, *, can_delete: bool) -> Action:
-    if file.suffix.lower() not in manifests.MANIFEST_SUFFIXES:
+    if not file.is_dir() and file.suffix.lower() not in manifests.MANIFEST_SUFFIXES:
         return Action("run", name, command=_script_command(file))
-    if file.name in manifests.KUSTOMIZATION_FILES:
-        directory = shlex.quote(str(file.parent))
-        raise SetupError(f"{file} is a kustomization; use a script that runs `kubectl apply -k {directory}` instead")
-    objects = [(manifest.where, manifest.obj) for manifest in manifests.read([str(file)])]
+    if file.stem.lower() == "assert" or kuttl.is_test_file(file):
+        raise SetupError(
+            f"{file} is part of a test, and its assertions cannot be applied; "
+            "pass a kuttl or Chainsaw test's directory as --scenario"
+        )
+    objects = [(manifest.where, manifest.obj) for manifest in rendering.render(file)]
     return Action("delete" if can_delete and _DELETE.search(name) else "apply", name, objects)
 
 

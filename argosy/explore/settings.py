@@ -13,22 +13,48 @@ from argosy.objects.types import JsonObject
 PATIENCE_S: Final = 75.0
 """The default time that an operator gets to recover. kopf retries a failed handler after 60 seconds."""
 SETTLE_S: Final = 1.0
+NODES: Final = 3
 
 
 class SetupError(UserError):
     """Raised by `argosy explore` when the operator or the test scenario does not work even without a fault."""
 
 
+class Assertion(Struct):
+    """A partial object that one of the cluster's objects must match, or that none may match if it is negated."""
+
+    where: str
+    pattern: JsonObject
+    timeout_s: float
+    is_negated: bool = False
+    has_expressions: bool = False
+    """Whether keys and values in parentheses are JMESPath expressions, as in Chainsaw."""
+
+
 class Action(Struct):
     """One manifest to apply or script to run, as part of a test scenario or its setup."""
 
-    verb: Literal["apply", "delete", "run", "test"]
+    verb: Literal["apply", "delete", "run", "test", "create", "patch", "merge", "reject", "prune"]
+    """`merge` creates or patches, and `reject` expects that to fail. `prune` deletes whatever matches."""
     name: str
     objects: list[tuple[str, JsonObject]] = []
     """The objects to apply or delete, each with its file and line."""
     command: list[str] = []
     """The command line of a script or a test."""
     cwd: str = ""
+    namespace: str = ""
+    """The namespace of the objects and assertions that name none."""
+    checks: list[Assertion] = []
+    is_optional: bool = False
+    """Whether the API server may reject the action, because Argosy made it up."""
+
+    @property
+    def kubectl_verb(self) -> str:
+        """What the action does, in the user's words."""
+        return {"merge": "apply", "prune": "delete", "reject": "try"}.get(self.verb, self.verb)
+
+    def __str__(self) -> str:
+        return f"{self.kubectl_verb} {self.name}"
 
 
 class Settings(Struct, kw_only=True):
@@ -44,7 +70,21 @@ class Settings(Struct, kw_only=True):
     """The operator's identity as `NAMESPACE/NAME`. It is an administrator without one."""
     upgrade_from: str = ""
     """The shell command that starts the operator's previous version, if upgrades are tested."""
-    nodes: int = 3
+    arguments: list[str] = []
+    """The arguments of the operator's container, which are added to its command."""
+    environment: dict[str, str] = {}
+    directory: str = ""
+    """The operator's working directory, if it is not the current one."""
+    workload: JsonObject | None = None
+    """The operator's own Deployment, which the setup applies. Its pod provides environment variables and files."""
+    webhooks: list[tuple[str, JsonObject]] = []
+    """The webhook configurations to apply once that pod exists, since they could reject it."""
+    is_in_cluster: bool = False
+    """Whether the operator sees its pod's files at their own paths."""
+    is_offline: bool = False
+    """Whether each run has a network of its own, with nothing but its cluster."""
+    disabled_controllers: list[str] = []
+    nodes: int = NODES
     ignored: list[str] = []
     faults: list[str] = []
     """The faults to inject, or none for all."""

@@ -77,6 +77,7 @@ class ServerComponents:
     authorization: AuthorizerChain
     authentication: Authenticator
     tokens: ServiceAccountTokens | None
+    webhooks: WebhookClient
     aggregation: AggregationLayer
     pipeline: RequestPipeline
     metrics: ApiServerMetrics
@@ -148,6 +149,7 @@ def build_components(
         authorization=authorization,
         authentication=authentication,
         tokens=tokens,
+        webhooks=webhooks,
         aggregation=aggregation,
         pipeline=pipeline,
         metrics=metrics,

@@ -316,6 +316,7 @@ def build_hollow_kubelet(
     config: Config | None = None,
     informers: InformerFactory | None = None,
     manifests: Sequence[ManifestSource] | None = None,
+    skips_probe_delays: bool = False,
 ) -> NodeAgent:
     """Build a hollow node's kubelet. To simulate a kubelet crash, pass the same `runtime` to the next one."""
     agents: list[NodeAgent] = []
@@ -330,6 +331,7 @@ def build_hollow_kubelet(
         http=MemoryHttpClient(),
         boot_tracker=HollowBootTracker(fresh=False),
         static_pod_sources=manifests,
+        skips_probe_delays=skips_probe_delays,
     )
     agent = NodeAgent(config or build_hollow_config(name, ip), host, client, machine, informers)
     agents.append(agent)

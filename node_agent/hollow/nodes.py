@@ -77,6 +77,7 @@ class Config:
     server_certificate: str = option("", "PEM file of the HTTPS API's certificate", needs=("server_key",))
     server_key: str = option("", "PEM file of the key for --server-certificate", needs=("server_certificate",))
     job_s: float = option(1.0, "simulated run time of containers that run to completion, in seconds")
+    skip_probe_delays: bool = option(False, "containers start and become ready at their first probe, without delay")
     log_level: str = option("warning", "debug, info, warning or error")
     log_file: str = option("", "log to this file instead of stderr")
 
@@ -109,6 +110,7 @@ class HollowNode:
             updated=lambda _old, new: self._on_node_change(new),
             deleted=self._on_node_change,
         )
+        self._skips_probe_delays = config.skip_probe_delays
         self._has_power = True
         self._switched = asyncio.Event()
 
@@ -157,6 +159,7 @@ class HollowNode:
                 memory_bytes=self._config.node_memory_bytes,
                 config=self._config,
                 informers=self._shared,
+                skips_probe_delays=self._skips_probe_delays,
             )
             self.agent = agent
             try:

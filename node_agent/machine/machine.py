@@ -84,6 +84,8 @@ class Machine:
     """Records the times of the last graceful shutdown."""
     claim_store: CheckpointStore = field(default_factory=NullCheckpointStore)
     """Records the prepared ResourceClaims and their drivers."""
+    skips_probe_delays: bool = False
+    """Whether containers need no time to start, as simulated ones do not."""
     metrics: KubeletMetrics = field(default_factory=KubeletMetrics)
     assignments: ResourceAssigner = field(default_factory=ResourceAssigner)
     """Assigns exclusive devices, CPUs and memory to containers."""

@@ -44,6 +44,7 @@ UNPRIVILEGED_TESTS = (
     "cluster/test_why_without_root.py",
     "faults/test_api_faults.py",
     "faults/test_explore.py",
+    "faults/test_explore_project.py",
     "faults/test_explore_checks.py",
     "faults/test_public_bugs.py",
     "operators/",

@@ -16,19 +16,18 @@ import typer
 
 from argosy.base.errors import UserError, describe_error
 from argosy.cli.help_layout import grouped_by
-from argosy.cli.options import command_from_dataclass, parse_duration_flag, program_name
+from argosy.cli.options import command_from_dataclass, program_name
 
 if TYPE_CHECKING:
     from argosy.explore.core.points import Point
     from argosy.explore.core.report import Report
-    from argosy.explore.settings import Settings
 
 BROKEN_SETUP: Final = 2
 INTERRUPTED: Final = 130
-MAX_JOBS: Final = 256
-MAX_NODES: Final = 100
 FLAG_HEADINGS: Final = {
-    "Scenario options": "--operator --scenario --setup --service-account --nodes",
+    "Project options": "--dry-run --save",
+    "Scenario options": "--operator --upgrade-from --scenario --setup --service-account --nodes --network "
+    "--disable-controller",
     "Exploration options": "--budget --jobs --fault --ignore --patience --settle --replay --list",
     "CI options": "--min-coverage --accept --shard --resume",
     "Output options": "--results --junit --json --help",
@@ -42,17 +41,32 @@ def _option(metavar: str, text: str) -> typer.models.OptionInfo:
 
 @dataclass(frozen=True)
 class Options:
-    operator: Annotated[str, _option("COMMAND", "Shell command that runs the operator. It gets KUBECONFIG.")]
+    directory: Annotated[
+        str,
+        typer.Argument(
+            metavar="[DIRECTORY]",
+            help="A kubebuilder, Helm, kopf or Argosy project. Without one, pass --operator and --scenario.",
+            show_default=False,
+        ),
+    ] = ""
+    dry_run: Annotated[bool, typer.Option("--dry-run", help="Only print what is inferred from DIRECTORY.")] = False
+    save: Annotated[
+        bool, typer.Option("--save", help="Only write that and the flags to DIRECTORY/argosy-explore.yaml.")
+    ] = False
+    operator: Annotated[
+        str | None, _option("COMMAND", "Shell command that runs the operator. It gets KUBECONFIG.")
+    ] = None
+    upgrade_from: Annotated[str, _option("COMMAND", "Also test an upgrade from the version that this runs.")] = ""
     scenario: Annotated[
         str,
         _option(
             "PATH",
-            "Shell script, or directory of manifests and scripts that are applied in order. A manifest with the word "
-            "`delete` in its file name deletes its objects.",
+            "Shell script, kuttl or Chainsaw test, or directory of manifests and scripts that are applied in order. "
+            "A manifest with the word `delete` in its file name deletes its objects.",
         ),
-    ]
+    ] = ""
     setup: Annotated[
-        list[str] | None, _option("PATH", "Manifests or script to apply before the operator starts. Repeatable.")
+        list[str] | None, _option("PATH", "Manifests, kustomization, chart or script to apply first. Repeatable.")
     ] = None
     service_account: Annotated[
         str, _option("NAMESPACE/NAME", "Run the operator with this service account instead of as an administrator.")
@@ -66,8 +80,8 @@ class Options:
         list[str] | None,
         _option(
             "NAME",
-            "Inject only this fault: crash, lost-response, conflict, error, throttle, lag, stall, drop, "
-            "missed-events, missed-deletion, reconnect, downtime or stale-restart. Repeatable.",
+            "Try only this kind of check (clean-run, faults, spec, actors or upgrade), or only one fault, such as "
+            "crash. Repeatable.",
         ),
     ] = None
     ignore: Annotated[
@@ -80,7 +94,15 @@ class Options:
     settle: Annotated[
         str, _option("DURATION", "How long nothing must happen before a clean run's step is over. Default: 1s.")
     ] = ""
-    nodes: Annotated[int, _option("N", "Number of nodes, which only simulate containers. Default: 3.")] = 3
+    nodes: Annotated[int | None, _option("N", "Number of nodes, which only simulate containers. Default: 3.")] = None
+    network: Annotated[
+        str,
+        _option("MODE", "`none` lets the operator reach only the cluster. Default: none with DIRECTORY, or host."),
+    ] = ""
+    disable_controller: Annotated[
+        list[str] | None,
+        _option("NAME", "Do not run this built-in controller, such as statefulset, or `all`. Repeatable."),
+    ] = None
     replay: Annotated[str, _option("POINT", "Test only this fault point, as printed with a finding.")] = ""
     list_points: Annotated[bool, typer.Option("--list", help="List the fault points without testing them.")] = False
     min_coverage: Annotated[
@@ -127,6 +149,8 @@ def explore(options: Options) -> None:
     if problem:
         print(f"argosy: {problem}", file=sys.stderr)
         raise typer.Exit(BROKEN_SETUP)
+    if options.dry_run or options.save:
+        return
     if not options.as_json:
         print("\n".join(map(str, report.points)) if options.list_points else format_report(report, replay_command))
     else:
@@ -141,15 +165,19 @@ def _run(options: Options) -> Report:
 
     require_linux("`argosy explore`")
     require_cluster_extra()
+    from argosy.cli.faults.explore_settings import read_settings
     from argosy.explore import explorer, html_report
     from argosy.explore.core.points import parse_point
+    from argosy.explore.core.report import Report
     from argosy.explore.progress import TerminalProgress
 
     try:
         replay = parse_point(options.replay) if options.replay else None
     except ValueError as error:
         raise ValueError(f"--replay {options.replay}: {error}; `--list` prints the fault points") from None
-    settings = _read_settings(options)
+    settings = read_settings(options)
+    if options.dry_run or options.save:
+        return Report(is_judged=False)
     with TerminalProgress(sys.stderr) as progress:
         report = explorer.explore(settings, progress, replay=replay, plan_only=options.list_points)
     if problem := html_report.save_report(report, partial(_build_replay_command, options)):
@@ -157,63 +185,22 @@ def _run(options: Options) -> Report:
     return report
 
 
-def _read_settings(options: Options) -> Settings:
-    """Validate the flags and read the files. Raises UserError, ValueError or OSError."""
-    from argosy.explore import scenario
-    from argosy.explore.core.coverage import parse_coverage, parse_shard
-    from argosy.explore.core.identity import parse_ids
-    from argosy.explore.core.points import FAULTS
-    from argosy.explore.settings import SETTLE_S, Settings
-
-    if not options.operator.strip():
-        raise ValueError("--operator is empty; pass the command that runs the operator")
-    for flag, number, most in (("--jobs", options.jobs, MAX_JOBS), ("--nodes", options.nodes, MAX_NODES)):
-        if not 0 <= number <= most:
-            raise ValueError(f"{flag} {number}: must be between 0 and {most}")
-    faults = [name.strip().lower() for item in options.fault or () for name in item.split(",")]
-    if unknown := [name for name in faults if name not in FAULTS]:
-        raise ValueError(f"--fault {unknown[0]}: must be one of {', '.join(FAULTS)}")
-    setup = [action for path in options.setup or () for action in scenario.read_actions(path, "--setup")]
-    installed, actions = scenario.read_scenario(options.scenario)
-    return Settings(
-        actions=actions,
-        setup=[*setup, *installed],
-        operator=options.operator,
-        service_account=options.service_account,
-        nodes=options.nodes,
-        ignored=options.ignore or [],
-        faults=faults,
-        settle_s=_parse_positive_duration(options.settle, "--settle") or SETTLE_S,
-        patience_s=_parse_positive_duration(options.patience, "--patience"),
-        budget_s=_parse_positive_duration(options.budget, "--budget"),
-        jobs=options.jobs,
-        min_coverage=parse_coverage(options.min_coverage, "--min-coverage"),
-        accepted=dict.fromkeys(parse_ids(options.accept or (), "--accept"), ""),
-        shard=parse_shard(options.shard, "--shard"),
-        resumes=options.resume,
-        results_dir=os.path.abspath(options.results or "argosy-results/explore"),
-    )
-
-
-def _parse_positive_duration(text: str, flag: str) -> float:
-    seconds = parse_duration_flag(text, flag) if text else 0.0
-    if text and seconds <= 0:
-        raise ValueError(f"{flag} {text}: must be more than zero")
-    return seconds
-
-
 def _build_replay_command(options: Options, point: Point) -> str:
     flags = [
-        ("--operator", options.operator),
+        ("--operator", options.operator or ""),
+        ("--upgrade-from", options.upgrade_from),
+        ("--network", options.network),
+        *(("--disable-controller", name) for name in options.disable_controller or ()),
         ("--scenario", options.scenario),
         *(("--setup", path) for path in options.setup or ()),
         ("--service-account", options.service_account),
         *(("--ignore", pattern) for pattern in options.ignore or ()),
         ("--patience", options.patience),
         ("--settle", options.settle),
-        ("--nodes", str(options.nodes) if options.nodes != Options.nodes else ""),
+        ("--nodes", str(options.nodes) if options.nodes is not None else ""),
         ("--jobs", "1" if options.jobs == 1 else ""),
         ("--results", options.results),
         ("--replay", str(point)),
     ]
-    return shlex.join([program_name(), "explore", *(word for flag in flags if flag[1] for word in flag)])
+    directory = [options.directory] * bool(options.directory)
+    return shlex.join([program_name(), "explore", *directory, *(word for flag in flags if flag[1] for word in flag)])

@@ -200,11 +200,11 @@ def _become_run(connection: socket.socket, directory: str, job: Job, template: T
         children.become_subreaper()
         os.mkdir(directory)
         logs.setup("warning", f"{directory}/control-plane.log")
-        if job.is_isolated:
+        if job.is_isolated or job.settings.is_offline:
             sandbox.isolate_network()
         # The directory of a recording is fixed when the API server starts.
         if template is None or job.recording_path:
-            cluster = sandbox.Sandbox(directory, job.settings)
+            cluster = sandbox.Sandbox(directory, job.settings, sandbox.choose_port(job.settings))
             uvloop.new_event_loop().run_until_complete(_perform(job, cluster, connection))
         else:
             template.detach(directory)

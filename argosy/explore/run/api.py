@@ -10,7 +10,7 @@ from typing import Any, Final
 import orjson
 
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
-from argosy.control_plane.apiserver.state.request import ApiRequest, PatchType, User, WriteOptions
+from argosy.control_plane.apiserver.state.request import ApiRequest, ListResult, PatchType, User, WriteOptions
 from argosy.control_plane.apiserver.state.resources import ServedResource
 from argosy.objects import conditions, errors, meta
 from argosy.objects.types import JsonObject
@@ -59,6 +59,16 @@ class Api:
         """Delete an object and its dependents, ignoring any API error, such as NotFound."""
         with contextlib.suppress(errors.ApiError):
             await self.delete(obj)
+
+    async def list_like(self, obj: JsonObject) -> list[JsonObject]:
+        """Return the objects with the kind and namespace of `obj`, and its name if it has one. Raises ApiError."""
+        served = await self._find_resource(obj)
+        namespace = (meta.namespace(obj) or "default") if served.kind.namespaced else ""
+        # The scenario's own user would have to wait for the step that this is part of.
+        reader = User(OWN_USER, self._user.groups)
+        result = await self._pipeline.handle(ApiRequest(reader, "list", served, namespace))
+        assert isinstance(result, ListResult)
+        return [found for found in result.iter_objects() if meta.name(obj) in ("", meta.name(found))]
 
     def list_cached(self, group: str, plural: str) -> Collection[JsonObject]:
         """Return a built-in resource's objects from the watch cache."""

@@ -20,11 +20,13 @@ from argosy.deploy.lifecycle import launch, recording
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Step, Trace
+from argosy.explore.run import actions
 from argosy.explore.run.api import POLL_S, Api
 from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.checks.takeover import Takeover
 from argosy.explore.run.injection import Injection
 from argosy.explore.run.job import Job, Outcome
+from argosy.explore.run.launch import add_operator
 from argosy.explore.run.programs import Program
 from argosy.explore.run.recording import save_recording
 from argosy.explore.run.sandbox import SCENARIO_USER, Sandbox
@@ -32,9 +34,7 @@ from argosy.explore.run.settling import Settling
 from argosy.explore.run.steps import Steps
 from argosy.explore.run.test_link import TestLink
 from argosy.explore.run.world import RunFailed, RunFinished, World
-from argosy.explore.settings import Action, SetupError
-from argosy.objects import meta
-from argosy.objects.errors import ApiError
+from argosy.explore.settings import PATIENCE_S, Action, Assertion, SetupError
 
 BOOT_TIMEOUT_S: Final = 120.0
 SCRIPT_TIMEOUT_S: Final = 300.0
@@ -230,7 +230,8 @@ class _Run:
                 await self._play_program(action)
             else:
                 send = partial(self._send_objects, action, self._scenario_api)
-                await steps.take(Step(f"{action.verb} {action.name}"), send, is_last=is_last)
+                await steps.take(Step(str(action)), send, is_last=is_last)
+            await self._assert_settled(action)
         if self._takeover is not None and self._world.operators:
             await self._takeover.between_steps()
         raise RunFinished
@@ -238,16 +239,31 @@ class _Run:
     async def _start_operator(self) -> None:
         settings = self._job.settings
         command = (self._is_upgrade and settings.upgrade_from) or settings.operator
-        self._world.add_operator(["/bin/sh", "-c", command], settings.service_account)
+        await add_operator(self._world, settings, command)
         await self._steps.start_operators()
 
     async def _send_objects(self, action: Action, api: Api) -> None:
-        for where, obj in action.objects:
-            try:
-                await (api.apply(obj) if action.verb == "apply" else api.delete(obj))
-            except ApiError as error:
-                detail = f"{where}: cannot {action.verb} {obj['kind']} {meta.name(obj)}: {error.message}"
-                await self._fail_scenario(detail, [], was_unsettled=self._steps.is_unsettled)
+        if detail := await actions.send_objects(api, action):
+            await self._fail_scenario(detail, [], was_unsettled=self._steps.is_unsettled)
+        await self._assert_at_once(action)
+
+    async def _assert_at_once(self, action: Action) -> None:
+        """In a clean run, wait for an action's assertions as its test would."""
+        if self._baseline is None and self._job.point is None:
+            await self._assert(action, action.checks, 0.0)
+
+    async def _assert_settled(self, action: Action) -> None:
+        """In a run with a fault, check an action's assertions once the operator has caught up with it."""
+        trace = self._world.trace
+        if not action.checks or self._baseline is None or self._is_upgrade or self._steps.is_unsettled:
+            return
+        if (index := self._baseline.match_step(len(trace.steps) - 1, trace.steps[-1], trace)) is not None:
+            lasting = actions.select_lasting(action, self._baseline.steps[index])
+            await self._assert(action, lasting, self._job.settings.patience_s or PATIENCE_S)
+
+    async def _assert(self, action: Action, checks: list[Assertion], patience_s: float) -> None:
+        if detail := await actions.wait_for_assertions(self._world, checks, action.namespace, patience_s):
+            await self._fail_scenario(detail, [], was_unsettled=False)
 
     async def _play_program(self, action: Action) -> None:
         """Run a scenario's script or test, treating each of its API writes as one step.
@@ -258,6 +274,7 @@ class _Run:
         steps.splits_writes = True
         await self._run_program(action)
         steps.splits_writes = False
+        await self._assert_at_once(action)
         if action.verb == "run" and self._world.operators and action is self._job.settings.actions[-1]:
             await steps.take(Step(f"end of {action.name}"), partial(asyncio.sleep, 0), is_last=True)
 

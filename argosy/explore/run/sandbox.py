@@ -7,21 +7,25 @@ import fcntl
 import os
 import socket
 import struct
+from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Final
 
 import orjson
 
 from argosy.api_only.control_plane import ControlPlane
-from argosy.base import syscalls
+from argosy.control_plane.apiserver.access.auth.tokens import BoundObject
+from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
 from argosy.deploy.lifecycle.credentials import certificates, kubeconfig
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.layout import Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, build_host_topology
-from argosy.explore.settings import Settings
+from argosy.explore.run import pod_root
+from argosy.explore.settings import Settings, SetupError
 from argosy.host import real_host
+from argosy.objects import meta
 from argosy.tasks import background
 from argosy.wire import pki
 from argosy.wire.http2.network import Http2Network
@@ -29,7 +33,8 @@ from argosy.wire.http2.network import Http2Network
 CLUSTER_NAME: Final = "explore-run"
 OPERATOR_USER: Final = "operator"
 SCENARIO_USER: Final = "kubernetes-admin"
-_CLONE_NEWUSER = 0x10000000
+MAX_COMMON_NAME_CHARS: Final = 64
+TOKEN_LIFETIME_S: Final = 24 * 3600
 _CLONE_NEWNET = 0x40000000
 _SIOCSIFFLAGS = 0x8914
 _IFF_UP = 1
@@ -71,36 +76,39 @@ def issue_certificates(root: str) -> None:
 
 def isolate_network() -> None:
     """Move this process, which must have no threads, into a new network namespace. Raises OSError if it may not."""
-    user = os.geteuid()
-    group = os.getegid()
-    syscalls.check_libc_result(syscalls.libc.unshare(_CLONE_NEWNET | (_CLONE_NEWUSER if user else 0)), "unshare")
-    maps = {"setgroups": "deny", "uid_map": f"{user} {user} 1", "gid_map": f"{group} {group} 1"}
-    for name, text in maps.items() if user else ():
-        with open(f"/proc/self/{name}", "w", encoding="ascii") as file:
-            file.write(text)
+    pod_root.unshare(_CLONE_NEWNET)
     with socket.socket() as handle:
         fcntl.ioctl(handle, _SIOCSIFFLAGS, struct.pack("16sH22x", b"lo", _IFF_UP))
+
+
+def choose_port(settings: Settings) -> int:
+    """Return the port of a run's API server, or 0 for any. Some clients in pods know only kubernetes.default.svc."""
+    return 443 if settings.is_offline and settings.is_in_cluster else 0
 
 
 class Sandbox:
     """The API-only cluster of one scenario run. It is never stopped, because its process exits when the run ends."""
 
-    def __init__(self, directory: str, settings: Settings) -> None:
+    components: ServerComponents
+    """The parts of the API server, once it has started."""
+
+    def __init__(self, directory: str, settings: Settings, port: int = 0) -> None:
         self.layout = RunLayout(CLUSTER_NAME, directory)
-        self._listener = socket.create_server((LOOPBACK, 0), backlog=socket.SOMAXCONN)
-        self._port: int = self._listener.getsockname()[1]
-        self._config = _build_config(self._port, settings.nodes)
+        self._listener = socket.create_server((LOOPBACK, port), backlog=socket.SOMAXCONN)
+        self.port: int = self._listener.getsockname()[1]
+        self._config = _build_config(self.port, settings.nodes, settings.disabled_controllers)
+        self._port_after_move = choose_port(settings)
         cluster.save_config(self._config, self.layout)
         self._pipeline: RequestPipeline | None = None
 
     def move(self, directory: str) -> None:
         """Give the forked copy of a started cluster its own directory and port. It has no Unix sockets there."""
         self.layout = RunLayout(CLUSTER_NAME, directory)
-        with socket.create_server((LOOPBACK, 0), backlog=socket.SOMAXCONN) as listener:
+        with socket.create_server((LOOPBACK, self._port_after_move), backlog=socket.SOMAXCONN) as listener:
             listener.setblocking(False)
             os.dup2(listener.fileno(), self._listener.fileno(), inheritable=False)
-        self._port = self._listener.getsockname()[1]
-        self._config = replace(self._config, port=self._port)
+        self.port = self._listener.getsockname()[1]
+        self._config = replace(self._config, port=self.port)
         cluster.save_config(self._config, self.layout)
 
     async def start(self) -> RequestPipeline:
@@ -113,12 +121,15 @@ class Sandbox:
         self._running = background.spawn(plane.run(), "control plane")
         await background.wait_first(self._running, plane.ready.wait())
         assert plane.api_server is not None
+        self.components = plane.api_server.components
         self._pipeline = plane.api_server.pipeline
         return self._pipeline
 
     def write_scenario_kubeconfig(self) -> str:
         """Write the administrator's kubeconfig and return its path."""
-        return self._write_kubeconfig("scenario", pki.KeyPair.read(f"{self.layout.pki_dir}/admin"), "default")
+        return self._write_kubeconfig(
+            "scenario", _encode(pki.KeyPair.read(f"{self.layout.pki_dir}/admin")), "default"
+        )
 
     def write_operator_kubeconfig(self, service_account: str) -> tuple[str, str]:
         """Write the operator's kubeconfig, and return (its path, its user name).
@@ -133,27 +144,45 @@ class Sandbox:
         if name:
             user = f"system:serviceaccount:{namespace}:{name}"
             groups = ["system:serviceaccounts", f"system:serviceaccounts:{namespace}"]
+        if len(user) > MAX_COMMON_NAME_CHARS:
+            token = {"token": self.issue_token(service_account)}
+            return self._write_kubeconfig(f"operator-{namespace}-{name[:128]}", token, namespace), user
         authority = pki.CertificateAuthority(pki.KeyPair.read(f"{self.layout.pki_dir}/ca"), real_host())
         key_pair = authority.issue(user, organizations=groups)
-        return self._write_kubeconfig(f"operator-{namespace}-{name}", key_pair, namespace), user
+        return self._write_kubeconfig(f"operator-{namespace}-{name}", _encode(key_pair), namespace), user
 
-    def _write_kubeconfig(self, name: str, key_pair: pki.KeyPair, namespace: str) -> str:
-        content = kubeconfig.build_admin_kubeconfig(CLUSTER_NAME, f"https://{LOOPBACK}:{self._port}", self.layout)
-        content["users"][0]["user"] = {
-            "client-certificate-data": base64.b64encode(key_pair.certificate).decode(),
-            "client-key-data": base64.b64encode(key_pair.key).decode(),
-        }
+    def issue_token(self, service_account: str) -> str:
+        """Return a token for the service account `[NAMESPACE/]NAME`. Raises SetupError if it does not exist."""
+        key = service_account if "/" in service_account else f"default/{service_account}"
+        entry = self.components.resources.require("", "serviceaccounts").cache.get(key)
+        if entry is None:
+            raise SetupError(f"the service account {key} does not exist; pass its manifest and RBAC with --setup")
+        tokens = self.components.tokens
+        assert tokens is not None
+        return tokens.sign(*meta.split_key(key), meta.uid(entry.obj), (), TOKEN_LIFETIME_S, BoundObject())[0]
+
+    def _write_kubeconfig(self, name: str, credentials: dict[str, str], namespace: str) -> str:
+        content = kubeconfig.build_admin_kubeconfig(CLUSTER_NAME, f"https://{LOOPBACK}:{self.port}", self.layout)
+        content["users"][0]["user"] = credentials
         content["contexts"][0]["context"]["namespace"] = namespace
         path = f"{self.layout.directory}/{name}.kubeconfig"
         pki.write_file(path, orjson.dumps(content), 0o600)
         return path
 
 
-def _build_config(port: int, nodes: int) -> ClusterConfig:
+def _encode(key_pair: pki.KeyPair) -> dict[str, str]:
+    return {
+        "client-certificate-data": base64.b64encode(key_pair.certificate).decode(),
+        "client-key-data": base64.b64encode(key_pair.key).decode(),
+    }
+
+
+def _build_config(port: int, nodes: int, disabled_controllers: Sequence[str] = ()) -> ClusterConfig:
+    controllers = ",".join(["*", *(f"-{name}" for name in disabled_controllers)])
     flags = {
-        "controllers": ["--no-leader-elect"],
+        "controllers": ["--no-leader-elect", *[f"--controllers={controllers}"] * bool(disabled_controllers)],
         "scheduler": ["--no-leader-elect"],
-        "hollow": ["--job-s", "0.3"],
+        "hollow": ["--job-s", "0.3", "--skip-probe-delays"],
     }
     return ClusterConfig(
         CLUSTER_NAME,

@@ -96,12 +96,11 @@ class Template:
 
 
 def _find_shared_crds(setup: list[Action]) -> list[JsonObject]:
-    """Return the CRDs that can be installed once for all runs. A conversion webhook has an address in each run."""
+    """Return the CRDs that can be installed once for all runs."""
     mentions = Counter(meta.name(obj) for action in setup for _, obj in action.objects)
     return [
         obj
         for action in takewhile(lambda action: action.verb == "apply", setup)
         for _, obj in action.objects
         if obj["kind"] == "CustomResourceDefinition" and mentions[meta.name(obj)] == 1
-        if not (meta.spec(obj).get("conversion") or {}).get("webhook")
     ]

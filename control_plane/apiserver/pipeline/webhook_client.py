@@ -94,7 +94,7 @@ class WebhookClient:
 
     def __init__(self, http: HttpClient, endpoints: ServiceResolver, clock: Clock) -> None:
         self._http = http
-        self._endpoints = endpoints
+        self.endpoints = endpoints
         self._clock = clock
         self._contexts = TlsContextCache()
 
@@ -137,7 +137,7 @@ class WebhookClient:
             parts = urlsplit(url)
             return _WebhookTarget(url, ((str(parts.hostname), parts.port or DEFAULT_WEBHOOK_PORT),))
         port = int(service.get("port") or DEFAULT_WEBHOOK_PORT)
-        found = self._endpoints.resolve(str(service.get("namespace")), str(service.get("name")), port)
+        found = self.endpoints.resolve(str(service.get("namespace")), str(service.get("name")), port)
         return _WebhookTarget(url, tuple(found))
 
     async def _send(

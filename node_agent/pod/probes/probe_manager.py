@@ -75,12 +75,21 @@ class _Probed:
 class ProbeManager:
     """Runs the liveness, readiness and startup probes of every container on the node, and keeps their results."""
 
-    def __init__(self, host: Host, prober: Prober, recorder: EventRecorder, on_change: Callable[[str], None]) -> None:
+    def __init__(
+        self,
+        host: Host,
+        prober: Prober,
+        recorder: EventRecorder,
+        on_change: Callable[[str], None],
+        *,
+        skips_delays: bool = False,
+    ) -> None:
         """Create the manager. `on_change` is called with a pod's UID when one of its probe results changes."""
         self._host = host
         self._prober = prober
         self._recorder = recorder
         self._changed = on_change
+        self._skips_delays = skips_delays
         self._pods: dict[str, dict[str, _Probed]] = {}
         self._first_sync_s: dict[str, float] = {}
         """When each pod was first synced. Liveness and startup probes count their periods from then."""
@@ -181,7 +190,7 @@ class ProbeManager:
     ) -> None:
         period_s = max(1.0, float(probe.get("periodSeconds") or 10))
         timeout_s = max(1.0, float(probe.get("timeoutSeconds") or 1))
-        passes_needed = max(1, int(probe.get("successThreshold") or 1))
+        passes_needed = 1 if self._skips_delays else max(1, int(probe.get("successThreshold") or 1))
         failures_allowed = max(1, int(probe.get("failureThreshold") or 3))
         await self._wait_for_first_run(kind, probe, item, container_started_at, period_s)
         last = ProbeOutcome.UNKNOWN
@@ -209,6 +218,13 @@ class ProbeManager:
     async def _wait_for_first_run(
         self, kind: str, probe: JsonObject, item: _Probed, container_started_at: float, period_s: float
     ) -> None:
+        if self._skips_delays and kind != "liveness":
+            await (
+                item.startup_passed.wait()
+                if kind == "readiness" and not item.started
+                else asyncio.sleep(MIN_INITIAL_DELAY_S)
+            )
+            return
         clock = self._host.clock
         # The runtime's clock may be ahead of ours, so treat a future start time as now.
         start_s = clock.monotonic() - max(0.0, clock.now() - container_started_at)

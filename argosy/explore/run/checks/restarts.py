@@ -6,6 +6,7 @@ from argosy.explore.core.checks import clean_run, history
 from argosy.explore.core.checks.harm import find_harm
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.run.checks.branch import Branch
+from argosy.explore.run.launch import add_operator
 from argosy.explore.run.settling import SLOW_CHANGE_S
 from argosy.explore.run.world import RunFailed
 from argosy.explore.settings import SetupError
@@ -31,7 +32,7 @@ async def upgrade(branch: Branch) -> None:
     await world.kill_operators()
     world.operators.clear()
     seen = len(world.trace.calls)
-    world.add_operator(["/bin/sh", "-c", settings.operator], settings.service_account)
+    await add_operator(world, settings, settings.operator)
     world.start_operators()
     await branch.settle()
     deadline_s = world.activity.elapsed_s + SLOW_CHANGE_S

@@ -56,7 +56,8 @@ def test_a_script_runs_with_its_interpreter_without_being_executable(tmp_path: P
         ({}, "has no files that end in"),
         ({"a.yaml": "CustomResourceDefinition"}, "only installs"),
         ({"a.sh": "#!/bin/sh\r\ntrue\r\n"}, "Windows line endings"),
-        ({"kustomization.yaml": "Kustomization"}, "kubectl apply -k"),
+        ({"a.yaml": "App", "assert.yaml": "App"}, "assertions cannot be applied"),
+        ({"1-assert.yaml": "App", "2-check.sh": "true"}, "no TestStep refers to it"),
     ],
 )
 def test_an_unusable_scenario_is_rejected_with_the_reason(tmp_path: Path, files: dict, message: str) -> None:

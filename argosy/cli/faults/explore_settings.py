@@ -1,0 +1,163 @@
+"""Combines the flags of `argosy explore`, the project's configuration file and what is inferred into settings."""
+
+from __future__ import annotations
+
+import os
+import sys
+from pathlib import Path
+from typing import TYPE_CHECKING, Final
+
+from msgspec.structs import replace
+
+from argosy.cli.options import parse_duration_flag
+from argosy.config_file.schema import suggest_name
+from argosy.explore import rendering, scenario
+from argosy.explore.core.coverage import parse_coverage, parse_shard
+from argosy.explore.core.identity import parse_ids
+from argosy.explore.core.points import SELECTABLE
+from argosy.explore.project import configuration, inference
+from argosy.explore.project.commands import anchor_command
+from argosy.explore.project.configuration import FILE_NAME, MAX_NODES, NETWORKS, Configuration
+from argosy.explore.project.host import require_namespaces
+from argosy.explore.project.summary import format_summary
+from argosy.explore.settings import NODES, SETTLE_S, Settings
+
+if TYPE_CHECKING:
+    from argosy.cli.faults.explore import Options
+
+MAX_JOBS: Final = 256
+BUILD_TIMEOUT_S: Final = 3600.0
+_VITAL_CONTROLLERS: Final = ("serviceaccount", "node-lifecycle", "node-ipam")
+
+
+def read_settings(options: Options) -> Settings:
+    """Validate the flags, read the files and build the operator. Raises UserError, ValueError or OSError."""
+    flags = _read_flags(options)
+    if options.directory:
+        return _read_project(options, flags)
+    if not flags.operator or not flags.scenario or options.save or options.dry_run:
+        also = "" if options.save or options.dry_run else ", or both --operator and --scenario"
+        raise ValueError(f"pass the operator's directory, as in `argosy explore .`{also}")
+    if flags.network == "none":
+        require_namespaces()
+    setup = [action for path in flags.setup or () for action in scenario.read_actions(path, "--setup")]
+    installed, actions = scenario.read_scenario(flags.scenario)
+    settings = Settings(
+        actions=actions,
+        setup=[*setup, *installed],
+        operator=flags.operator,
+        service_account=options.service_account,
+        is_offline=flags.network == "none",
+        nodes=NODES if flags.nodes is None else flags.nodes,
+    )
+    return _add_limits(settings, flags, options)
+
+
+def _read_project(options: Options, flags: Configuration) -> Settings:
+    root = Path(options.directory)
+    if not root.is_dir():
+        raise ValueError(f"{root} is not a directory; pass the root of the operator's repository")
+
+    def from_root(path: str) -> str:
+        return os.path.relpath(Path(path).resolve(), root.resolve()) if os.path.exists(path) else path
+
+    flags.scenario = flags.scenario and from_root(flags.scenario)
+    flags.setup = [from_root(path) for path in flags.setup or ()]
+    flags.operator = flags.operator and anchor_command(flags.operator, root)
+    flags.upgrade_from = flags.upgrade_from and anchor_command(flags.upgrade_from, root)
+    saved = configuration.read_configuration(root / FILE_NAME)
+    if flags.operator and saved.operator not in (None, flags.operator):
+        saved.build = None
+    config = saved.override(flags)
+    project = inference.infer(root, config)
+    settings = _add_limits(project.settings, config, options)
+    stream = sys.stderr if options.as_json or options.list_points else sys.stdout
+    print(format_summary(project), file=stream, flush=True)
+    if options.save:
+        (root / FILE_NAME).write_text(configuration.format_configuration(config), encoding="utf-8")
+        print(f"Saved {root / FILE_NAME}, which `argosy explore` now uses for this directory.", file=stream)
+    elif config.build and not options.dry_run:
+        print("Building the operator.", file=stream, flush=True)
+        rendering.run_tool(["sh", "-c", config.build], "build the operator", root, BUILD_TIMEOUT_S)
+    return settings
+
+
+def _read_flags(options: Options) -> Configuration:
+    if options.operator is not None and not options.operator.strip():
+        raise ValueError("--operator is empty; pass the command that runs the operator")
+    for flag, number, most in (("--jobs", options.jobs, MAX_JOBS), ("--nodes", options.nodes or 0, MAX_NODES)):
+        if not 0 <= number <= most:
+            raise ValueError(f"{flag} {number}: must be between 0 and {most}")
+    if options.network.lower() not in ("", *NETWORKS):
+        raise ValueError(f"--network {options.network}: must be {' or '.join(NETWORKS)}")
+    return Configuration(
+        operator=options.operator,
+        scenario=options.scenario or None,
+        setup=options.setup,
+        service_account=options.service_account or None,
+        network=options.network.lower() or None,
+        nodes=options.nodes,
+        disabled_controllers=options.disable_controller or None,
+        upgrade_from=options.upgrade_from or None,
+        faults=options.fault or None,
+        ignore=options.ignore,
+        budget=options.budget or None,
+        patience=options.patience or None,
+        settle=options.settle or None,
+        min_coverage=parse_coverage(options.min_coverage, "--min-coverage") if options.min_coverage else None,
+        accepted=dict.fromkeys(parse_ids(options.accept or (), "--accept"), ""),
+    )
+
+
+def _add_limits(settings: Settings, config: Configuration, options: Options) -> Settings:
+    """Return the settings with what to test and for how long. Raises ValueError."""
+    faults = _split_names(config.faults)
+    if unknown := [name for name in faults if name not in SELECTABLE]:
+        raise ValueError(f"--fault {unknown[0]}: must be one of {', '.join(SELECTABLE)}")
+    accepted = config.accepted or {}
+    return replace(
+        settings,
+        disabled_controllers=_select_controllers(_split_names(config.disabled_controllers)),
+        upgrade_from=config.upgrade_from or "",
+        ignored=config.ignore or [],
+        faults=faults,
+        settle_s=_parse_positive_duration(config.settle, "--settle") or SETTLE_S,
+        patience_s=_parse_positive_duration(config.patience, "--patience"),
+        budget_s=_parse_positive_duration(config.budget, "--budget"),
+        jobs=options.jobs,
+        min_coverage=parse_coverage("" if config.min_coverage is None else f"{config.min_coverage:g}", "minCoverage"),
+        accepted={
+            each: why for text, why in accepted.items() for each in parse_ids([text], f"{FILE_NAME}: accepted")
+        },
+        shard=parse_shard(options.shard, "--shard"),
+        resumes=options.resume,
+        results_dir=os.path.abspath(options.results or "argosy-results/explore"),
+    )
+
+
+def _select_controllers(names: list[str]) -> list[str]:
+    """Return the full names of the controllers to disable. Raises ValueError."""
+    if not names:
+        return []
+    from argosy.control_plane.controllers.all import ALL_CONTROLLERS
+
+    known = {each.name.removesuffix("-controller"): each.name for each in ALL_CONTROLLERS}
+    wanted = [name.removesuffix("-controller") for name in names]
+    for name in wanted:
+        if name in _VITAL_CONTROLLERS:
+            raise ValueError(f"--disable-controller {name}: the cluster does not become ready without it")
+        if name not in (*known, "all"):
+            hint = suggest_name(name, list(known)) or f"; choose from all, {', '.join(sorted(known))}"
+            raise ValueError(f"--disable-controller {name}: there is no such controller{hint}")
+    return [known[name] for name in known if {name, "all"} & set(wanted) and name not in _VITAL_CONTROLLERS]
+
+
+def _split_names(items: list[str] | None) -> list[str]:
+    return [name.strip().lower() for item in items or () for name in item.split(",")]
+
+
+def _parse_positive_duration(text: str | None, flag: str) -> float:
+    seconds = parse_duration_flag(text, flag) if text else 0.0
+    if text and seconds <= 0:
+        raise ValueError(f"{flag} {text}: must be more than zero")
+    return seconds

@@ -1,0 +1,186 @@
+"""Completes a configuration from what the repository has, and turns it into the settings of an exploration."""
+
+from __future__ import annotations
+
+import os
+import re
+import sys
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Final
+
+from argosy.explore import scenario
+from argosy.explore.project import commands, installation, layouts, samples
+from argosy.explore.project.configuration import FILE_NAME, Configuration
+from argosy.explore.project.host import can_create_namespaces, require_namespaces
+from argosy.explore.project.repository import Repository
+from argosy.explore.settings import NODES, Action, Settings, SetupError
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+_WATCHED_VARIABLE: Final = re.compile(r"(\w+_)?(WATCH(ED)?|TARGET)_NAMESPACES?")
+_WATCHED_FLAG: Final = re.compile(r"(?:^| )(?:-n|--?(?:watch-)?namespaces?)[ =](\S+)")
+
+
+@dataclass
+class Project:
+    """An operator's repository with everything that was configured or inferred."""
+
+    root: Path
+    config: Configuration
+    settings: Settings
+    notes: list[str] = field(default_factory=list)
+    """What was left out or changed, which the user should know."""
+    tests: list[Path] = field(default_factory=list)
+    """The kuttl and Chainsaw tests that could serve as the scenario."""
+
+    def list_installed(self, *kinds: str) -> list[JsonObject]:
+        """Return the objects of these kinds that are applied before the operator starts."""
+        return [obj for action in self.settings.setup for _, obj in action.objects if obj["kind"] in kinds]
+
+
+def infer(root: Path, config: Configuration) -> Project:
+    """Fill in what `config` leaves open, and read the files that it then names. Raises UserError or OSError."""
+    repository = Repository(root)
+    nodes = NODES if config.nodes is None else config.nodes
+    project = Project(root, config, Settings(actions=[], directory=str(root.absolute()), nodes=nodes))
+    _infer_installation(project, repository)
+    _infer_process(project, repository)
+    _infer_scenario(project, repository)
+    _infer_isolation(project)
+    _order_setup(project.settings)
+    return project
+
+
+def _infer_installation(project: Project, repository: Repository) -> None:
+    config = project.config
+    settings = project.settings
+    if config.manifests is None:
+        sources = layouts.find_sources(repository, config.helm_flags or (), project.notes)
+    else:
+        sources = layouts.read_sources(repository, config.manifests, config.helm_flags or ())
+    if not sources.paths and not (config.scenario or config.samples or config.setup):
+        raise SetupError(
+            f"{project.root} is no kubebuilder, Helm, kopf or Argosy project: it has no config/default, chart, "
+            "operator Deployment or CRD; pass --operator, --setup and --scenario"
+        )
+    config.manifests = sources.paths
+    workloads = [item.obj for item in sources.objects if item.obj["kind"] in installation.WORKLOADS]
+    if config.deployment is None:
+        config.deployment = meta.name(installation.find_workload(workloads) or {}) or None
+    settings.workload = next((obj for obj in workloads if meta.name(obj) == config.deployment), None)
+    if config.deployment and settings.workload is None:
+        names = ", ".join(map(meta.name, workloads)) or "none"
+        raise SetupError(f"{FILE_NAME} names the deployment {config.deployment}, but the manifests have {names}")
+    selected = installation.select_objects(sources.objects, settings.workload, project.notes)
+    settings.setup = [Action("apply", "the manifests", [(item.where, item.obj) for item in selected])]
+    for path in config.setup or ():
+        settings.setup += scenario.read_actions(str(project.root / path), "--setup")
+
+
+def _infer_process(project: Project, repository: Repository) -> None:
+    config = project.config
+    settings = project.settings
+    workload = settings.workload
+    invocation = commands.read_invocation(repository, installation.find_container(workload) if workload else {})
+    own = [str(path) for name in (".venv", "venv") if (path := project.root.absolute() / name / "bin").is_dir()]
+    inherited = os.environ.get("PATH", os.defpath)
+    beside_argosy = os.path.dirname(sys.executable)
+    search_path = os.pathsep.join([*own, inherited, beside_argosy])
+    if not config.operator:
+        config.operator, build = commands.find_command(repository, invocation.program, search_path)
+        config.build = build if config.build is None else config.build
+    settings.operator = config.operator
+    settings.environment = {"PATH": search_path} | (config.environment or {})
+    if config.operator.startswith(("python", "kopf")):
+        # An image has the project's package installed.
+        roots = [settings.directory, f"{settings.directory}/src", os.environ.get("PYTHONPATH", "")]
+        packages = [root for root in roots if root and not os.path.exists(f"{root}/operator.py")]
+        settings.environment.setdefault("PYTHONPATH", os.pathsep.join(packages))
+    if project.list_installed(*installation.PEERINGS):
+        # With a new identity after each crash, kopf would pause for a minute in favor of its dead peer.
+        settings.environment.setdefault("POD_ID", "operator")
+    is_other_program = invocation.program[:1] == ["kopf"] and "kopf" not in config.operator
+    inferred = [] if is_other_program else invocation.arguments
+    settings.arguments = inferred if config.arguments is None else config.arguments
+    settings.service_account = config.service_account or ""
+    if workload is None:
+        project.notes += ["No Deployment was found, so RBAC is not tested."] * (not settings.service_account)
+        return
+    installation.simplify_workload(workload, config.environment or (), settings.nodes)
+    account = f"{meta.namespace(workload)}/{installation.account_name(workload)}"
+    settings.service_account = settings.service_account or account
+
+
+def _infer_scenario(project: Project, repository: Repository) -> None:
+    config = project.config
+    settings = project.settings
+    crds = project.list_installed(scenario.CRD)
+    config.namespace = config.namespace or _find_watched_namespace(project)
+    if not config.scenario and not config.samples:
+        project.tests = scenario.find_tests(project.root / path for path in repository.files)
+        found = samples.find_samples(repository, crds)
+        # A sample that is part of a test is better used with that test's assertions.
+        tests = [test for test in project.tests if not found or test == (project.root / found[0]).parent]
+        if tests:
+            config.scenario = os.path.relpath(tests[0], project.root)
+        else:
+            config.samples = found
+    if config.scenario:
+        setup, settings.actions = scenario.read_scenario(str(project.root / config.scenario), config.namespace)
+    elif config.samples:
+        paths = [project.root / path for path in config.samples]
+        setup, settings.actions = samples.build_scenario(paths, crds, config.namespace, project.notes)
+    else:
+        kinds = ", ".join(crd["spec"]["names"]["kind"] for crd in crds) or "a custom resource"
+        raise SetupError(f"{project.root} has no sample of {kinds}; add one to examples/, or pass --scenario")
+    settings.setup += setup
+
+
+def _find_watched_namespace(project: Project) -> str:
+    """Return a namespace that the operator watches, which is `default` if it watches all."""
+    settings = project.settings
+    own = meta.namespace(settings.workload or {}) or "default"
+    container = installation.find_container(settings.workload) if settings.workload else {}
+    variables = {each["name"]: own if "valueFrom" in each else each.get("value") for each in container.get("env", ())}
+    watched = _WATCHED_FLAG.findall(" ".join([settings.operator, *settings.arguments]))
+    watched += [
+        value for name, value in (variables | settings.environment).items() if _WATCHED_VARIABLE.fullmatch(name)
+    ]
+    for value in filter(None, watched):
+        first = str(value).split(",")[0].strip("\"' ")
+        return first if re.fullmatch(r"[a-z0-9-]+", first) else own
+    groups = {"*", *(crd["spec"]["group"] for crd in project.list_installed(scenario.CRD))}
+    rules = [rule for role in project.list_installed("Role") for rule in role.get("rules") or ()]
+    has_local_rights = any((groups - {"kopf.dev"}) & set(rule.get("apiGroups") or ()) for rule in rules)
+    return own if has_local_rights or not project.list_installed("ClusterRoleBinding") else "default"
+
+
+def _infer_isolation(project: Project) -> None:
+    config = project.config
+    settings = project.settings
+    settings.is_offline = config.network != "host"
+    settings.is_in_cluster = settings.workload is not None and config.in_cluster is not False
+    if not (settings.is_offline or settings.is_in_cluster) or can_create_namespaces():
+        return
+    if config.network == "none" or config.in_cluster:
+        require_namespaces()
+    settings.is_offline = False
+    settings.is_in_cluster = False
+    project.notes.append(
+        "This machine forbids user namespaces, so the operator can reach the network, and must use KUBECONFIG."
+    )
+
+
+def _order_setup(settings: Settings) -> None:
+    """Add the operator's workload, and move the webhooks to the end, since nothing serves them during the setup."""
+    last = [("the manifests", settings.workload)] if settings.workload else []
+    installed = settings.setup[0]
+    settings.webhooks = [each for each in installed.objects if each[1]["kind"] in scenario.WEBHOOK_KINDS]
+    installed.objects = [each for each in installed.objects if each not in settings.webhooks]
+    settings.setup += [Action("apply", "the operator's workload", last)] * bool(last)
+    # Applying a bare Namespace again would remove the labels that it was installed with.
+    namespaces = {meta.name(obj) for _, obj in installed.objects if obj["kind"] == "Namespace"}
+    bare = [scenario.build_namespace(name) for name in namespaces]
+    for action in settings.setup[1:]:
+        action.objects = [each for each in action.objects if each[1] not in bare]

@@ -1,0 +1,136 @@
+"""Finds a repository's sample resources, and makes a scenario of them: create, change, delete and create again."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections.abc import Sequence
+from pathlib import Path
+from typing import Final
+
+from argosy.explore import rendering
+from argosy.explore.core.checks.spec_changes import Change, list_changes
+from argosy.explore.project.installation import PEERINGS, find_crd, find_scope, place
+from argosy.explore.project.repository import Repository, read_file
+from argosy.explore.settings import NODES, Action, SetupError
+from argosy.objects import meta
+from argosy.objects.types import JsonObject
+
+MAX_SAMPLE_FILES: Final = 4
+"""How many files to choose. Each adds to the time of every run and to the number of points."""
+FIRST_NODE: Final = "hollow-1"
+_EXAMPLES: Final = re.compile("sample|example|demo|quickstart", re.IGNORECASE)
+_TESTS: Final = re.compile(r"(?<![a-z])(tests?|testdata|e2e|hack)(?![a-z])")
+_SIMPLE: Final = re.compile(r"simple|basic|minimal|hello|quick|(sample|example|\bcr)\.ya?ml")
+_NOT_A_SAMPLE: Final = re.compile(r"assert|(?<![a-z])(errors?|invalid|bad|fail|patch)|chainsaw-test")
+_COUNT: Final = re.compile("replicas|size|count|instances|members|workers", re.IGNORECASE)
+_PATCHED: Final = re.compile(r"^(patches|namespace|name(Pre|Suf)fix|\w+Generator)", re.MULTILINE)
+
+
+def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str]:
+    """Return the simplest sample of each kind from the most likely directory, with the files that they refer to."""
+    kinds = {meta.spec(crd).get("names", {}).get("kind") for crd in crds} - set(PEERINGS)
+    paths = [path for path in repository.find_mentions(kinds) if not _NOT_A_SAMPLE.search(path.name)]
+    chosen: list[Path] = []
+    objects: list[JsonObject] = []
+    for path in sorted(paths, key=lambda path: _rank(repository, path, crds)):
+        if (chosen and path.parent != chosen[0].parent) or len(chosen) == MAX_SAMPLE_FILES:
+            continue
+        if "openAPIV3Schema" in repository.read_text(path):
+            continue
+        own = [item.obj for item in repository.read_objects(path) if _find_version(item.obj, crds)]
+        if own and {obj["kind"] for obj in own}.isdisjoint(obj["kind"] for obj in objects):
+            chosen.append(path)
+            objects += own
+    if not chosen or not _EXAMPLES.search(str(chosen[0].parent)):
+        return list(map(str, chosen))
+    if _PATCHED.search(repository.read_text(chosen[0].parent / "kustomization.yaml")):
+        return [str(chosen[0].parent)]
+    return list(map(str, [*_find_referenced(repository, chosen[0].parent, objects), *chosen]))
+
+
+def _rank(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> tuple[int, ...]:
+    """Return a sort key that puts the best sample first."""
+    text = repository.read_text(path)
+    mentioned = [crd["spec"] for crd in crds if re.search(rf"kind\W+{crd['spec']['names'].get('kind')}\b", text)]
+    stored = [f"{spec['group']}/{each['name']}" for spec in mentioned for each in spec["versions"] if each["storage"]]
+    return (
+        bool(_TESTS.search(str(path.parent))),
+        "Add fields here" in text,  # kubebuilder's placeholder
+        "config/samples" not in str(path),
+        not _EXAMPLES.search(str(path)),
+        not any(re.search(rf"{re.escape(version)}\b", text) for version in stored),
+        not _SIMPLE.search(str(path)),
+        len(path.parts),
+        len(path.name),
+    )
+
+
+def _find_version(obj: JsonObject, crds: Sequence[JsonObject]) -> JsonObject:
+    """Return the version of a CRD that serves the object, or an empty dict."""
+    versions = meta.spec(find_crd(obj, crds) or {}).get("versions", ())
+    return next(
+        (each for each in versions if each.get("served") and obj["apiVersion"].endswith(f"/{each['name']}")), {}
+    )
+
+
+def _find_referenced(repository: Repository, directory: Path, samples: Sequence[JsonObject]) -> list[Path]:
+    """Return the files in `directory` that have only Secrets and ConfigMaps, of which the samples name one."""
+    kinds = ("Secret", "ConfigMap")
+    specs = json.dumps([meta.spec(obj) for obj in samples])
+    found = []
+    for path in repository.find_mentions(kinds):
+        objects = [item.obj for item in repository.read_objects(path)] if path.parent == directory else []
+        if all(obj["kind"] in kinds for obj in objects) and any(f'"{meta.name(obj)}"' in specs for obj in objects):
+            found.append(path)
+    return found
+
+
+def build_scenario(
+    paths: Sequence[Path], crds: Sequence[JsonObject], namespace: str, notes: list[str]
+) -> tuple[list[Action], list[Action]]:
+    """Return (the setup, the steps) that exercise the samples in `paths`. Raises UserError or OSError."""
+    items = [item for path in paths for item in (rendering.render if path.is_dir() else read_file)(path)]
+    if unknown := sorted({item.obj["kind"] for item in items if not find_scope(item.obj, crds)}):
+        notes.append(f"Samples are left out, because these kinds have no CRD: {', '.join(unknown)}.")
+    items = [item for item in items if find_scope(item.obj, crds)]
+    namespaces = place(items, crds, namespace)
+    own = [item for item in items if find_crd(item.obj, crds)] or items
+    if not own:
+        raise SetupError(f"{', '.join(map(str, paths))} has no resource that the cluster would serve")
+    # A repository may have the same sample in several API versions.
+    samples = {(item.obj["kind"], meta.key(item.obj)): (item.where, item.obj) for item in own}
+    objects = list(samples.values())
+    for _, obj in objects:
+        if meta.spec(obj).get("nodeName") and not str(obj["spec"]["nodeName"]).startswith("hollow-"):
+            notes.append(
+                f"{obj['kind']} {meta.name(obj)} uses node {FIRST_NODE} instead of {obj['spec']['nodeName']}."
+            )
+            obj["spec"]["nodeName"] = FIRST_NODE
+    others = [(item.where, item.obj) for item in (*namespaces, *items) if item not in own]
+    steps = [
+        Action("apply", "the samples", objects),
+        *_build_change(objects, crds),
+        Action("delete", "the samples", objects[::-1], is_optional=True),
+        Action("apply", "the samples again", objects),
+    ]
+    return [Action("apply", "what the samples need", others)] * bool(others), steps
+
+
+def _build_change(samples: Sequence[tuple[str, JsonObject]], crds: Sequence[JsonObject]) -> list[Action]:
+    """Return the step with the change that is most likely valid, if there is any."""
+    candidates = []
+    for where, obj in samples:
+        schema = _find_version(obj, crds).get("schema", {}).get("openAPIV3Schema", {})
+        valid = (change for change in list_changes(obj, schema) if not change.is_bad and change.value is not None)
+        candidates += [(change, where, obj) for change in valid]
+    if not candidates:
+        return []
+    change, where, obj = min(candidates, key=lambda candidate: _rank_change(candidate[0]))
+    return [Action("apply", f"a change of {'.'.join(change.path)}", [(where, change.apply(obj))], is_optional=True)]
+
+
+def _rank_change(change: Change) -> tuple[int, ...]:
+    # More pods than nodes may never be scheduled, and a text may have a syntax that the schema does not show.
+    is_scaling = bool(_COUNT.search(change.path[-1])) and type(change.value) is int and 0 < change.value <= NODES
+    return (change.is_new, not is_scaling, isinstance(change.value, str), len(change.path))

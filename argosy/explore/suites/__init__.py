@@ -1,0 +1,1 @@
+"""Reads kuttl and Chainsaw tests as scenarios, and evaluates their assertions."""

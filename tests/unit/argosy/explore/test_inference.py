@@ -1,0 +1,115 @@
+"""Test what is inferred from an operator's repository, and how a configuration file overrides it."""
+
+from pathlib import Path
+
+import pytest
+
+from argosy.base.errors import UserError
+from argosy.explore.arguments import select_arguments
+from argosy.explore.project import inference
+from argosy.explore.project.commands import read_invocation
+from argosy.explore.project.configuration import FIELDS, Configuration, format_configuration, read_configuration
+from argosy.explore.project.repository import Repository
+
+CRD = """
+apiVersion: apiextensions.k8s.io/v1beta1
+kind: CustomResourceDefinition
+metadata: {name: apps.example.com}
+spec: {group: example.com, version: v1, names: {kind: App, plural: apps}}
+"""
+DEPLOYMENT = """
+apiVersion: apps/v1
+kind: Deployment
+metadata: {name: app-operator}
+spec:
+  template:
+    spec:
+      serviceAccountName: op
+      containers:
+      - {name: kube-rbac-proxy, args: [--upstream]}
+      - {name: main, env: [{name: WATCH_NAMESPACE, value: "team,other"}]}
+---
+{apiVersion: cert-manager.io/v1, kind: Issuer, metadata: {name: own}}
+"""
+BINDING = "apiVersion: rbac.authorization.k8s.io/v1\nkind: RoleBinding\nmetadata: {name: op}\n"
+APP = "apiVersion: example.com/v1\nkind: App\nmetadata: {generateName: web-}\nspec: {login: admin, replicas: 1}"
+FILES = {
+    "deploy/crds/app.yaml": CRD,
+    "deploy/operator.yaml": DEPLOYMENT,
+    "deploy/rbac.yaml": BINDING + "subjects: [{name: op, namespace: system}]",
+    "releases/old.yaml": DEPLOYMENT,
+    "Dockerfile": "FROM python\nCMD kopf run \\\n  --verbose /app/handlers.py",
+    "src/handlers.py": "",
+    "examples/advanced.yaml": APP,
+    "examples/the-simple-one.yaml": APP,
+    "examples/login.yaml": "apiVersion: v1\nkind: Secret\nmetadata: {name: admin}",
+    "tests/app.yaml": APP,
+}
+
+
+@pytest.fixture
+def root(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    """Return a kopf project on a machine that forbids user namespaces."""
+    monkeypatch.setattr(inference, "can_create_namespaces", lambda: False)
+    for name, text in FILES.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    return tmp_path
+
+
+def test_a_kopf_project_needs_no_setting(root: Path) -> None:
+    project = inference.infer(root, Configuration())
+    settings = project.settings
+    assert (settings.operator, settings.arguments) == ("kopf run src/handlers.py", ["--verbose"])
+    assert settings.service_account == "system/op"
+    assert project.config.samples == ["examples/login.yaml", "examples/the-simple-one.yaml"]
+    steps = [(action.verb, action.objects[0][1]["spec"]["replicas"]) for action in settings.actions]
+    assert steps == [("apply", 1), ("apply", 2), ("delete", 1), ("apply", 1)]
+    assert settings.actions[0].objects[0][1]["metadata"] == {"name": "web-sample", "namespace": "team"}
+    kinds = [obj["kind"] for action in settings.setup for _, obj in action.objects]
+    assert kinds == ["Namespace", "CustomResourceDefinition", "RoleBinding", "Namespace", "Secret", "Deployment"]
+    for told in ("Converted from v1beta1", "Issuer own", "can reach the network"):
+        assert told in " ".join(project.notes)
+
+
+def test_a_saved_configuration_leads_to_the_same_settings(root: Path) -> None:
+    project = inference.infer(root, Configuration())
+    (root / "saved").write_text(format_configuration(project.config) + "accepted: {12e45678: known, 01234567: too}")
+    saved = read_configuration(root / "saved")
+    assert inference.infer(root, saved).settings == project.settings
+    merged = saved.override(Configuration(namespace="mine", accepted={"abcdef12": ""}))
+    assert (merged.namespace, merged.accepted) == ("mine", {"12e45678": "known", "01234567": "too", "abcdef12": ""})
+
+
+@pytest.mark.parametrize(
+    ("text", "message"),
+    [("operater: a", "line 1.*did you mean"), ("deployment: other", "the manifests have app-operator")],
+)
+def test_a_wrong_setting_is_named(root: Path, text: str, message: str) -> None:
+    (root / "saved").write_text(text)
+    with pytest.raises(UserError, match=message):
+        inference.infer(root, read_configuration(root / "saved"))
+
+
+def test_the_reference_describes_every_setting() -> None:
+    page = (Path(__file__).parents[4] / "docs/reference/explore-projects.md").read_text()
+    assert tuple(field.name for field in FIELDS) == Configuration.__struct_encode_fields__
+    assert [field.name for field in FIELDS if f"| `{field.name}` | {field.help} |" not in page] == []
+
+
+@pytest.mark.parametrize(
+    ("container", "command", "added"),
+    [
+        ({"command": ["/manager", "run"], "args": ["--a=1", "--b", "2"]}, "bin/manager", "run --a=1 --b 2"),
+        ({"command": ["/manager", "run"], "args": ["--a=1", "--b", "2"]}, "bin/manager run -b=3", "--a=1"),
+        ({"args": ["--leader-elect"]}, "go run .", "--leader-elect"),
+        ({"args": ["--leader-elect"]}, "make run", ""),
+        ({"args": ["--leader-elect"]}, './op "$@" | tee log', "--leader-elect"),
+        ({"command": ["sh", "-c", "cd / && exec python -u -m op --in $NS"]}, "python -m op", "--in $(NS)"),
+        ({"command": ["kopf", "run", "-n", "a", "-m", "op", "-v"]}, "kopf run -A op.py", "-v"),
+    ],
+)
+def test_a_command_gets_the_arguments_that_it_lacks(
+    tmp_path: Path, container: dict, command: str, added: str
+) -> None:
+    assert select_arguments(command, read_invocation(Repository(tmp_path), container).arguments) == added.split()

@@ -1,0 +1,97 @@
+"""Test how kuttl and Chainsaw tests become scenarios, and how their assertions are evaluated."""
+
+import subprocess
+from pathlib import Path
+
+import pytest
+
+from argosy import yaml_io
+from argosy.base.errors import UserError
+from argosy.explore.scenario import read_scenario
+from argosy.explore.settings import Action, Assertion
+from argosy.explore.suites.assertions import find_violation
+
+APP = "{apiVersion: v1, kind: App, metadata: {name: web}}"
+STEP = "apiVersion: kuttl.dev/v1beta1\nkind: TestStep\n"
+LIVE = {"metadata": {"name": "web", "labels": {"a": "b"}}, "spec": {"size": 1, "ports": [{"port": 80}, {"port": 81}]}}
+
+
+def read(directory: Path, files: dict[str, str]) -> list[Action]:
+    for name, text in files.items():
+        (directory / name).parent.mkdir(exist_ok=True)
+        (directory / name).write_text(f"---\n{text}")
+    return read_scenario(str(directory), "team")[1]
+
+
+def chainsaw(*operations: str) -> dict[str, str]:
+    bindings = "[{name: app, value: \"(concat($namespace, '-app'))\"}]"
+    spec = f"{{bindings: {bindings}, timeouts: {{assert: 2m}}, steps: [{{try: [{', '.join(operations)}]}}]}}"
+    return {"chainsaw-test.yaml": f"kind: Test\nspec: {spec}"}
+
+
+def test_a_kuttl_step_deletes_then_runs_then_applies_then_asserts(tmp_path: Path) -> None:
+    step = "delete: [{apiVersion: v1, kind: App, labels: {a: b}}]\n"
+    step += "commands: [{command: echo $NAMESPACE ;, namespaced: true}]"
+    files = {
+        "00-assert.yaml": f"{APP}\n---\napiVersion: kuttl.dev/v1beta1\nkind: TestAssert\ntimeout: 5",
+        "00-delete-flag.yaml": f"{APP}\n---\n{STEP}{step}",
+        "01-errors.yaml": "{apiVersion: v1, kind: Pod}",
+        "unnumbered.yaml": APP,
+    }
+    prune, run, merge = read(tmp_path, files)
+    assert (prune.verb, prune.objects[0][1]["metadata"]) == ("prune", {"labels": {"a": "b"}})
+    assert subprocess.check_output(run.command, text=True) == "team ; --namespace team\n"
+    assert (merge.verb, merge.namespace, len(merge.objects)) == ("merge", "team", 1)
+    assert [(check.timeout_s, check.is_negated) for check in merge.checks] == [(5, False), (30, True)]
+
+
+def test_chainsaw_bindings_reach_objects_and_assertions(tmp_path: Path) -> None:
+    files = chainsaw("apply: {file: app.yaml}", "assert: {file: 1-assert.yaml}") | {
+        "app.yaml": APP.replace("web", "($app)"),
+        "1-assert.yaml": "apiVersion: v1\nkind: App\n(metadata.name == $app): true",
+    }
+    (action,) = read(tmp_path, files)
+    (check,) = action.checks
+    assert (action.objects[0][1]["metadata"], check.timeout_s) == ({"name": "team-app"}, 120)
+    assert not find_violation(check, [action.objects[0][1]])
+    assert "is false instead of true" in find_violation(check, [LIVE])
+
+
+@pytest.mark.parametrize(
+    ("files", "named"),
+    [
+        ({"0-a.yaml": f"{STEP}kubeconfig: other"}, "`kubeconfig` in a TestStep"),
+        ({"0-a.yaml": STEP + "commands: [{command: a, background: true}]"}, "`background`"),
+        ({"0-a.yaml": f"{STEP}apply: ['https://example.invalid/a']"}, "the URL"),
+        ({"0-a.yaml": f"{STEP}commands: [a]"}, "wrong type"),
+        ({"0-assert.yaml": STEP.replace("Step", "Assert") + "assertAll: [{celExpr: a}]"}, "`assertAll`"),
+        ({"a/0-assert.yaml": APP, "b/0-assert.yaml": APP}, "has 2 kuttl or Chainsaw tests"),
+        (chainsaw("proxy: {}"), "`proxy`"),
+        (chainsaw("script: {content: a, outputs: [{name: a}]}"), "`outputs` in `script`"),
+        (chainsaw("assert: {resource: {(x_k8s_get(a)): 1}}"), "x_k8s_get"),
+        (chainsaw("assert: {resource: {a: ($values)}}"), r"\$values"),
+        (chainsaw("assert: {file: absent.yaml}"), "no manifest at"),
+    ],
+)
+def test_what_is_not_supported_is_rejected_by_name(tmp_path: Path, files: dict[str, str], named: str) -> None:
+    with pytest.raises(UserError, match=named):
+        read(tmp_path, files)
+
+
+@pytest.mark.parametrize(
+    ("pattern", "violation"),
+    [
+        ("metadata: {labels: {a: b}}", ""),
+        ("metadata: {name: other}", "App other does not exist"),
+        ("spec: {size: true}", "App web: spec.size is 1 instead of true"),
+        ("status: {}", "App web: status is missing"),
+        ("spec: {ports: [{port: 80}]}", "App web: the length of spec.ports is 2 instead of 1"),
+        ("spec: {ports: [{}, {port: 81}]}", ""),
+        ("spec: {~.ports: {(port < `81`): true}}", "App web: spec.~.ports[1].(port < `81`) is false instead of true"),
+    ],
+)
+def test_an_assertion_names_the_first_difference(pattern: str, violation: str) -> None:
+    check = Assertion("", yaml_io.load(f"kind: App\n{pattern}"), 0, has_expressions=True)
+    assert find_violation(check, [LIVE]) == violation
+    check.is_negated = True
+    assert find_violation(check, [LIVE]) == ("" if violation else "App web exists, but must not")
