@@ -220,9 +220,10 @@ class _Layout:
         useful = np.minimum(used, self._ceiling)
         done = np.where(useful < wanted * (1 - TOLERANCE), self._rate_for(useful), accepted)
         failed = done * self._error_fraction
-        spare = np.maximum(self._node_cores - self._by_node(used), 0.0)[self._node] / self._siblings
-        possible = np.minimum(np.maximum(used + spare, self._guaranteed), self._ceiling)
-        capacity = self._rate_for(possible)
+        spare = np.maximum(self._node_cores - self._by_node(used), 0.0)[self._node]
+        possible = np.minimum(np.maximum(used + spare / self._siblings, self._guaranteed), self._ceiling)
+        # For a burst of its own, a pod can use all of its node's spare CPU.
+        burst_rate = self._rate_for(np.minimum(np.maximum(used + spare, possible), self._ceiling))
         served = done - failed
         return Flow(
             served=self._by_workload(served).tolist(),
@@ -232,13 +233,13 @@ class _Layout:
             to_terminated=(rates * self._terminated_part).tolist(),
             to_starting=(rates * self._starting_part).tolist(),
             errors=self._by_workload(failed).tolist(),
-            capacity=self._by_workload(capacity * self._is_available).tolist(),
+            capacity=self._by_workload(self._rate_for(possible) * self._is_available).tolist(),
             is_node_bound=(self._by_workload(used < demand) > 0).tolist(),
             share=self._share,
             pod_cores=used,
             pod_served=served,
-            pod_capacity=capacity,
-            pod_saturation=accepted / np.maximum(capacity, TOLERANCE),
+            pod_capacity=burst_rate,
+            pod_saturation=accepted / np.maximum(burst_rate, TOLERANCE),
         )
 
     def _share_nodes(self, demand: Floats) -> Floats:

@@ -31,8 +31,7 @@ def rank_variants(variants: Sequence[Variant], totals: Sequence[Sequence[Totals]
     standings = [
         Standing(
             variant,
-            # A difference that is too small to be shown should not change the order.
-            Spread(*(float(f"{each:.4g}") for each in spread_with_variations(variant, runs, "lost_fraction"))),
+            spread_with_variations(variant, runs, "lost_fraction"),
             Spread(*(round(each) for each in spread_with_variations(variant, runs, "mean_queue_length"))),
             Spread.of(runs, "final_queue_length").median,
             round(Spread.of(runs, "cost").median, 3),
@@ -40,7 +39,8 @@ def rank_variants(variants: Sequence[Variant], totals: Sequence[Sequence[Totals]
         )
         for variant, runs in zip(variants, totals, strict=True)
     ]
-    return sorted(standings, key=lambda each: (each.lost.median, each.backlog.median, each.cost))
+    # A difference that is too small to be shown should not change the order.
+    return sorted(standings, key=lambda each: (float(f"{each.lost.median:.4g}"), each.backlog.median, each.cost))
 
 
 def describe_ranking(ranked: Sequence[Standing]) -> list[str]:
@@ -58,7 +58,7 @@ def describe_ranking(ranked: Sequence[Standing]) -> list[str]:
             f"Every variant lost {losses[0]} of the requests." if has_load else "No load was simulated.",
             f"Each cost {costs[0]}." if len(set(costs)) == 1 else f"{each_cost}.",
         ]
-        if any(each.lost.lowest < each.lost.highest for each in ranked):
+        if any(_is_wide(each.lost, format_percent) for each in ranked):
             ranges = _list_ranges({each.name: each.lost for each in ranked}, format_percent)
             sentences.append(f"The ranges of the loss are {ranges}.")
         return sentences
@@ -87,12 +87,16 @@ def _describe_tie(spreads: dict[str, Spread], what: str, format_value: Callable[
     """Say which ranges overlap that of the first variant, if any do. Values that are simply equal need no doubt."""
     best = next(iter(spreads.values()))
     rivals = {name: each for name, each in spreads.items() if each.lowest <= best.highest}
-    if len(rivals) == 1 or all(each.lowest == each.highest for each in rivals.values()):
+    if len(rivals) == 1 or not any(_is_wide(each, format_value) for each in rivals.values()):
         return []
     return [
         f"The simulation cannot tell whether {' or '.join(rivals)} {what}.",
         f"Their ranges overlap: {_list_ranges(rivals, format_value)}.",
     ]
+
+
+def _is_wide(spread: Spread, format_value: Callable[[float], str]) -> bool:
+    return format_value(spread.lowest) != format_value(spread.highest)
 
 
 def _list_ranges(spreads: dict[str, Spread], format_value: Callable[[float], str]) -> str:

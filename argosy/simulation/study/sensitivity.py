@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Collection
 from typing import Any, Final, NamedTuple
 
@@ -31,6 +32,7 @@ _SETTING_RANGES: Final[dict[str, tuple[str, tuple[float, float]]]] = {
     "scrapeInterval": ("scrape_interval_s", (15.0, 30.0)),
     "cloudMetricsDelay": ("cloud_metrics_delay_s", (60.0, 300.0)),
 }
+_SHORT_WINDOW: Final = re.compile(r"\[\s*[1-5]?[0-9]s\s*\]")
 _BOOT_TIME: Final = "bootTime"
 
 
@@ -62,6 +64,9 @@ def list_assumed_inputs(scenario: Scenario) -> tuple[str, ...]:
         each.is_boot_assumed and (scenario.events or each.min_size < each.max_size) for each in scenario.node_groups
     ):
         assumed.add(_BOOT_TIME)
+    # A window of less than a minute needs two scrapes, so its author's interval cannot be the longer one.
+    if any(_SHORT_WINDOW.search(str(dig(obj, "spec", "triggers"))) for obj in scenario.objects):
+        assumed.discard("scrapeInterval")
     return tuple(name for name in (*_WORKLOAD_RANGES, *_SETTING_RANGES, _BOOT_TIME) if loaded and name in assumed)
 
 

@@ -47,6 +47,7 @@ def test_pods_on_one_node_do_not_count_its_spare_cpu_twice() -> None:
     table = PodTable(1)
     add(table), add(table), add(table, node="b")
     assert table.solve([30.0]).capacity == pytest.approx([800])
+    assert table.solve([30.0]).pod_capacity[:3] == pytest.approx([390, 390, 400]), "but each can use it for a burst"
 
 
 def test_each_endpoint_gets_its_part_whether_or_not_it_can_serve() -> None:

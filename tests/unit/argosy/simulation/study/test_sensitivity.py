@@ -4,8 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from argosy.simulation.study.sensitivity import choose_mode, vary_scenario
-from tests.unit.argosy.simulation.inputs.samples import build, deployment
+from argosy.simulation.study.sensitivity import choose_mode, list_assumed_inputs, vary_scenario
+from tests.unit.argosy.simulation.inputs.samples import build, deployment, scaled_object
 
 
 @pytest.fixture(autouse=True)
@@ -27,3 +27,11 @@ def test_a_long_run_is_repeated_only_on_request() -> None:
     short, long = build(hours="3"), build(hours="24")
     modes = [choose_mode("auto", [short]), choose_mode("auto", [long]), choose_mode("Each", [long])]
     assert modes == ["together", "off", "each"]
+
+
+@pytest.mark.parametrize(("window", "is_varied"), [("1m", True), ("30s", False)])
+def test_scrapes_are_not_made_too_rare_for_a_query(window: str, is_varied: bool) -> None:
+    scaler = scaled_object("web", "prometheus")
+    scaler["spec"]["triggers"][0]["metadata"]["query"] = f"sum(rate(http_requests_total[{window}]))"
+    scenario = build(deployment("web"), scaler, model="workloads: {web: {load: 1}}")
+    assert ("scrapeInterval" in list_assumed_inputs(scenario)) == is_varied
