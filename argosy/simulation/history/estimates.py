@@ -12,9 +12,11 @@ from argosy.simulation.result import Series
 
 BLOCK_S: Final = 600.0
 """CPU and requests are averaged over this long, because their queries have different windows."""
-MIN_BLOCKS: Final = 6
-MAX_SIMILARITY: Final = 0.99
-"""If the pods follow the requests more closely than this cosine, their shares of the CPU cannot be told apart."""
+MIN_BLOCKS: Final = 10
+LAGS_S: Final = (0, 60, 120)
+MIN_UNEXPLAINED_PODS: Final = 0.1
+MIN_STANDARD_ERRORS: Final = 4.0
+"""An autoscaler makes the pods follow the requests, so a smaller idle usage cannot be told from noise."""
 
 
 def estimate_idle_cores(history: Measurements) -> float | None:
@@ -22,14 +24,17 @@ def estimate_idle_cores(history: Measurements) -> float | None:
     blocks = min(int(history.times_s[-1] // BLOCK_S), len(history.cpu))
     if blocks < MIN_BLOCKS:
         return None
-    requests, pods, cpu = (
-        np.array([block.mean() for block in np.array_split(each, blocks)])
-        for each in (history.requests, history.ready, history.cpu)
-    )
-    if requests @ pods >= MAX_SIMILARITY * np.linalg.norm(requests) * np.linalg.norm(pods):
+    # The CPU's window makes it lag behind the requests, as the pods do. Delayed requests keep that out of the result.
+    delayed = (np.interp(history.unix_s - lag_s, history.unix_s, history.requests) for lag_s in LAGS_S)
+    points = np.column_stack((history.cpu, history.ready, *delayed))
+    means = np.array([block.mean(axis=0) for block in np.array_split(points, blocks)])
+    measured, requests = means[:, :2], means[:, 2:]
+    cpu, pods = (measured - requests @ np.linalg.lstsq(requests, measured)[0]).T  # What the requests do not explain.
+    if np.linalg.norm(pods) <= MIN_UNEXPLAINED_PODS * np.linalg.norm(measured[:, 1]):
         return None
-    per_request_s, idle_cores = np.linalg.lstsq(np.column_stack((requests, pods)), cpu)[0]
-    return max(float(idle_cores), 0.0) if per_request_s > 0 else None
+    idle_cores = float(cpu @ pods / (pods @ pods))
+    error = np.linalg.norm(cpu - idle_cores * pods) / np.linalg.norm(pods) / (blocks - len(LAGS_S) - 1) ** 0.5
+    return idle_cores if MIN_STANDARD_ERRORS * error < idle_cores < history.cpu.sum() / history.ready.sum() else None
 
 
 def estimate_cpu_per_request_s(history: Measurements, idle_cores: float) -> float | None:

@@ -98,10 +98,19 @@ def test_a_series_with_large_gaps_is_rejected(tmp_path: Path) -> None:
 def test_only_what_the_history_shows_is_estimated() -> None:
     times_s = np.arange(0.0, 7200, 60)
     pods = np.full(len(times_s), 4.0)
-    history = Measurements(times_s, times_s / 10, times_s / 500 + pods * 0.1, pods, pods)
+    rates = (times_s // 700) ** 2 % 7 * 50
+    history = Measurements(times_s, rates, rates / 50 + pods * 0.1, pods, pods)
     assert estimates.estimate_idle_cores(history) == pytest.approx(0.1)
     assert estimates.estimate_idle_cores(replace(history, ready=history.requests / 50)) is None
     assert estimates.estimate_time_to_ready_s(history) is None
+
+
+def test_the_lag_of_the_cpu_query_is_not_taken_for_idle_usage() -> None:
+    times_s = np.arange(0.0, 7200, 15)
+    rates = np.array([90.0, 170, 290, 140])[(times_s // 517).astype(int) % 4]
+    earlier = np.array([np.interp(times_s - 15 * age, times_s, rates) for age in range(24)])
+    pods, cpu = np.ceil(earlier[4:].max(axis=0) / 50), earlier[:8].mean(axis=0) / 100
+    assert (estimates.estimate_idle_cores(Measurements(times_s, rates, cpu, pods, pods)) or 0) < 0.01
 
 
 @pytest.mark.soak
