@@ -28,6 +28,8 @@ INITIAL_BACKOFF_S = 0.1
 MAX_BACKOFF_S = 10.0
 BACKOFF_RESET_AFTER_S = 10.0
 """A service that ran this long restarts with the shortest backoff."""
+FILE_POLL_S = 0.02
+"""The interval between checks of the files that keep a service from starting."""
 STOP_TIMEOUT_S = 3.0
 LOG_ROTATION_INTERVAL_S = 30.0
 OOM_SCORE_ADJ = -999
@@ -106,14 +108,16 @@ class Init:
                     except OSError as error:
                         _log(f"cannot rotate {service.log}: {error}")
                 housekeeping_s = now + LOG_ROTATION_INTERVAL_S
-            wake_s = min([housekeeping_s, *(item.due_s for item in self.services if not item.pid)])
-            timeout_s = max(0.0, wake_s - now)
-            self._wait(min(timeout_s, 0.02) if waiting else timeout_s)
+            # A service that is overdue waits for a file, and must not shorten the sleep to nothing.
+            due_s = [item.due_s for item in self.services if not item.pid and item.due_s > now]
+            timeout_s = min([housekeeping_s, *due_s]) - now
+            self._wait(min(timeout_s, FILE_POLL_S) if waiting else timeout_s)
         self._shut_down()
 
     def _wait(self, timeout_s: float) -> None:
         got = signal.sigtimedwait(HANDLED_SIGNALS, timeout_s)
-        if got is not None and got.si_signo != signal.SIGCHLD:
+        # Python can return an arbitrary signal number if the timeout passes while the process is stopped.
+        if got is not None and got.si_signo in (signal.SIGTERM, signal.SIGINT):
             self.stopping = True
             self.skip_pod_shutdown = self.skip_pod_shutdown or got.si_signo == signal.SIGINT
         self._reap()

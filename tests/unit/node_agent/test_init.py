@@ -325,3 +325,29 @@ def test_a_python_that_cannot_spawn_sessions_starts_services_in_groups_of_their_
     node = start([{"name": "one", "arguments": FOREVER}])
     eventually(lambda: node.pid("one") > 0)
     assert os.getpgid(node.pid("one")) == node.pid("one") != os.getsid(node.pid("one"))
+
+
+@pytest.mark.parametrize("files", [{"hold": os.devnull}, {"after": "/nonexistent"}], ids=["hold", "after"])
+def test_init_sleeps_while_a_service_waits_for_a_file(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, files: dict[str, str]
+) -> None:
+    node = init.Init([init.Service("agent", FOREVER, os.devnull, **files)], {}, status_file=str(tmp_path / "status"))
+    sleeps_s: list[float] = []
+
+    def sleep_once(timeout_s: float) -> None:
+        sleeps_s.append(timeout_s)
+        raise InterruptedError
+
+    monkeypatch.setattr(signal, "pthread_sigmask", lambda *_: None)
+    monkeypatch.setattr(node, "_wait", sleep_once)
+    with pytest.raises(InterruptedError):
+        node.run()
+    assert sleeps_s == [init.FILE_POLL_S]
+
+
+def test_init_ignores_a_signal_number_that_it_did_not_wait_for(monkeypatch: pytest.MonkeyPatch) -> None:
+    node = init.Init([], {})
+    monkeypatch.setattr(signal, "sigtimedwait", lambda *_: signal.struct_siginfo((11026680, 0, 0, 0, 0, 0, 0)))
+    monkeypatch.setattr(node, "_reap", lambda: None)
+    node._wait(0.0)
+    assert not node.stopping
