@@ -81,10 +81,15 @@ def add_node_pools(
             objects.ignored.append(Note(str(key), "It has no Nodes, and no workload can run on it."))
             continue
         _share_limits(list(own.values()), pool, spare_nodes // len(pools))
-        if not has_nodes:  # The scheduler spreads pods only over the domains that have a node.
-            for group in own.values():
+        for group in own.values():
+            # Karpenter spreads pods over all possible domains, but the scheduler knows only those with a node.
+            if any(
+                each.topology_keys & group["labels"].keys() and each.accepts(group["labels"]) for each in placements
+            ):
+                group["min"] = group["min"] or min(1, group["max"])
+            if group["min"] or not has_nodes:
                 group["count"] = group["count"] or min(1, group["max"])
-        sizes = ", ".join(f"{name} (up to {group['max']} nodes)" for name, group in own.items())
+        sizes = ", ".join(f"{name} ({group['min']} to {group['max']} nodes)" for name, group in own.items())
         text = (
             f"The cluster autoscaler scales it in place of Karpenter, as groups that divide its limits: {sizes}. "
             "The choice of instance types, weights, consolidation and expiry are not simulated."

@@ -74,7 +74,7 @@ def test_each_selected_pool_gets_a_group() -> None:
 def test_a_node_pool_has_a_group_for_each_domain_within_its_limits() -> None:
     web = deployment("web", topologySpreadConstraints=[{"topologyKey": "rack"}])
     scenario = build(web, node_pool(20, rack=["1", "2"], **{"karpenter.sh/capacity-type": ["on-demand", "spot"]}))
-    assert sizes(scenario) == {"apps": (0, 1, 3), "apps-2": (0, 1, 2)}
+    assert sizes(scenario) == {"apps": (1, 1, 3), "apps-2": (1, 1, 2)}
     assert [(each.labels["rack"], each.is_spot) for each in scenario.node_groups] == [("1", True), ("2", True)]
     assert "NodePool apps: The cluster autoscaler scales it in place of Karpenter" in notes(scenario.assumptions)
 
