@@ -72,6 +72,7 @@ def place(items: Sequence[Manifest], crds: Sequence[JsonObject], namespace: str)
     for item in items:
         if find_scope(item.obj, crds) == "Namespaced":
             item.obj["metadata"]["namespace"] = meta.namespace(item.obj) or namespace
+        if meta.namespace(item.obj):
             needed[meta.namespace(item.obj)] = item.where
     return [Manifest(where, build_namespace(name)) for name, where in needed.items() if name != "default"]
 
