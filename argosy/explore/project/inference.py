@@ -86,6 +86,7 @@ def _infer_process(project: Project, repository: Repository) -> None:
     own = [str(path) for name in (".venv", "venv") if (path := project.root.absolute() / name / "bin").is_dir()]
     inherited = os.environ.get("PATH", os.defpath)
     beside_argosy = os.path.dirname(sys.executable)
+    own += [beside_argosy] * (layouts.PYPROJECT in (config.manifests or ()))
     search_path = os.pathsep.join([*own, inherited, beside_argosy])
     if not config.operator:
         config.operator, build = commands.find_command(repository, invocation.program, search_path)
@@ -105,6 +106,8 @@ def _infer_process(project: Project, repository: Repository) -> None:
     settings.arguments = inferred if config.arguments is None else config.arguments
     settings.service_account = config.service_account or ""
     if workload is None:
+        if len(accounts := project.list_installed("ServiceAccount")) == 1:
+            settings.service_account = settings.service_account or meta.key(accounts[0])
         project.notes += ["No Deployment was found, so RBAC is not tested."] * (not settings.service_account)
         return
     installation.simplify_workload(workload, config.environment or (), settings.nodes)
@@ -140,7 +143,7 @@ def _infer_scenario(project: Project, repository: Repository) -> None:
 def _find_watched_namespace(project: Project) -> str:
     """Return a namespace that the operator watches, which is `default` if it watches all."""
     settings = project.settings
-    own = meta.namespace(settings.workload or {}) or "default"
+    own = settings.service_account.rpartition("/")[0] or "default"
     container = installation.find_container(settings.workload) if settings.workload else {}
     variables = {each["name"]: own if "valueFrom" in each else each.get("value") for each in container.get("env", ())}
     watched = _WATCHED_FLAG.findall(" ".join([settings.operator, *settings.arguments]))

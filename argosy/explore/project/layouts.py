@@ -21,6 +21,7 @@ from argosy.objects import meta
 
 PYPROJECT: Final = "pyproject.toml"
 MAX_CANDIDATES: Final = 8
+_BINDINGS: Final = ("RoleBinding", "ClusterRoleBinding")
 _CRD_SWITCH: Final = re.compile(r"(install|create)CRDs?|crds?\.(enabled?|install|create)", re.IGNORECASE)
 
 
@@ -92,14 +93,14 @@ def _list_candidates(repository: Repository) -> Iterator[list[str]]:
     # The other directories of kubebuilder's config/ are only parts of an installation.
     others = [path for path in kustomizations if not any(path.is_relative_to(each.parent) for each in defaults)]
     yield from ([str(path)] for path in others[:MAX_CANDIDATES])
+    # An operator that is run by hand may have RBAC, but no Deployment.
+    for path in repository.find_mentions(_BINDINGS)[:MAX_CANDIDATES] if not kustomizations else ():
+        if not is_auxiliary(path) and repository.read_objects(path):
+            yield _find_parts(repository, path.parent)
 
 
 def _find_plain(repository: Repository, kustomizations: Sequence[Path]) -> list[str]:
     """Return the file with the operator's Deployment, after the neighbors that have its CRDs and RBAC."""
-
-    def kinds_of(path: Path) -> set[str]:
-        return {item.obj["kind"] for item in repository.read_objects(path)}
-
     for path in repository.find_mentions(WORKLOADS):
         if is_auxiliary(path) or any(map(path.is_relative_to, kustomizations)):
             continue
@@ -108,10 +109,21 @@ def _find_plain(repository: Repository, kustomizations: Sequence[Path]) -> list[
             continue
         if {CRD, "ServiceAccount"} <= {obj["kind"] for obj in objects}:
             return [str(path)]
-        nearby = [each for each in repository.find_mentions(INSTALLED_KINDS) if each.is_relative_to(path.parent)]
-        parts = [each for each in nearby if not is_auxiliary(each) and set() < kinds_of(each) <= INSTALLED_KINDS]
-        return [*map(str, parts), str(path)]
+        bindings = [each for each in repository.find_mentions(_BINDINGS) if not is_auxiliary(each)]
+        shared = (parent for parent in path.parents if any(each.is_relative_to(parent) for each in bindings))
+        return [*_find_parts(repository, next(shared, path.parent)), str(path)]
     return []
+
+
+def _find_parts(repository: Repository, directory: Path) -> list[str]:
+    """Return the files under `directory` that have nothing but CRDs, RBAC and what else an operator needs."""
+    paths = [
+        path
+        for path in repository.find_mentions(INSTALLED_KINDS)
+        if path.is_relative_to(directory) and not is_auxiliary(path)
+    ]
+    kinds = {path: {item.obj["kind"] for item in repository.read_objects(path)} for path in paths}
+    return [str(path) for path in paths if kinds[path] and kinds[path] <= INSTALLED_KINDS]
 
 
 def _find_crds(repository: Repository) -> list[str]:
@@ -134,7 +146,7 @@ def _enable_crds(repository: Repository, chart: str) -> list[str]:
         values = yaml_io.load(repository.read_text(Path(chart, "values.yaml")))
     except yaml_io.YamlError:
         return []  # Helm reports it.
-    flat = {}
+    flat: dict[str, object] = {}
     for name, value in values.items() if isinstance(values, dict) else ():
         flat |= {f"{name}.{key}": each for key, each in value.items()} if isinstance(value, dict) else {name: value}
     switches = [name for name in flat if _CRD_SWITCH.fullmatch(name)]

@@ -53,7 +53,12 @@ def _rank(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> tup
     """Return a sort key that puts the best sample first."""
     text = repository.read_text(path)
     mentioned = [crd["spec"] for crd in crds if re.search(rf"kind\W+{crd['spec']['names'].get('kind')}\b", text)]
-    stored = [f"{spec['group']}/{each['name']}" for spec in mentioned for each in spec["versions"] if each["storage"]]
+    stored = [
+        f"{spec['group']}/{each['name']}"
+        for spec in mentioned
+        for each in spec.get("versions", ())
+        if each.get("storage")
+    ]
     return (
         bool(_TESTS.search(str(path.parent))),
         "Add fields here" in text,  # kubebuilder's placeholder

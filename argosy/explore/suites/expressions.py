@@ -70,7 +70,7 @@ def fill_template(value: Any, bindings: Mapping[str, Any]) -> Any:
     if isinstance(value, list):
         return [fill_template(each, bindings) for each in value]
     if isinstance(value, str) and EXPRESSION.fullmatch(value):
-        return evaluate(bind(value, bindings), None)
+        return evaluate(bind(value, bindings), {})  # A list such as `[$a, $b]` would be null for null.
     return unescape(value)
 
 

@@ -60,7 +60,7 @@ def _read_step(builder: Builder, files: list[str]) -> None:
     for file in files:
         check = CHECK_FILE.fullmatch(file)
         for where, obj in builder.read(file):
-            kind = obj.get("kind")
+            kind = str(obj.get("kind"))
             if not str(obj.get("apiVersion")).startswith(("kuttl.dev/", "kudo.dev/")) or not kind.startswith("Test"):
                 objects[check[1].lower().removesuffix("s") if check else "apply"].append((where, obj))
                 continue

@@ -72,6 +72,14 @@ def test_a_kopf_project_needs_no_setting(root: Path) -> None:
         assert told in " ".join(project.notes)
 
 
+def test_rbac_is_found_in_another_directory_and_without_a_deployment(root: Path) -> None:
+    (root / "deploy/account.yaml").write_text("apiVersion: v1\nkind: ServiceAccount\nmetadata: {name: only}")
+    moved = (root / "deploy/operator.yaml").rename(root / "deploy/crds/operator.yaml")
+    assert inference.infer(root, Configuration()).settings.service_account == "system/op"
+    moved.unlink()
+    assert inference.infer(root, Configuration()).settings.service_account == "default/only"
+
+
 def test_a_saved_configuration_leads_to_the_same_settings(root: Path) -> None:
     project = inference.infer(root, Configuration())
     (root / "saved").write_text(format_configuration(project.config) + "accepted: {12e45678: known, 01234567: too}")

@@ -24,7 +24,7 @@ def read(directory: Path, files: dict[str, str]) -> list[Action]:
 
 
 def chainsaw(*operations: str) -> dict[str, str]:
-    bindings = "[{name: app, value: \"(concat($namespace, '-app'))\"}]"
+    bindings = "[{name: app, value: \"(join('-', [$namespace, 'app']))\"}]"
     spec = f"{{bindings: {bindings}, timeouts: {{assert: 2m}}, steps: [{{try: [{', '.join(operations)}]}}]}}"
     return {"chainsaw-test.yaml": f"kind: Test\nspec: {spec}"}
 
