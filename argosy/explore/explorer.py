@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import os
 from typing import Final
 
 from argosy.base.errors import describe_error
@@ -199,8 +200,10 @@ class _Exploration:
         report.results = dict(saved.results)
         report.findings = saved.findings
         self._provisional = saved.provisional
-        for finding in report.findings:  # Other findings may be accepted now.
-            if not finding.is_outdated:
+        for finding in report.findings:
+            recording = os.path.join(self._settings.results_dir, os.path.basename(finding.recording))
+            finding.recording = recording if os.path.isfile(recording) else ""
+            if not finding.is_outdated:  # Other findings may be accepted now.
                 report.results |= dict.fromkeys((finding.point, *finding.similar), report.result_of(finding))
         self._note(f"Resuming with the results of {len(report.results)} points.")
 

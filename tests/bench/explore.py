@@ -1,4 +1,7 @@
-"""How many runs a minute `argosy explore` makes, and how long 200 fault points take."""
+"""How many runs a minute `argosy explore` makes, and how much CPU time each takes.
+
+To compare releases on the same operator, set OTHER_ARGOSY to the `argosy` command of another installation.
+"""
 
 from __future__ import annotations
 
@@ -9,6 +12,7 @@ import subprocess
 import sys
 from collections.abc import Iterator
 
+from argosy.base.verdict import Verdict
 from tests.bench.bench import Bench, CannotMeasure
 from tests.bench.table import Table
 from tests.root import ROOT
@@ -16,10 +20,13 @@ from tests.root import ROOT
 OPERATORS = ROOT / "tests" / "operators"
 SIZES = (1, 3, 2, 4, 1)
 """The replicas of each step, which give the operator about 200 fault points."""
+FAULTS = "crash,lost-response,conflict,error,throttle,lag,stall,drop,missed-events,reconnect,downtime,stale-restart"
+"""The faults that 0.4.0 also plans, so that releases make the same runs."""
+BUDGET = os.environ.get("EXPLORE_BUDGET", "10m")
 
 
 def measure(bench: Bench) -> Iterator[Table]:
-    """Explore a correct operator that is written with the SDK, with the default options."""
+    """Explore a correct operator that is written with the SDK."""
     scenario, source = bench.folder / "explore", OPERATORS / "scenarios" / "worker_pool"
     scenario.mkdir()
     (scenario / "0-crd.yaml").write_text((source / "0-crd.yaml").read_text())
@@ -36,14 +43,29 @@ def measure(bench: Bench) -> Iterator[Table]:
         str(bench.folder / "results"),
         "--json",
     ]
-    command = [sys.executable, "-m", "argosy.cli", "explore", *flags]
-    done = subprocess.run(command, env={**os.environ, "FIXED": "1"}, capture_output=True, text=True, check=False)
-    if done.returncode:
-        raise CannotMeasure(f"argosy explore exited with code {done.returncode}:\n{done.stderr}")
-    report = json.loads(done.stdout)
-    points, runs, seconds = len(report["points"]), report["runs"], report["duration_s"]
-    table = Table(
-        "argosy explore", ("steps", "fault points", "runs", "s in all", "runs a minute", "s for 200 points")
-    )
-    table.add(len(SIZES), points, runs, seconds, 60 * runs / seconds, 200 * seconds / points)
+    flags += [f"--fault={FAULTS}", f"--budget={BUDGET}"]
+    commands = {"this checkout": [sys.executable, "-m", "argosy.cli"]}
+    if other := os.environ.get("OTHER_ARGOSY"):
+        commands["OTHER_ARGOSY"] = shlex.split(other)
+    table = Table("argosy explore", ("version", "runs", "s in all", "runs a minute", "CPU s a run"))
+    for name, command in commands.items():
+        before_s = _read_children_cpu_s()
+        done = subprocess.run(
+            [*command, "explore", *flags],
+            env={**os.environ, "FIXED": "1"},
+            capture_output=True,
+            text=True,
+            check=False,
+        )
+        if done.returncode not in (0, Verdict.INCONCLUSIVE.exit_code):  # The budget may leave points untested.
+            raise CannotMeasure(f"argosy explore exited with code {done.returncode}:\n{done.stderr}")
+        report = json.loads(done.stdout)
+        runs = report["runs"]
+        seconds = report["duration_s"]
+        table.add(name, runs, seconds, 60 * runs / seconds, (_read_children_cpu_s() - before_s) / runs)
     yield table
+
+
+def _read_children_cpu_s() -> float:
+    times = os.times()
+    return times.children_user + times.children_system

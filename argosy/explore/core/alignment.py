@@ -15,7 +15,7 @@ from argosy.explore.core.trace import READS, Ref, Trace
 CONTEXT_ROWS: Final = 3
 MAX_ROWS: Final = 60
 MAX_ALIGNED: Final = 400
-"""How many requests of a step are aligned, from either side of the fault. Aligning can take cubic time."""
+"""How many of a step's requests are aligned before and after the fault. Aligning can take cubic time."""
 HARMFUL: Final = "Harmful write"
 
 

@@ -145,7 +145,10 @@ def format_finding(finding: Finding, report: Report, replay_command: ReplayComma
     if blamed := finding.timeline.blamed:
         lines.append(f"{blamed.blame}: {describe_call(blamed.call)} in step {blamed.step}.")
     lines += [*report.list_caveats(finding), f"ID:        {finding.id}"]
-    lines += [f"Recording: {finding.recording}", f"Replay:    {replay_command(finding.point)}"]
+    lines += [
+        f"Recording: {finding.recording or 'none; the replay makes one'}",
+        f"Replay:    {replay_command(finding.point)}",
+    ]
     return printable("\n   ".join(lines))
 
 

@@ -2,6 +2,7 @@
 
 import json
 import os
+import re
 import shlex
 import signal
 import subprocess
@@ -15,6 +16,8 @@ from xml.etree import ElementTree
 import pytest
 
 from argosy.recording.file import read_recording
+from argosy.recording.history import resolve_patches
+from argosy.ui.story.story import TimelineBuilder
 from tests.ports import free_ports
 
 OPERATOR = shlex.join([sys.executable, str(Path(__file__).with_name("pair_operator.py"))])
@@ -77,21 +80,26 @@ def test_a_crash_between_two_writes_is_found_confirmed_and_recorded(project: Pat
     step, scenario = (line for line in lines if line["type"] == "step" and line["state"] == "failed")
     assert step["name"] == "step 1: apply 1-create.yaml" and fired < step["t"]
     assert scenario["cause"]["text"] == "Missing write: create Secret default/web-right"
+    causes = TimelineBuilder().build_part(resolve_patches(lines))["findings"]
+    assert causes[0]["title"] == scenario["cause"]["text"] and not any(cause["leftover"] for cause in causes)
     assert Path(finding["recording"]).is_file()
     assert f'href="{Path(finding["recording"]).name}"' in Path(report["report"]).read_text()
 
 
 @pytest.mark.soak
-def test_a_budget_that_the_clean_runs_use_up_is_inconclusive() -> None:
-    done = explore(f"{OPERATOR} fixed", "--budget=1ms", "--json")
+def test_a_spent_budget_is_inconclusive_until_the_exploration_is_resumed() -> None:
+    done = explore(f"{OPERATOR} fixed", "--fault=crash", "--budget=1ms", "--json")
     assert done.returncode == 3, done.stdout + done.stderr
     assert list(json.loads(done.stdout)["points"].values()).count("passed") == 1
+    done = explore(f"{OPERATOR} fixed", "--fault=crash", "--budget=1ms", "--resume")
+    assert done.returncode == 0 and "No findings at 2 of 2" in done.stdout, done.stdout + done.stderr
 
 
 def test_a_correct_operator_on_a_fixed_port_has_no_findings() -> None:
-    done = explore(f"{OPERATOR} port={free_ports(1)[0]}", "--json")
+    done = explore(f"{OPERATOR} port={free_ports(1)[0]}", "--fault=faults", "--json")
     assert done.returncode == 0, done.stdout + done.stderr
     assert set(json.loads(done.stdout)["points"].values()) == {"passed"}
+    assert "cannot be forked" not in done.stderr
 
 
 @pytest.mark.soak
@@ -99,7 +107,7 @@ def test_a_correct_operator_on_a_fixed_port_has_no_findings() -> None:
 def test_a_script_needs_no_waits_of_its_own(project: Path, argument: str, code: int) -> None:
     script = "kubectl apply -f steps/1-create.yaml\nkubectl get secret web-right\nkubectl delete configmap web\n"
     (project / "scenario.sh").write_text(script)
-    done = explore(f"{OPERATOR} {argument}", "--patience=10s", scenario="scenario.sh")
+    done = explore(f"{OPERATOR} {argument}", "--fault=faults", "--patience=10s", scenario="scenario.sh")
     assert done.returncode == code, done.stdout + done.stderr
     assert ("Secret default/web-right is missing" in done.stdout) == bool(code)
 
@@ -116,6 +124,10 @@ def test_pytest_fails_a_test_with_the_finding_and_a_replay_command(project: Path
     done = subprocess.run([sys.executable, "-m", "pytest", *flags], capture_output=True, text=True, check=False)
     assert done.returncode == 1 and "Secret default/web-right is missing" in done.stdout, done.stdout
     assert f"pytest test_pair.py::test_pair {' '.join(flags)}" in done.stdout
+    assert Path(re.search(r"Report: (.*)", done.stdout)[1]).is_file()
+    flags += ["--argosy-explore-accept", re.search(r"ID: +(\S+)", done.stdout)[1]]
+    done = subprocess.run([sys.executable, "-m", "pytest", *flags], capture_output=True, text=True, check=False)
+    assert done.returncode == 0 and "No findings besides 1 accepted" in done.stdout, done.stdout
 
 
 @pytest.mark.parametrize(

@@ -34,6 +34,8 @@ def explore(operator: Path, scenario: Path, results: Path, *flags: str, is_fixed
     """Run `argosy explore`, check that its exit code matches its findings, and return its report."""
     start = shlex.join(["env", f"FIXED={int(is_fixed)}", sys.executable, str(operator)])
     command = [sys.executable, "-m", "argosy.cli", "explore", "--operator", start, "--scenario", str(scenario)]
+    # The fixes concern API faults. These small operators do not handle every spec change or other actor.
+    flags = flags if any(flag.startswith("--fault") for flag in flags) else (*flags, "--fault=faults")
     command += ["--json", f"--results={results}", *flags]
     done = subprocess.run(command, capture_output=True, text=True, check=False)
     assert done.returncode in (0, 1), done.stderr

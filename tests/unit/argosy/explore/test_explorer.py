@@ -2,19 +2,28 @@
 
 import asyncio
 import contextlib
+import json
+import tarfile
+from collections import Counter
 from collections.abc import Callable
+from functools import partial
 
 import pytest
+from msgspec.structs import replace
 
-from argosy.explore import explorer
+from argosy.explore import checkpoint, explorer
+from argosy.explore.core.coverage import Shard
 from argosy.explore.core.findings import Difference, Failure
+from argosy.explore.core.identity import identify
 from argosy.explore.core.points import Point
-from argosy.explore.core.report import Report, build_json, format_report
+from argosy.explore.core.report import Report, build_json, build_junit, format_report
 from argosy.explore.core.trace import Call
 from argosy.explore.explorer import Listener
+from argosy.explore.learning import Learning
 from argosy.explore.run.job import Job, Outcome
 from argosy.explore.settings import PATIENCE_S, Settings, SetupError
 from argosy.explore.trials import MAX_REPLAYS, Trials
+from tests.root import ROOT
 from tests.unit.argosy.explore.core.traces import make, ref, trace_of
 
 RACE = Failure("differs", 1, [Difference("field", ref("App", "web"), "status.phase", '"Running"', '"Pending"')])
@@ -43,8 +52,8 @@ class ScriptedPool:
         return outcome.pop(0) if isinstance(outcome, list) else outcome
 
 
-def judge(outcomes: Script) -> Report:
-    report = Report(["start", "apply a.yaml", "delete a.yaml"], [point for point in outcomes if point])
+def judge(outcomes: Script, **fields) -> Report:
+    report = Report(["start", "apply a.yaml", "delete a.yaml"], [point for point in outcomes if point], **fields)
 
     async def test_each_point() -> None:
         pool = ScriptedPool(outcomes)
@@ -208,3 +217,110 @@ def test_the_control_run_lingers_only_where_the_failed_run_waited(explore, failu
     pool = LearningPool({LATE: Outcome(failure)})
     explore(pool, LATE)
     assert [job.linger_step for job in pool.jobs if job.point is None] == [step]
+
+
+def lacking(*names: str, step: int = 1) -> Outcome:
+    return Outcome(
+        Failure("differs", step, [Difference("count", ref("Secret", name), "", "1", "0") for name in names])
+    )
+
+
+def test_an_id_depends_on_neither_the_order_nor_the_points_nor_the_release() -> None:
+    for script in ({EARLY: lacking("a"), LATE: lacking("a", "b")}, {LATE: lacking("b", "a", step=2)}):
+        assert [finding.id for finding in judge(script).findings] == ["6ae38c-ce4296"]
+
+
+def test_an_accepted_finding_covers_fewer_symptoms_but_no_others() -> None:
+    known = {judge({EARLY: lacking("a", "b")}).findings[0].id: "known"}
+    report = judge({LATE: lacking("a")}, accepted=known)
+    assert (report.results, report.verdict) == ({LATE: "accepted"}, "passed")
+    assert b"<failure" not in build_junit(report, str)
+    actor = Point("child-deleted", 1)
+    report = judge({EARLY: lacking("a"), LATE: lacking("a", "c"), actor: lacking("a")}, accepted=known)
+    assert [finding.point for finding in report.new_findings] == [LATE, actor]
+
+
+def test_shards_test_every_point_exactly_once(explore) -> None:
+    parts = [explore(LearningPool({}), faults=["faults"], shard=Shard(number, 2)) for number in (1, 2)]
+    whole = explore(LearningPool({}), faults=["faults"])
+    assert Counter(point for part in parts for point in part.results) == Counter(whole.points)
+    assert [part.verdict for part in parts] == ["passed", "passed"]
+
+
+@pytest.fixture
+def resume(explore, tmp_path, monkeypatch: pytest.MonkeyPatch) -> Callable[..., Report]:
+    monkeypatch.chdir(tmp_path)
+    return partial(explore, faults=["crash", "lag"], results_dir=str(tmp_path), resumes=True)
+
+
+def test_resuming_keeps_the_findings_and_runs_only_the_other_points(resume) -> None:
+    first, *others = resume(LearningPool({}), plan_only=True).points
+    (finding,) = resume(LearningPool({first: Outcome(RACE)}), budget_s=1e-9).findings
+    resume(LearningPool({}), LATE)  # A replay leaves the checkpoint alone.
+    report = resume(pool := LearningPool({}))
+    assert ([job.point for job in pool.jobs], report.findings, report.verdict) == (others, [finding], "failed")
+    report = resume(pool := LearningPool({}), accepted={finding.id: ""})
+    assert (pool.jobs, report.results[first], report.verdict) == ([], "accepted", "passed")
+
+
+@pytest.mark.parametrize(
+    ("name", "content", "settings", "message"),
+    [
+        ("log", "", {"nodes": 1}, "have changed: nodes. "),
+        ("manager", "rebuilt", {}, "have changed: programs and source files"),
+        ("imported.py", "edited", {}, "have changed: programs and source files"),
+        ("checkpoint.json", '{"format": 2}', {}, "it has format 2"),
+        ("checkpoint.json", '{"format": 1, ', {}, "truncated"),
+    ],
+)
+def test_resuming_rejects_the_results_of_other_inputs(resume, tmp_path, name, content, settings, message) -> None:
+    (tmp_path / "manager").touch()
+    resume(LearningPool({}), operator="./manager > log")
+    (tmp_path / name).write_text(content)
+    with pytest.raises(SetupError, match=message):
+        resume(LearningPool({}), operator="./manager > log", **settings)
+
+
+def test_a_checkpoint_of_the_first_format_still_opens(tmp_path) -> None:
+    with tarfile.open(ROOT / "tests/stored/exploration-1.tar.xz") as archive:
+        data = archive.extractfile("checkpoint.json").read()
+    (tmp_path / "saved").write_bytes(data)
+    saved = checkpoint.load(f"{tmp_path}/saved", json.loads(data)["inputs"])
+    (finding,) = saved.findings
+    assert (finding.point, "failed") in saved.results and finding.timeline.blamed.call.verb == "delete"
+    assert identify(finding.point, finding.failure) == finding.id
+
+
+class LateLearning(Learning):
+    """Finds that the operator needs more time, once the points have had their runs."""
+
+    problem = ""
+
+    async def check_slowly(self) -> bool:
+        for _ in range(100):  # The scripted runs take only turns of the event loop.
+            await asyncio.sleep(0)
+        if self.problem:
+            raise SetupError(self.problem)
+        self.job = replace(self.job, settings=replace(self.job.settings, settle_s=7))
+        return True
+
+
+@pytest.mark.parametrize(
+    ("later", "result", "findings"),
+    [(Outcome(RACE), "failed", 1), (Outcome(), "passed", 0), (Outcome(error="no memory"), "error", 1)],
+)
+def test_a_new_baseline_keeps_a_finding_until_it_is_retested_first(explore, monkeypatch, later, result, findings):
+    monkeypatch.setattr(explorer, "Learning", LateLearning)
+    points = explore(LearningPool({}), plan_only=True, faults=["crash", "lag"]).points
+    pool = LearningPool({points[-1]: [Outcome(RACE), Outcome(RACE), later, later]})
+    report = explore(pool, faults=["crash", "lag"])
+    repeated = [job.point for job in pool.jobs if job.point and job.settings.settle_s == 7]
+    assert repeated[0] == points[-1] and set(repeated) == set(points)
+    assert (report.results[points[-1]], len(report.findings)) == (result, findings)
+
+
+def test_a_failure_of_the_slow_clean_run_prevents_a_pass_but_discards_no_finding(explore, monkeypatch) -> None:
+    monkeypatch.setattr(explorer, "Learning", LateLearning)
+    monkeypatch.setattr(LateLearning, "problem", "the scenario failed")
+    assert explore(LearningPool({}), LATE).verdict == "inconclusive"
+    assert explore(LearningPool({LATE: Outcome(RACE)}), LATE).verdict == "failed"
