@@ -31,7 +31,7 @@ def render_report(report: Report, replay_command: ReplayCommand) -> str:
     environment = jinja2.Environment(
         autoescape=True, trim_blocks=True, lstrip_blocks=True, undefined=jinja2.StrictUndefined
     )
-    environment.filters["sentence"] = lambda text: text[:1].upper() + text[1:]
+    environment.filters["sentence"] = _capitalize
     environment.filters["basename"] = os.path.basename
     template = resources.files("argosy.explore").joinpath("report.html").read_text(encoding="utf-8")
     page = environment.from_string(template).render(
@@ -44,3 +44,8 @@ def render_report(report: Report, replay_command: ReplayCommand) -> str:
         describe_step=describe_step,
     )
     return printable(page)
+
+
+def _capitalize(text: str) -> str:
+    """Capitalize the first word, unless it is the name of a field or a file."""
+    return text[0].upper() + text[1:] if text.partition(" ")[0].isalpha() else text

@@ -95,6 +95,7 @@ def _explain(difference: Difference, writes: Sequence[Row]) -> Iterator[tuple[Ro
     """Yield the writes to an object that may explain its difference, the most likely first."""
     made = [row for row in writes if row.actual and row.call.is_change]
     missing = [row for row in writes if row.clean and row.clean.call.is_change and row.differs]
+    missing = [row for row in missing if not (row.actual and row.call.is_change)]  # Only its response was lost.
     if difference.aspect in ("created", "deleted", "count"):
         is_lost = difference.aspect == "deleted" or int(difference.actual) < int(difference.expected)
         extra = [row for row in made if not row.clean and _is_deletion(row) == is_lost]

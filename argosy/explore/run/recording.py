@@ -39,6 +39,8 @@ def save_recording(
     layout = world.sandbox.layout
     recorded = list(recording.read_recording(layout))
     fired_s = min([fired_s or step_times[-1], *(line["t"] for line in recorded if line["type"] == "api_fault")])
+    if point.check == "clean-run" or point.fault == "update":  # The step itself is what is tested.
+        fired_s = step_times[-1]
     if baseline is not None:
         outcome.timeline = build_timeline(baseline, world.trace, failure, fired_s)
     details = "\n".join([*failure.list_differences(), *failure.evidence, *failure.output])
@@ -47,7 +49,7 @@ def save_recording(
         cause = _describe_cause(blamed, recorded)
         verdict["cause"] = cause
         if blamed.actual:
-            seconds = cause["t"] - recorded[0]["t"] + LINK_MARGIN_S
+            seconds = cause["t"] - recorded[0]["t"]
             outcome.timeline.fragment = urlencode({"t": f"{seconds:.4f}", "object": cause["key"]}, safe="/")
     extra = list(_describe_steps(labels, step_times, recorded[0]["t"], verdict))
     if point.check != "clean-run":
@@ -73,7 +75,9 @@ def _describe_cause(blamed: Row, recorded: Sequence[JsonObject]) -> JsonObject:
     if blamed.actual:
         changes = (line["t"] for line in recorded if line["type"] == "change" and line["key"] == key)
         # Recorded times are rounded.
-        cause["t"] = next((t for t in changes if call.is_change and t >= call.at_s - LINK_MARGIN_S), call.at_s)
+        cause["t"] = LINK_MARGIN_S + next(
+            (t for t in changes if call.is_change and t >= call.at_s - LINK_MARGIN_S), call.at_s
+        )
     return cause
 
 
