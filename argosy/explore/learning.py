@@ -231,6 +231,8 @@ def _require_trace(outcome: Outcome, what_happened: str) -> Trace:
         lines.append(
             "Check the command of --operator. It runs in a shell, in the project's or the current directory."
         )
+    elif failure.reason == "exit" and any(line.startswith("ModuleNotFoundError") for line in failure.output):
+        lines.append("Install the operator's dependencies, for example into .venv in its project.")
     elif failure.reason != "scenario" and not trace.calls:
         lines.append(
             'The operator must run in the foreground and use $KUBECONFIG, as in `--kubeconfig "$KUBECONFIG"`. '

@@ -80,7 +80,7 @@ class Options:
         list[str] | None,
         _option(
             "NAME",
-            "Try only this kind of check (clean-run, faults, spec, actors or upgrade), or only one fault, such as "
+            "Try only this kind of check (faults, spec, actors or upgrade), or only one fault, such as "
             "crash. Repeatable.",
         ),
     ] = None
