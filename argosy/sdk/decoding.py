@@ -4,12 +4,18 @@ from __future__ import annotations
 
 import contextlib
 import gc
+import threading
 from collections.abc import Iterator
+from typing import Final
 
 import orjson
 
 from argosy.objects import errors
 from argosy.objects.types import JsonObject
+
+POSTPONED_THRESHOLD: Final = 1000
+"""The young collections after which an older one runs during a list. Python's default is 10."""
+_postponing: Final = threading.Lock()
 
 
 def decode_object(body: bytes) -> JsonObject:
@@ -37,3 +43,25 @@ def collector_paused() -> Iterator[None]:
         yield
     finally:
         gc.enable()
+
+
+@contextlib.contextmanager
+def older_collections_postponed() -> Iterator[None]:
+    """Make collections of the older generations rare while a list is read. The block may wait.
+
+    A young collection is cheap, because it finds the last page in the CPU's cache. An older one would visit the
+    earlier pages again, which takes several times as long.
+    """
+    with contextlib.ExitStack() as stack:
+        if _postponing.acquire(blocking=False):  # Of overlapping lists, only the first changes the threshold.
+            stack.callback(_postponing.release)
+            young, middle, _ = gc.get_threshold()
+            stack.callback(_restore_threshold, middle)
+            gc.set_threshold(young, max(middle, POSTPONED_THRESHOLD))
+        yield
+
+
+def _restore_threshold(middle: int) -> None:
+    young, current, _ = gc.get_threshold()
+    if current == POSTPONED_THRESHOLD:  # Otherwise the program has chosen another meanwhile.
+        gc.set_threshold(young, middle)

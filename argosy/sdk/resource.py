@@ -16,7 +16,7 @@ from argosy.objects.types import JsonObject
 from argosy.pb import api_pb2 as pb
 from argosy.sdk import targets
 from argosy.sdk.caller import CALL_TIMEOUT_S, RequestSender, Response
-from argosy.sdk.decoding import collector_paused
+from argosy.sdk.decoding import collector_paused, older_collections_postponed
 from argosy.sdk.listing import pager
 from argosy.sdk.listing.selection import Selection, field_selector, label_selector
 from argosy.sdk.results import EVENT_TYPES, page_from_json
@@ -178,7 +178,9 @@ class Resource:
         if limit:
             listed = await fetch(resource_version, limit, continue_)
         else:
-            listed = await pager.list_all(fetch, resource_version, continue_)
+            # Components, whose clients have no namespace, tune the collector themselves.
+            with older_collections_postponed() if self._client.namespace else contextlib.nullcontext():
+                listed = await pager.list_all(fetch, resource_version, continue_)
         if self._metadata_only or self._annotated_metadata_only:
             partial_objects.mark(listed.items, has_annotations=self._annotated_metadata_only)
         return listed

@@ -8,7 +8,8 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
-from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable
+import itertools
+from collections.abc import AsyncGenerator, AsyncIterator, Awaitable, Callable, Iterable
 from typing import Any, Final
 
 import msgspec
@@ -26,6 +27,7 @@ from argosy.sdk.scopes import ResourceScopes
 from argosy.sdk.transport import rest_requests
 from argosy.sdk.transport.blocking_http import BlockingHttp
 from argosy.sdk.transport.http_session import HttpSession, WebSocketPipe
+from argosy.sdk.transport.lazy_pages import LazyPage
 from argosy.sdk.transport.lean_lists import LeanListDecoder
 from argosy.sdk.transport.rest_requests import RestRequest
 from argosy.sdk.transport.rest_watch import UNVERSIONED, RestWatch, Trim
@@ -70,19 +72,24 @@ class RestTransport:
             rest = rest_requests.raw_get(pb.RawRequest.FromString(request).path)
             body = await self.http.fetch(credential, "GET", rest.path, rest.headers, b"", timeout_s)
             return pb.Object(json=body).SerializeToString()
+        if method == "List":  # A server may ignore the limit, so only silence ends a list.
+            message, body = await self._fetch(credential, method, request, None)
+            return self._decode_list(message, body, await self._trimmer(message))
+        _, body = await self._fetch(credential, method, request, timeout_s)
+        return _decode_response(body)
+
+    async def _fetch(
+        self, credential: Credential, method: str, request: bytes, timeout_s: float | None
+    ) -> tuple[Any, bytes]:
+        """Send a unary call, and return its parsed request and the body of its response."""
         message, rest = await self._translate(method, request)
-        if method == "List":
-            timeout_s = None  # A server may ignore the limit, so only silence ends a list.
         try:
-            body = await self.http.fetch(credential, rest.method, rest.path, rest.headers, rest.body, timeout_s)
+            return message, await self.http.fetch(
+                credential, rest.method, rest.path, rest.headers, rest.body, timeout_s
+            )
         except errors.ApiError as error:
             self._forget_if_not_served(message.target, error)
             raise
-        return (
-            self._decode_list(message, body, await self._trimmer(message))
-            if method == "List"
-            else _decode_response(body)
-        )
 
     def try_blocking_call(
         self, credential: Credential, method: str, request: bytes, timeout_s: float
@@ -177,19 +184,22 @@ class RestTransport:
             async for events in batches:
                 yield {"events": events}
 
-    async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> list[Event]:
+    async def _initial_events(self, credential: Credential, message: pb.WatchRequest) -> Iterable[Event]:
         """List the current objects as ADDED events, and make `message` continue from the list's resourceVersion.
 
         Many clusters lack streaming lists, and a watch that starts without a version could not be resumed.
         """
         shared: dict[str, Any] = {name: getattr(message, name) for name in _SHARED_WITH_LISTS}
+        pages: list[LazyPage] = []
 
         async def fetch(resource_version: str, limit: int, continue_: str) -> ObjectList:
             request = pb.ListRequest(resource_version=resource_version, limit=limit, **shared)
             setattr(request, "continue", continue_)
-            page = await self.unary(credential, "List", request.SerializeToString(), None)
-            assert not isinstance(page, bytes)
-            return page_from_json(page)
+            if not continue_:  # The pager starts over when a token has expired.
+                pages.clear()
+            _, body = await self._fetch(credential, "List", request.SerializeToString(), None)
+            pages.append(LazyPage.parse(body))
+            return page_from_json({"metadata": pages[-1].metadata, "items": []})
 
         try:
             listed = await pager.list_all(fetch, "" if message.send_initial_events else message.resource_version)
@@ -198,8 +208,11 @@ class RestTransport:
                 raise
             return []  # This user may be allowed to watch all the same.
         message.resource_version = listed.resource_version
-        events = [Event(EventType.ADDED, item) for item in listed.items]
-        return [*events, initial_events_bookmark(listed.resource_version)] if message.send_initial_events else events
+        objects = itertools.chain.from_iterable(map(LazyPage.take_objects, pages))
+        trim = await self._trimmer(message)
+        events = map(Event, itertools.repeat(EventType.ADDED), objects if trim is None else map(trim, objects))
+        end = [initial_events_bookmark(listed.resource_version)] if message.send_initial_events else []
+        return itertools.chain(events, end)
 
     async def _log(self, credential: Credential, request: bytes) -> AsyncGenerator[Response, None]:
         message, rest = await self._translate("Log", request)

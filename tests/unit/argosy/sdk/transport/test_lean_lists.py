@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from argosy import meta
-from argosy.sdk.decoding import collector_paused
+from argosy.sdk.decoding import collector_paused, older_collections_postponed
 from argosy.sdk.transport.lean_lists import LeanListDecoder
 from argosy.sdk.transport.rest import MIN_LEARNED_ITEMS
 from tests.scene import scene
@@ -52,3 +52,21 @@ def test_the_collector_is_restored() -> None:
     with pytest.raises(KeyError), collector_paused():
         raise KeyError
     assert gc.isenabled()
+
+
+def test_overlapping_lists_restore_the_threshold_unless_the_program_changed_it(
+    request: pytest.FixtureRequest,
+) -> None:
+    before = gc.get_threshold()
+    request.addfinalizer(lambda: gc.set_threshold(*before))
+    gc.set_threshold(700, 10)
+    lists = [older_collections_postponed() for _ in range(2)]
+    for each in lists:
+        each.__enter__()
+    assert gc.get_threshold()[1] > 10
+    for each in lists:
+        each.__exit__(KeyError, KeyError(), None)
+    assert gc.get_threshold()[:2] == (700, 10)
+    with older_collections_postponed():
+        gc.set_threshold(900, 20)
+    assert gc.get_threshold()[:2] == (900, 20)

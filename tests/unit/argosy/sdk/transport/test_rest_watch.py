@@ -112,3 +112,21 @@ async def test_silence_fails_watches_lists_and_logs(
         with pytest.raises(ApiError, match="was silent") as caught:
             await call
         assert caught.value.code == 503
+
+
+@scene("server.run")
+async def test_the_initial_events_come_from_one_complete_list(server: ScriptedServer) -> None:
+    pods = server.connect().pods.lean()
+    managed = {"metadata": {**pod("b", 8)["metadata"], "managedFields": [{}]}}
+    server.queued += [
+        pod_list(7, pod("a", 5), token="x"),
+        web.Response(status=410),
+        pod_list(9, managed),
+        web.Response(),
+    ]
+    assert [event.object async for event in pods.watch()] == [pod("b", 8) | {"apiVersion": "v1", "kind": "Pod"}]
+    assert server.queries()[-1] == query(9, 30)
+    for body in (b"<p>", b'{"items": [1]}'):
+        server.queued.append(web.Response(body=body))
+        with pytest.raises(ApiError, match="not a JSON object"):
+            await anext(pods.watch())
