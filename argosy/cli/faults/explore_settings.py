@@ -5,10 +5,11 @@ from __future__ import annotations
 import os
 import sys
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from msgspec.structs import replace
 
+from argosy.cli.faults.explore_options import Options
 from argosy.cli.options import parse_duration_flag
 from argosy.config_file.schema import suggest_name
 from argosy.explore import rendering, scenario
@@ -21,9 +22,6 @@ from argosy.explore.project.configuration import FILE_NAME, MAX_NODES, NETWORKS,
 from argosy.explore.project.host import require_namespaces
 from argosy.explore.project.summary import format_summary
 from argosy.explore.settings import NODES, SETTLE_S, Settings
-
-if TYPE_CHECKING:
-    from argosy.cli.faults.explore import Options
 
 MAX_JOBS: Final = 256
 BUILD_TIMEOUT_S: Final = 3600.0
