@@ -23,7 +23,7 @@ from tests.spike.strategies import cluster_ip
 
 LIMIT_CORES = 0.15
 RATE = 40
-OVERLOAD_S = 20
+OVERLOAD_S = 30
 CRASH_S = 65
 SERVER = r"""
 mkdir -p /tmp/www/cgi-bin; echo ok > /tmp/www/index.html

@@ -67,7 +67,7 @@ def build_workload(
     """Return a workload's model, and add each default that matters for it to `assumptions`."""
     label = catalog.labels[key]
     spec = dig(pod_template(put_application_first(key, catalog, fields.get("container", ""), [])), "spec", default={})
-    application = next(iter(dig(spec, "containers", default=[])), {})
+    application: JsonObject = next(iter(dig(spec, "containers", default=[])), {})
     assumed = []
 
     def choose(name: str, default: Any, text: str, flag: str = "") -> Any:
