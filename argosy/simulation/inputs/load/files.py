@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from dataclasses import replace
 from typing import Final
 
 from argosy import yaml_io
@@ -30,6 +31,7 @@ _CSV_LAYOUTS: Final[dict[tuple[str, ...], Callable[[str, str, Header, LoadFormat
     },
     ("full label",): cloudwatch.read_labeled_csv,
     ("datapoints", "count"): cloudwatch.read_labeled_csv,
+    ("distributionid", "timebucket", "requests"): cloudwatch.read_cloudfront_csv,
     ("query", "group", "time", "value"): datadog.read_csv,
 }
 """The reader for the files that have a line with all of these cells."""
@@ -61,6 +63,8 @@ def read_series(path: str, options: LoadFormat) -> list[Series]:
     if not (found := _read_layout(file, text, options)):
         raise ScenarioError(f"{file} has no data points; check the query and its time range")
     check_series_count(file, len(found))
+    if any(series.labels.get("le") == "+Inf" for series in found):  # This bucket of a histogram includes the others.
+        return [each if each.labels.get("le", "+Inf") == "+Inf" else replace(each, role="other") for each in found]
     return found
 
 

@@ -22,8 +22,13 @@ from argosy.simulation.scenario import Load, ScenarioError
 STEP_S: Final = 0.001
 """How long a step between two values with the same time takes."""
 _PERIODS_S: Final = {"per-second": 1.0, "per-minute": 60.0, "per-hour": 3600.0}
-_COUNTER_SUFFIXES: Final = ("_total", "_count")
+_COUNTER_SUFFIXES: Final = ("_total", "_count", "_bucket")
 _COUNTER_NAME: Final = re.compile(r"total|_count|counter|cumulative", re.IGNORECASE)
+_NOT_ALL_REQUESTS: Final = {
+    r"\bhistogram_quantile\(|_(seconds|milliseconds|bytes)_(total|sum)\b": "measures time or bytes, not requests",
+    r"^(avg|min|max)\b(?!.*\bsum\b).*rate\(": "is the rate of one series, such as a pod, not that of all",
+}
+"""Why a series is not a load, by a pattern in its name. Grafana names a series without labels after its query."""
 _LARGE_COUNT: Final = 50_000
 _GAP_STEPS: Final = 5
 _FILLED_IN: Final = "are filled in from their neighbors. Write 0 for no load."
@@ -193,8 +198,14 @@ def _find_meaning(
 ) -> str:
     """Return `counter` for a Prometheus counter, or else an empty string, and add what this assumes.
 
-    Raises ScenarioError if the values could be either counts or rates.
+    Raises ScenarioError if the values could be either counts or rates, or are not those of all requests.
     """
+    for pattern, problem in _NOT_ALL_REQUESTS.items():
+        if not samples.unclear and re.search(pattern, series.name, re.IGNORECASE):
+            raise ScenarioError(
+                f"{series.file}: {quote(series.name)} {problem}. Export sum(rate(…)) of a request counter, or pass "
+                "`--values per-second` or `--values counter` to use it anyway"
+            )
     if unclear := samples.unclear or _find_unclear_unit(series, samples):
         raise ScenarioError(
             f"{samples.locate(last)}: {quote(series.name)} {unclear}. Pass `--values per-row` if each value counts "
@@ -210,7 +221,7 @@ def _find_meaning(
     falls = sum(later < earlier for earlier, later in pairwise(values))
     rises = sum(later > earlier for earlier, later in pairwise(values))
     if series.labels.get("__name__", "").endswith(_COUNTER_SUFFIXES) and falls <= max(1, len(values) // 10):
-        assumptions.append("A metric that ends in _total or _count is a counter. Change this with --values.")
+        assumptions.append("A metric that ends in _total, _count or _bucket is a counter. Change this with --values.")
         return "counter"
     is_suspect = _COUNTER_NAME.search(series.name) or (rises >= 3 and max(values) >= _LARGE_COUNT)
     if is_suspect and rises >= 2 and falls <= rises // 10:

@@ -111,6 +111,8 @@ def _choose_separator(lines: Sequence[str]) -> str:
 
     # A space also separates words, so it is the last resort.
     best = max(SEPARATORS[:-1], key=count_data)
+    if not count_data(best) and any('","' in line for line in sample):
+        return ","
     return best if count_data(best) or any(mark in "".join(sample[-1:]) for mark in ";|") else " "
 
 

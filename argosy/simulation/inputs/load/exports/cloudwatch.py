@@ -18,6 +18,7 @@ from argosy.simulation.inputs.objects import dig
 from argosy.simulation.scenario import ScenarioError
 
 _STATISTICS: Final = ("Sum", "SampleCount", "Average", "Maximum", "Minimum")
+_PER_TARGET: Final = "is the load of one target, whereas RequestCount is that of all"
 _REQUEST_METRIC: Final = re.compile(r"(^| )(RequestCount|NumberOfMessagesSent|Invocations)( Sum)?$")
 """The default labels of metrics whose only useful statistic is the Sum."""
 
@@ -44,7 +45,7 @@ def _choose_statistic(found: list[Series]) -> list[Series]:
     for series in found:
         unit, statistic = series.labels.get("unit", "").casefold(), series.metric.casefold()
         if statistic == "sum" and any("PerTarget" in value for value in series.labels.values()):
-            described.append(series.amend(unclear="is the load of one target, whereas RequestCount is that of all"))
+            described.append(series.amend(unclear=_PER_TARGET))
         elif (statistic, unit) == ("average", "count/second"):
             described.append(series.amend(period_s=1.0))
         elif statistic == "sum" and unit in ("count", "none"):
@@ -82,7 +83,17 @@ def read_labeled_csv(file: str, text: str, _header: Header, options: LoadFormat)
     return [_describe_by_label(series) for series in CsvSeries(file, read_table(file, text), options).split()]
 
 
+def read_cloudfront_csv(file: str, text: str, _header: Header, options: LoadFormat) -> list[Series]:
+    """Return the series of the CloudFront console's download, in which `Requests` counts a period."""
+    return [
+        series.amend(meaning="counts") if series.metric.casefold() == "requests" else replace(series, role="other")
+        for series in CsvSeries(file, read_table(file, text), options).split()
+    ]
+
+
 def _describe_by_label(series: Series) -> Series:
+    if "PerTarget" in series.metric:
+        return series.amend(unclear=_PER_TARGET)
     # The Average, Minimum and Maximum of such a metric are always 1.
     if _REQUEST_METRIC.search(series.metric) and any((value or 0) > 1 for value in series.read().values):
         return series.amend(meaning="counts")

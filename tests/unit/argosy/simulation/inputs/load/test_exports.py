@@ -97,6 +97,7 @@ def test_a_log_is_split_by_the_workloads_that_it_names() -> None:
         (table("Timestamp,Sum,Unit", "{},{},Count"), ""),
         (metric_data("app/shop RequestCount"), ""),
         (metric_data("mine"), "per-row"),
+        (table("Version,1.0\nDistributionID,TimeBucket,Requests,BytesDownloaded", "E1,{},{},99"), ""),
         (table("Id,m1\nStatusCode,Complete\nMessages,\nFull label,mine\nLabel,mine", "{},{}"), "per-row"),
         (datadog(f"{HITS}.as_count()"), ""),
         (datadog(HITS), "per-row"),
@@ -138,6 +139,8 @@ def test_the_total_of_locust_is_not_added_to_its_parts(columns: list[str], rate:
         (statistics("Minimum"), "is not a Sum"),
         (statistics("Sum", "RequestCountPerTarget"), "the load of one target"),
         (metric_data("RequestCount", "PartialData"), "only a part"),
+        (metric_data("RequestCountPerTarget"), "the load of one target"),
+        ('"Time","web"\n2026-03-14 09:00:00,30 ms', "line 2: cannot read"),
         (table("Time,sum(rate(hits[1m])) * 60", "{},{}"), "multiplies or divides a rate"),
         ("time,n\n" + "".join(f"{START_S + at / 7},5\n" for at in range(30)), "--values requests"),
     ],
@@ -145,3 +148,36 @@ def test_the_total_of_locust_is_not_added_to_its_parts(columns: list[str], rate:
 def test_an_export_that_is_not_a_load_is_rejected(load: str, message: str) -> None:
     with pytest.raises(ScenarioError, match=message):
         build(load=load)
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "avg(rate(http_requests_total[5m]))",
+        "MAX by (job) (irate(http_requests_total[5m]))",
+        "histogram_quantile(0.95, sum(rate(latency_bucket[5m])) by (le))",
+        "sum(rate(container_cpu_usage_seconds_total[1m]))",
+        "sum(rate(http_request_duration_seconds_sum[1m]))",
+        "container_network_receive_bytes_total",
+    ],
+)
+def test_a_query_for_something_else_than_all_requests_needs_a_flag(query: str) -> None:
+    load = table(f'Time,"{query}"', "{},{}")
+    with pytest.raises(ScenarioError, match=r"Export sum\(rate.*--values"):
+        build(load=load, loads=["web=load.csv"])
+    assert rates_at(build(load=load, loads=["web=load.csv"], values="per-second"), 0) == {"web": [600]}
+
+
+@pytest.mark.parametrize("query", ["max(sum(rate(hits[1m])))", "sum(rate(http_server_requests_seconds_count[1m]))"])
+def test_a_query_for_all_requests_is_a_load(query: str) -> None:
+    assert rates_at(build(load=table(f"Time,{query}", "{},{}")), 0) == {"web": [600]}
+
+
+@pytest.mark.parametrize(("name", "rate"), [({}, 600), ({"__name__": "latency_seconds_bucket"}, 10)])
+def test_only_the_last_bucket_of_a_histogram_counts(name: dict[str, str], rate: int) -> None:
+    result = [
+        {"metric": {**name, "app": "web", "le": bound}, "values": [[START_S, "0"], [START_S + 60, count]]}
+        for bound, count in (("0.1", "300"), ("+Inf", "600"))
+    ]
+    load = json.dumps({"status": "success", "data": {"resultType": "matrix", "result": result}})
+    assert rates_at(build(load=load, loads=["web=load.csv"]), 60) == {"web": [rate]}
