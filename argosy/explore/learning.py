@@ -84,13 +84,13 @@ class Learning:
     @property
     def _has_assertions(self) -> bool:
         """Whether the scenario itself says which states are right."""
-        return any(action.verb == "test" for action in self.job.settings.actions)
+        return any(action.verb == "test" or action.checks for action in self.job.settings.actions)
 
     def plan(self) -> list[Point]:
         """Return the selected points, the most promising first."""
         settings = self.job.settings
         checks = plan_clean_points(self.baseline, has_assertions=self._has_assertions)
-        checks += plan_checks(self.baseline, (), has_upgrade=bool(settings.upgrade_from))
+        checks += plan_checks(self.baseline, has_upgrade=bool(settings.upgrade_from))
         points = plan_points(self.baseline, checks, has_scripts=any(action.command for action in settings.actions))
         return [point for point in points if point.is_selected(settings.faults)]
 

@@ -24,6 +24,7 @@ _HISTORY: Final = re.compile(
     r"kopf|history|previous|(?<![a-z])(last|old)|initial|first|original|creat|revision|generation|restart|updated",
     re.IGNORECASE,
 )
+_SPEC_PATH: Final = re.compile(r"(?!metadata\.|status\b).")
 _IMMUTABLE: Final = re.compile(r"spec\.(volumeClaimTemplates|podManagementPolicy|serviceName|clusterIP)")
 _REFUSAL: Final = re.compile(
     r"immutable|(can ?not|must not|may not) (be )?(chang|updat|modif|decreas|reduc|shr|scal|downgrad)"
@@ -67,7 +68,7 @@ def find_unapplied(objects: Snapshot, trace: Trace, wanted: Expected, earlier: E
     listed = list(objects.items())
     found = wanted.runs.compare(wanted.step, listed, trace)
     inputs = {edit.target for edit in trace.edits if health.is_custom(edit.target)}
-    if not found or any(item.target in inputs and item.path.startswith("spec.") for item in found):
+    if not found or any(item.target in inputs and _SPEC_PATH.match(item.path) for item in found):
         return []  # Defaults that were stored in the spec make it another spec, which may have another result.
     since = earlier.runs.compare(earlier.step, listed, trace) if earlier else found
     moved = {(item.target, item.path) for item in since}

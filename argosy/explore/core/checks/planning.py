@@ -11,7 +11,7 @@ from msgspec.structs import replace
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks import health, history
 from argosy.explore.core.checks.inputs import Sample, aim, find_input, list_samples, merge_steps
-from argosy.explore.core.checks.spec_changes import Change, is_changeable, list_changes, split_update
+from argosy.explore.core.checks.spec_changes import Change, is_changeable, list_changes, select_spec, split_update
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import Ref, Trace
 from argosy.objects import meta
@@ -24,7 +24,7 @@ MAX_CHILDREN_PER_RESOURCE: Final = 3
 MAX_FAILED_PODS: Final = 3
 
 
-def plan_checks(baseline: Baseline, other_samples: Sequence[JsonObject], *, has_upgrade: bool) -> Iterator[Point]:
+def plan_checks(baseline: Baseline, *, has_upgrade: bool) -> Iterator[Point]:
     """Yield the points that need no API fault, with the most promising of each sort first."""
     trace = baseline.traces[0]
     samples = list(list_samples(baseline))
@@ -34,7 +34,7 @@ def plan_checks(baseline: Baseline, other_samples: Sequence[JsonObject], *, has_
     if active and trace.leader_leases and merge_steps(trace, active[0], active[0]):
         yield Point("lost-lease", active[0] - 1)
     yield from plan_updates(baseline)
-    yield from _plan_spec_changes(trace, samples, other_samples)
+    yield from _plan_spec_changes(trace, samples)
     if samples:
         yield Point("restart", samples[0].complete)
         yield from _plan_child_points(baseline, samples[0].complete)
@@ -46,7 +46,9 @@ def plan_updates(baseline: Baseline) -> Iterator[Point]:
     """Yield a point for each step in which the scenario itself changes the spec of a custom resource."""
     trace = baseline.traces[0]
     samples = {sample.ref for sample in list_samples(baseline)}
-    updates = {edit.step: edit for edit in trace.edits if edit.verb == "update" and "spec" in edit.content}
+    updates = {
+        edit.step: edit for edit in trace.edits if edit.verb == "update" and select_spec(edit.content) != {"spec": {}}
+    }
     for step, edit in updates.items():
         point = aim("update", step, edit.target)
         final = find_input(trace, point)
@@ -78,14 +80,13 @@ def _find_schema(trace: Trace, step: int, ref: Ref, obj: JsonObject) -> JsonObje
     return next(schemas, {}).get("openAPIV3Schema") or {}
 
 
-def _plan_spec_changes(trace: Trace, samples: Sequence[Sample], others: Sequence[JsonObject]) -> Iterator[Point]:
+def _plan_spec_changes(trace: Trace, samples: Sequence[Sample]) -> Iterator[Point]:
     planned: set[tuple[str, tuple[str, ...], bool]] = set()
     for ref, obj, created, step in samples:
         live = dict(trace.steps[step].objects)[ref]
         if health.is_finished(live) or not merge_steps(trace, created, step):
             continue
-        alike = [each for each in others if (each["apiVersion"], each["kind"]) == (obj["apiVersion"], obj["kind"])]
-        changes = list_changes(obj, _find_schema(trace, step, ref, obj), alike)
+        changes = list_changes(obj, _find_schema(trace, step, ref, obj))
         changes = [item for item in changes if (ref.resource, item.path, item.is_new) not in planned]
         planned |= {(ref.resource, item.path, item.is_new) for item in changes}
         for fault, limit in (("spec-change", MAX_CHANGES), ("bad-value", MAX_BAD_VALUES)):

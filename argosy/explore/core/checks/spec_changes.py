@@ -1,4 +1,4 @@
-"""Generates changes to one field of a custom resource, from its spec, other samples and the CRD's schema.
+"""Generates changes to one field of a custom resource, from its spec and the CRD's schema.
 
 Like Acto, it recognizes common fields, such as images and resources, to give them values that mean something.
 """
@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from typing import Any, Final, NamedTuple
 
 from argosy.objects import meta
@@ -50,7 +50,7 @@ class Change(NamedTuple):
     is_bad: bool = False
     """Whether the value is meant to be one that the schema allows but the operator cannot use."""
     is_new: bool = False
-    """Whether no sample has the field."""
+    """Whether the sample lacks the field."""
 
     @classmethod
     def parse(cls, field: str, value: str) -> Change:
@@ -77,14 +77,20 @@ class Change(NamedTuple):
         return changed
 
 
-def list_changes(obj: JsonObject, schema: JsonObject, samples: Sequence[JsonObject] = ()) -> list[Change]:
+def select_spec(obj: JsonObject) -> JsonObject:
+    """Return the top-level fields that say what is wanted. Some kinds have others than `spec`, such as `data`."""
+    return {"spec": {}} | {
+        name: obj[name] for name in obj if name not in ("apiVersion", "kind", "metadata", "status")
+    }
+
+
+def list_changes(obj: JsonObject, schema: JsonObject) -> list[Change]:
     """Return the changes to try on an object with this schema, the most promising first."""
-    changes = list(_vary(("spec",), obj.get("spec") or {}, _schema_of(schema, "spec"), 0))
-    changes += [item for other in samples for item in split_update(obj, other) if item.value is not None]
-    unique = {change.format(): change for change in changes if is_changeable(change.path, schema)}
+    fields = select_spec(obj).items()
+    changes = (item for name, value in fields for item in _vary((name,), value, _schema_of(schema, name), 0))
     # Operators most often forget to undo something, so removals and switches come first.
     return sorted(
-        unique.values(),
+        (change for change in changes if is_changeable(change.path, schema)),
         key=lambda item: (len(item.path) + item.is_new, item.is_new, not isinstance(item.value, bool | None)),
     )
 
@@ -99,7 +105,7 @@ def split_update(old: JsonObject, new: JsonObject) -> list[Change]:
         elif before != after:
             yield Change(path, after)
 
-    return list(compare(("spec",), old.get("spec") or {}, new.get("spec") or {}))
+    return list(compare((), select_spec(old), select_spec(new)))
 
 
 def is_changeable(path: Path, schema: JsonObject) -> bool:

@@ -31,10 +31,6 @@ def test_a_field_gets_the_values_that_its_schema_allows(name: str, value: object
     assert all(change.apply(obj) != obj for change in changes)
 
 
-def test_another_sample_supplies_values() -> None:
-    assert list_changes({}, {}, [{"spec": {"tls": {"key": "a"}}}]) == [Change(("spec", "tls"), {"key": "a"})]
-
-
 def test_an_update_is_split_into_fields_that_survive_a_point_id() -> None:
     obj = {"spec": {"labels": {"a.io/b~": "c", "0": "d"}, "ports": [1]}}
     new = {"spec": {"labels": {"0": "e"}, "ports": [1, 2]}}
@@ -42,3 +38,8 @@ def test_an_update_is_split_into_fields_that_survive_a_point_id() -> None:
     for change in changes:
         obj = Change.parse(*change.format()).apply(obj)
     assert (len(changes), obj) == (3, new)
+
+
+def test_a_kind_without_a_spec_has_its_other_fields_changed() -> None:
+    obj = {"kind": "App", "metadata": {"name": "web"}, "data": {"a": True}}
+    assert list_changes(obj, {}) == [Change(("data", "a"), None), Change(("data", "a"), False)]
