@@ -25,7 +25,9 @@ LOOP_WRITES: Final = 8
 MAX_LISTED: Final = 3
 _PERMANENT_CODES: Final = (400, 403, 405, 413, 415, 422)
 _DENIED: Final = re.compile(r'User ".*" cannot |attempting to grant RBAC|cannot set (blockOwnerDeletion|an ownerRef)')
-_EXPECTED: Final = re.compile(r"being terminated|is terminating|server rejected our request|no new finalizers")
+_EXPECTED: Final = re.compile(
+    r"being terminated|is terminating|server rejected our request|no new finalizers|metadata\.uid"
+)
 """Matches the rejections that a correct operator gets in a race, such as a JSON patch whose test fails."""
 _MISSING: Final = re.compile(r"not ?found|does not exist|no matches for kind|credentials", re.IGNORECASE)
 _BUILT_IN_FINALIZER: Final = re.compile(r"(.*\.)?kubernetes\.io/.*|foregroundDeletion|orphan")
@@ -84,10 +86,15 @@ def describe_rejection(call: Call) -> str:
 def find_rejections(trace: Trace, calls: Iterable[Call], objects: Snapshot) -> Iterator[Problem]:
     """Yield a problem for each time that a request was refused for good."""
     is_reported = any(health.is_custom(ref) and any(health.find_errors(obj)) for ref, obj in objects.items())
+    last_success = {(call.verb, call.target, call.subresource): call.step for call in trace.calls if call.code < 400}
     for call in list_rejections(calls):
         # kopf looks for namespaces and CRDs, and works without the permission.
         if "kopf" in trace.user_agent and call.verb in READS and call.target.resource in DEFINITIONS:
             continue
+        if call.verb == "create" and call.code == 422 and not call.subresource and call.target in objects:
+            continue  # Creating a Service again fails on its node port before it can fail with AlreadyExists.
+        if call.code == 403 and last_success.get((call.verb, call.target, call.subresource), -1) > call.step:
+            continue  # The scenario grants the permission or the quota in a later step.
         if is_denial(call.message):
             yield Problem("denied", call.target, describe_rejection(call), call.verb)
         elif call.verb not in READS and not is_reported and not _EXPECTED.search(call.message):

@@ -43,7 +43,7 @@ async def delete_child(branch: Branch) -> None:
 
     wanted = count()
     await branch.world.api.delete(obj)
-    await branch.let_react()
+    await branch.settle()
     # A finalizer may protect a child for as long as it is in use.
     if meta.uid(branch.objects.get(ref, {})) != meta.uid(obj):
         problem = Problem("child", ref, f"{ref} is not restored within {branch.patience_s:g} s")

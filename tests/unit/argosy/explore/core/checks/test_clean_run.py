@@ -32,11 +32,13 @@ def condition(name: str, status: str, message: str = "") -> dict:
         ([INVALID, Call(1, "delete", SERVICE, is_change=True)], []),
         ([Call(1, "create", SERVICE, code=403, message="namespace a is being terminated")], []),
         ([Call(1, "create", SERVICE, code=403, message=DENIAL)], ["denied"]),
+        ([Call(1, "create", SERVICE, code=403, message=DENIAL), Call(2, "create", SERVICE)], []),
         ([Call(1, "create", SERVICE, code=409)], []),
+        ([Call(1, "create", SERVICE, code=422, message="provided port is already allocated")], []),
     ],
 )
 def test_a_refusal_counts_unless_the_operator_works_around_it(calls: list[Call], found: list[str]) -> None:
-    assert check(trace_of([], calls=calls)) == found
+    assert check(trace_of([make("Service", "web")], [], calls=calls)) == found
 
 
 @pytest.mark.parametrize(("user_agent", "found"), [("kopf/1.37", []), ("manager", ["denied"])])
