@@ -181,12 +181,21 @@ def _kill_children(spared: set[int]) -> None:
     """
     while True:
         pids = map(int, filter(str.isdecimal, os.listdir("/proc")))
-        found = [pid for pid in pids if pid not in spared and children.read_parent_pid(pid) == os.getpid()]
+        found = [pid for pid in pids if pid not in spared and _is_child(pid)]
         if not found:
             return
         for pid in found:
             os.kill(pid, signal.SIGKILL)
             os.waitpid(pid, 0)
+
+
+def _is_child(pid: int) -> bool:
+    """Return whether a process is a child of this one, at a fraction of the cost of reading /proc."""
+    try:
+        os.waitid(os.P_PID, pid, os.WEXITED | os.WNOHANG | os.WNOWAIT)
+    except ChildProcessError:
+        return False
+    return True
 
 
 def _become_run(connection: socket.socket, directory: str, job: Job, template: Template | None) -> NoReturn:

@@ -109,7 +109,7 @@ class Program:
         if self._checks % RESCAN_EVERY == 0:
             self._pids = self._list_processes()
         self._checks += 1
-        for pid in self._pids if self._process else ():
+        for pid in reversed(self._pids) if self._process else ():  # The first is usually a waiting shell.
             with contextlib.suppress(OSError):
                 for thread in os.listdir(f"/proc/{pid}/task"):
                     with open(f"/proc/{pid}/task/{thread}/stat", "rb", buffering=0) as file:
