@@ -45,7 +45,8 @@ class Shops(Reconciler[Shop]):
         await self.sync_metrics(shop)
         await self.sync_pods(shop)
         if "foreign-label" in BUGS:
-            await self.client.configmaps.patch("page", {"metadata": {"labels": None}}, namespace=shop.namespace)
+            patch = {"metadata": {"labels": {"explore.argosy.dev/other": None}}}
+            await self.client.configmaps.patch("page", patch, namespace=shop.namespace)
         shop.status.phase = "Open"
         if "write-loop" in BUGS:
             shop.status.synced = str(time.time())

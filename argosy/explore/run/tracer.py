@@ -85,7 +85,9 @@ class Tracer:
         result.
         """
         self.is_connected = True
-        self._trace.user_agent = self._trace.user_agent or request.user_agent
+        # A kopf operator's startup handler may use another client before kopf makes its first request.
+        if not self._trace.user_agent or "kopf" in request.user_agent:
+            self._trace.user_agent = request.user_agent
         if is_bookkeeping(resource_name(request.resource)):
             return await self._handle_bookkeeping(request)
         before = _cached(request)
