@@ -8,9 +8,20 @@ applies a Secret's `stringData` does not own the `data` that results.
 from __future__ import annotations
 
 import base64
+from typing import Final
 
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
+
+_PROBE: Final = ("f:timeoutSeconds", "f:periodSeconds", "f:successThreshold", "f:failureThreshold")
+_DEFAULTED: Final[dict[str, tuple[str, ...]]] = {
+    **dict.fromkeys(("f:livenessProbe", "f:readinessProbe", "f:startupProbe"), _PROBE),
+    **dict.fromkeys(("f:configMap", "f:secret", "f:projected", "f:downwardAPI"), ("f:defaultMode",)),
+    "f:httpGet": ("f:path", "f:scheme"),
+    "f:grpc": ("f:service",),
+    "f:hostPath": ("f:type",),
+}
+"""The fields that the API server defaults in a pod's optional structs. managedFields does not mark defaults."""
 
 
 def without_string_data(obj: JsonObject) -> JsonObject:
@@ -46,11 +57,18 @@ def sole_ownership_patch(stored: JsonObject, manager: str) -> JsonObject | None:
 
 
 def _difference(theirs: JsonObject, ours: JsonObject) -> JsonObject:
-    """Subtract two sets in the FieldsV1 format, where a member is an empty object or has the key `.`."""
+    """Subtract two sets in the FieldsV1 format, where a member is an empty object or has the key `.`.
+
+    A creator also owns each struct itself and the defaults in it. Those go too, or else dropping a probe would leave
+    one without a port, which the API server rejects.
+    """
     rest = {}
     for key, children in theirs.items():
         if key not in ours:
             rest[key] = children
-        elif key != "." and (left := _difference(children or {".": {}}, ours[key] or {".": {}})):
-            rest[key] = {} if left.keys() == {"."} else left
+            continue
+        defaulted: JsonObject = {name: {} for name in _DEFAULTED.get(key, ())}
+        left = _difference(children, defaulted | (ours[key] or {".": {}}))
+        if left.keys() - {"."}:
+            rest[key] = left
     return rest
