@@ -49,6 +49,14 @@ def key_of(value: Any, name: str) -> str | None:
     return name if hasattr(value, name) else None
 
 
+def name_of(value: Any, key: str) -> str | None:
+    """Return the name in Python of the field that is `key` in JSON, or None if the instance's class has none."""
+    if isinstance(value, msgspec.Struct):
+        return next((field.name for field, _ in _struct_fields(type(value)) if field.encode_name == key), None)
+    names = type(value).model_fields if pydantic_models.has_fields(value) else (key,)
+    return next((name for name in names if key_of(value, name) == key), None)
+
+
 def _stands_for_absent(value: object, default: object) -> bool:
     if isinstance(default, float) and not math.isfinite(default):
         # JSON has no such number, but an absent field is read as its default. NaN does not equal itself.

@@ -40,9 +40,9 @@ def _status_class(model: type[CustomResource]) -> Any:
     return hint
 
 
-def _as_condition(status_class: type, condition: JsonObject) -> Any:
+def _as_condition(status_class: type, name: str, condition: JsonObject) -> Any:
     """Convert a condition to the class that a status declares for them, which need not be `Condition`."""
-    return lenient.decode_field(status_class, "conditions", [condition])[0]
+    return lenient.decode_field(status_class, name, [condition])[0]
 
 
 class Salvaged(NamedTuple):
@@ -72,8 +72,9 @@ def _convert(obj: Any, problems: list[str]) -> Any:
 
 
 def mark_observed(obj: Any, fields: JsonObject) -> None:
-    """Set observedGeneration in an object's converted status, if its class has an `observed_generation` field."""
-    if key := members.key_of(getattr(obj, "status", None), "observed_generation"):
+    """Set observedGeneration in an object's converted status, if its class has that field."""
+    status = getattr(obj, "status", None)
+    if key := members.key_of(status, members.name_of(status, "observedGeneration") or "observed_generation"):
         fields[key] = meta.generation(metadata_of(obj))
 
 
@@ -83,14 +84,15 @@ def set_condition(obj: Any, type_: str, value: bool | None, reason: str, message
     new = conditions.with_observed_generation({**new, "reason": reason, "message": message}, metadata_of(obj))
     prepare(obj)
     status = getattr(obj, "status", None) if isinstance(obj, CustomResource) else obj["status"]
+    name = members.name_of(status, "conditions") or "conditions"
     if isinstance(status, dict):
         status["conditions"] = conditions.with_condition(status.get("conditions") or (), new)
-    elif status is not None and hasattr(status, "conditions"):
-        listed = list(status.conditions or ())
+    elif status is not None and hasattr(status, name):
+        listed = list(getattr(status, name) or ())
         at = next((index for index, each in enumerate(listed) if to_json(each).get("type") == type_), len(listed))
         old = to_json(listed[at : at + 1])
         (updated,) = conditions.with_condition(old, new)
-        listed[at : at + 1] = [_as_condition(type(status), (old[0] if old else {}) | updated)]
-        status.conditions = listed
+        listed[at : at + 1] = [_as_condition(type(status), name, (old[0] if old else {}) | updated)]
+        setattr(status, name, listed)
     else:
         raise TypeError(f"the status of {type(obj).__name__} needs the field `conditions: list[Condition] = []`")
