@@ -44,6 +44,8 @@ def read_json(file: str, text: str) -> list[Series]:
     found = []
     for number, item in enumerate(data if isinstance(data, list) else [data], start=1):
         values, labels = (item.get("values"), item.get("metric") or {}) if isinstance(item, dict) else (None, None)
+        if isinstance(item, dict) and "histograms" in item:
+            raise ScenarioError(f"{file} has native histograms; export histogram_count(sum(rate(…))) instead")
         if not isinstance(values, list) or not isinstance(labels, dict):
             is_instant = isinstance(item, dict) and "value" in item
             what = "has one value per series" if is_instant else "is JSON, but not the result of a range query"

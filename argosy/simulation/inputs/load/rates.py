@@ -26,6 +26,9 @@ _COUNTER_SUFFIXES: Final = ("_total", "_count", "_bucket")
 _COUNTER_NAME: Final = re.compile(r"total|_count|counter|cumulative", re.IGNORECASE)
 _NOT_ALL_REQUESTS: Final = {
     r"\bhistogram_quantile\(|_(seconds|milliseconds|bytes)_(total|sum)\b": "measures time or bytes, not requests",
+    r"^(up|(go|process|jvm|container)_(goroutines|threads|mem|cpu|open_fds)\w*|kube_\w+_replicas\w*)\{": (
+        "measures the state of a process or cluster, not requests"
+    ),
     r"^(avg|min|max)\b(?!.*\bsum\b).*rate\(": "is the rate of one series, such as a pod, not that of all",
 }
 """Why a series is not a load, by a pattern in its name. Grafana names a series without labels after its query."""

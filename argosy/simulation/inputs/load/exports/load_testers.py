@@ -3,23 +3,32 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable
+from collections import Counter
+from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from difflib import SequenceMatcher
+from functools import lru_cache, partial
 from typing import Final
+
+import numpy as np
 
 from argosy.simulation.inputs.load.csv_series import CsvSeries
 from argosy.simulation.inputs.load.exports.records import Header, read_json_lines
 from argosy.simulation.inputs.load.exports.request_logs import Request, count_requests
-from argosy.simulation.inputs.load.series import LoadFormat, Series
+from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series
 from argosy.simulation.inputs.load.table import read_table
 from argosy.simulation.inputs.objects import dig
-from argosy.simulation.inputs.values import list_names
+from argosy.simulation.inputs.values import list_names, quote
 from argosy.simulation.scenario import ScenarioError
 
 K6_JSON_LINE: Final = re.compile(r'^\s*\{.*"type": ?"(Metric|Point)"', re.MULTILINE)
 _K6_REQUEST_METRICS: Final = ("http_reqs", "grpc_req_duration")
 """The metrics of which k6 writes one sample for each request."""
-_K6_METRICS: Final = re.compile("|".join((*_K6_REQUEST_METRICS, "dropped_iterations")))
+_K6_METRICS: Final = re.compile("|".join((*_K6_REQUEST_METRICS, "http_req_duration", "dropped_iterations")))
+_K6_JSON_NAME: Final = re.compile(r'"metric": ?"([^"]*)"')
+_LOCUST_TOTALS: Final = ("aggregated", "total")
+_LOCUST_WINDOW_S: Final = 6
+"""A shorter window would invent spikes, because Locust truncates times to seconds and its workers report every 3s."""
 _TRANSACTION: Final = re.compile(r"Number of samples in transaction : ([0-9]{1,9})")
 _ACHIEVED: Final = "This is the rate that the load test achieved, which falls when the tested system is slow."
 
@@ -29,7 +38,7 @@ def read_k6_csv(file: str, text: str, header: Header, options: LoadFormat) -> li
     samples = (
         (metric, Request(row.line, header.get(row, "timestamp"), header.get(row, "scenario")))
         for row in header.read_rows(file, text)
-        if _K6_METRICS.fullmatch(metric := header.get(row, "metric_name").lower())
+        if _K6_METRICS.fullmatch(metric := header.get(row, "metric_name").lower()) or _resembles_http_reqs(metric)
     )
     return _count_k6(file, samples, options)
 
@@ -41,19 +50,40 @@ def read_k6_json(file: str, text: str, options: LoadFormat) -> list[Series]:
             dig(point, "metric", default=""),
             Request(line, dig(point, "data", "time", default=""), dig(point, "data", "tags", "scenario", default="")),
         )
-        for line, point in read_json_lines(file, text, _K6_METRICS.search)
+        for line, point in read_json_lines(file, text, _is_wanted_k6_line)
         if dig(point, "type") == "Point"
     )
     return _count_k6(file, samples, options)
 
 
+def _is_wanted_k6_line(line: str) -> bool:
+    return bool(_K6_METRICS.search(line)) or any(map(_resembles_http_reqs, _K6_JSON_NAME.findall(line)))
+
+
+@lru_cache(maxsize=256)
+def _resembles_http_reqs(name: str) -> bool:
+    """Return whether a name differs from `http_reqs` by about one character."""
+    return abs(len(name) - len("http_reqs")) <= 1 and SequenceMatcher(None, name, "http_reqs").ratio() > 0.85
+
+
 def _count_k6(file: str, samples: Iterable[tuple[str, Request]], options: LoadFormat) -> list[Series]:
     requests, notes = [], {_ACHIEVED}
+    counts: Counter[str] = Counter()
+    unpaired = ""
+    misspelled = ""
     for metric, request in samples:
+        counts[metric] += 1
         if metric in _K6_REQUEST_METRICS:
             requests.append(request)
         elif metric == "dropped_iterations":
             notes.add("k6 dropped iterations, so the test was meant to send more than this load.")
+        elif not unpaired and counts["http_req_duration"] > counts["http_reqs"]:
+            unpaired = f"line {request.line}: this request's sample of http_reqs is missing or has a damaged name"
+        elif not misspelled and _resembles_http_reqs(metric):
+            misspelled = f"line {request.line}: {quote(metric)} looks like a damaged http_reqs"
+    # A custom metric can have any name, so spelling decides only if there are no durations to compare with.
+    if counts["http_req_duration"] > counts["http_reqs"] > 0 or (misspelled and not counts["http_req_duration"]):
+        raise ScenarioError(f"{file} {unpaired or misspelled}; correct it, or remove the line")
     return count_requests(file, "http_reqs", requests, options, sorted(notes))
 
 
@@ -83,15 +113,18 @@ def read_jmeter(file: str, text: str, header: Header, options: LoadFormat) -> li
     return count_requests(file, "requests", requests, options, notes)
 
 
-def read_locust(file: str, text: str, _header: Header, options: LoadFormat) -> list[Series]:
+def read_locust(file: str, text: str, header: Header, options: LoadFormat) -> list[Series]:
     """Return the rate of the `Aggregated` rows, and that of each request name in a full history."""
+    columns = CsvSeries(file, read_table(file, text), options, ("type", "name")).split()
+    _check_locust_names(file, text, header)
+    totals = {tuple(each.labels.items()): each for each in columns if each.metric.casefold() == "total request count"}
     found = []
-    notes = ["Locust averages Requests/s over about 10s, which flattens shorter spikes.", _ACHIEVED]
-    for series in CsvSeries(file, read_table(file, text), options, ("type", "name")).split():
-        is_total = series.labels.get("name", "").casefold() in ("aggregated", "total")
+    for series in columns:
+        is_total = series.labels.get("name", "").casefold() in _LOCUST_TOTALS
         if series.metric.casefold() == "requests/s":
+            read = partial(_read_locust_rate, series, totals.get(tuple(series.labels.items())))
             # Locust's timer drifts, so that two rows can have the same second.
-            rate = series.amend(notes, duplicates="last")
+            rate = replace(series, read=read).amend([_ACHIEVED], duplicates="last")
             found.append(replace(rate, role="load" if is_total else "part"))
         elif is_total:
             found.append(replace(series, role="other"))
@@ -100,3 +133,43 @@ def read_locust(file: str, text: str, _header: Header, options: LoadFormat) -> l
     if not found:
         raise ScenarioError(f"{file} has no values of Requests/s; export it again")
     return found
+
+
+def _check_locust_names(file: str, text: str, header: Header) -> None:
+    """Raise ScenarioError if a row without a request type stands in the place of an `Aggregated` row."""
+    rows = [row for row in header.read_rows(file, text) if header.get(row, "type") in ("", "None")]
+    times = {header.get(row, "timestamp") for row in rows if header.get(row, "name").casefold() in _LOCUST_TOTALS}
+    for row in rows:
+        if times and header.get(row, "requests/s") and header.get(row, "timestamp") not in times:
+            raise ScenarioError(
+                f"{file} line {row.line}: expected the name Aggregated, but found {quote(header.get(row, 'name'))}; "
+                "correct it, or remove the line"
+            )
+
+
+def _read_locust_rate(rate: Series, total: Series | None) -> Samples:
+    """Return the slope of the running total around each row, because Requests/s lags by several seconds."""
+    samples = rate.read()
+    slopes = _compute_slopes(total.read(), samples.times_s) if total else []
+    # Requests/s averages the same requests over a longer window, so intact totals cannot peak far below it.
+    if slopes and max(slopes) >= 0.75 * max(value or 0 for value in samples.values):
+        note = f"The rate is the rise of Total Request Count over {_LOCUST_WINDOW_S}s, which flattens shorter spikes."
+        samples = replace(samples, values=slopes)
+    else:
+        note = "Total Request Count is missing or too low, so the rate is Requests/s, which lags and flattens spikes."
+    return replace(samples, assumptions=[*samples.assumptions, note])
+
+
+def _compute_slopes(total: Samples, at_s: Sequence[float]) -> list[float]:
+    """Return a running total's rise per second around each time, or nothing if it has fewer than two values."""
+    known = {time_s: count for time_s, count in zip(total.times_s, total.values, strict=True) if count is not None}
+    if len(known) < 2:
+        return []
+    times_s, counts = np.array(sorted(known.items())).T
+    rises = np.diff(counts, prepend=counts[0])
+    sums = np.cumsum(np.where(rises < 0, counts, rises))  # --reset-stats restarts the total at 0.
+    middles_s = np.clip(at_s, times_s[0], times_s[-1])
+    starts_s = np.maximum(middles_s - _LOCUST_WINDOW_S / 2, times_s[0])
+    ends_s = np.minimum(middles_s + _LOCUST_WINDOW_S / 2, times_s[-1])
+    slopes = (np.interp(ends_s, times_s, sums) - np.interp(starts_s, times_s, sums)) / (ends_s - starts_s)
+    return list(map(float, slopes))

@@ -181,3 +181,56 @@ def test_only_the_last_bucket_of_a_histogram_counts(name: dict[str, str], rate: 
     ]
     load = json.dumps({"status": "success", "data": {"resultType": "matrix", "result": result}})
     assert rates_at(build(load=load, loads=["web=load.csv"]), 60) == {"web": [rate]}
+
+
+def locust(totals: list[int]) -> str:
+    """Return a history whose Requests/s is 0 at first, and then 10."""
+    rows = (f"{START_S + at},,Aggregated,{10 * (at > 3)},{total}" for at, total in enumerate(totals))
+    return "\n".join(["Timestamp,Type,Name,Requests/s,Total Request Count", *rows])
+
+
+@pytest.mark.parametrize(
+    "totals",
+    [[10 * at for at in range(13)], [30 * (at // 3) for at in range(13)], [10 + 10 * (at % 7) for at in range(13)]],
+    ids=["steady", "reported by workers", "reset"],
+)
+def test_the_rate_of_locust_comes_from_its_totals(totals: list[int]) -> None:
+    assert rates_at(build(load=locust(totals)), 0, 3, 7, 12) == {"web": [10, 10, 10, 10]}
+
+
+def test_totals_that_cannot_explain_the_rate_of_locust_are_not_used() -> None:
+    scenario = build(load=locust(list(range(13))))
+    assert rates_at(scenario, 7) == {"web": [10]}
+    assert "is missing or too low" in notes(scenario.assumptions)
+
+
+K6_HEADER = "metric_name,timestamp,metric_value"
+K6_POINT = '{"metric":"http_reqs","type":"Point","data":{"time":"2026-03-14TCLOCKZ"}}'
+
+
+@pytest.mark.parametrize(
+    ("load", "name", "damaged", "line"),
+    [
+        (locust([0, 10, 20]), "Aggregated", "Aggre?ated", 2),
+        (log(K6_HEADER, "http_reqs,UNIX,1"), "http_reqs", "http_rexs", 2),
+        (log(K6_HEADER, "http_reqs,UNIX,1\nhttp_req_duration,UNIX,8\nhttp_req,UNIX,1"), "http_reqs", "?", 3),
+        (log("", K6_POINT), "http_reqs", "htp_reqs", 2),
+    ],
+)
+def test_a_row_with_a_damaged_name_is_rejected(load: str, name: str, damaged: str, line: int) -> None:
+    build(load=load)
+    with pytest.raises(ScenarioError, match=f"line {line}: .*{name}"):
+        build(load=load.replace(name, damaged, 1))
+
+
+@pytest.mark.parametrize("name", ["go_goroutines", "up", "kube_deployment_spec_replicas"])
+def test_a_gauge_of_something_else_is_not_a_load(name: str) -> None:
+    load = json.dumps([{"metric": {"__name__": name}, "values": [[START_S, "2"], [START_S + 60, "1"]]}])
+    with pytest.raises(ScenarioError, match="not requests"):
+        build(load=load)
+    assert rates_at(build(load=load, values="per-second"), 0) == {"web": [2]}
+
+
+def test_a_native_histogram_is_rejected_with_the_query_to_use() -> None:
+    with pytest.raises(ScenarioError, match="histogram_count"):
+        build(load='[{"metric": {}, "histograms": []}]')
