@@ -120,7 +120,7 @@ class Assertion:
         doubts = dict.fromkeys((workload or scenario).doubts)
         for run in runs:
             only = {_KEY(each): each for each in run.workloads}[_KEY(workload)] if workload else None
-            if self.metric.needs_load and not (only or run).requests:
+            if self.metric.needs_load and round((only or run).requests, _DIGITS) < 1:
                 doubts[_NO_REQUESTS] = None
             value = getattr(Totals.of(run, only), self.metric.field)
             values[run.seed] = value if math.isinf(value) else round(value, _DIGITS)

@@ -95,3 +95,9 @@ def test_an_assertion_that_cannot_be_checked_is_rejected_before_the_run(text: st
 )
 def test_losing_none_of_no_requests_is_no_pass(text: str, verdict: str) -> None:
     assert parse_assertion(text).check(SCENARIO, [Result(seed=1, duration_s=60)]).verdict == verdict
+
+
+def test_a_fraction_of_one_request_is_no_pass() -> None:
+    web = WorkloadResult(kind="Deployment", namespace="default", name="web", requests=0.3)
+    result = Result(seed=1, duration_s=60, workloads=(web,))
+    assert parse_assertion("lost<1%").check(SCENARIO, [result]).verdict == "inconclusive"
