@@ -17,6 +17,7 @@ from dataclasses import dataclass
 from typing import TYPE_CHECKING, Any
 
 from argosy import logs
+from argosy.base import lazy_dataclasses
 from argosy.daemon import fast_imports, flags, process_memory
 from argosy.daemon.flags import option
 from argosy.deploy.lifecycle.api_only import READY_MESSAGE
@@ -43,6 +44,7 @@ class Config:
 def main() -> None:
     """Receive the API's listening socket from the parent process, then run the control plane until it is stopped."""
     options = flags.parse(Config, "argosy-api-only", "Run a Kubernetes control plane in a single process.")
+    lazy_dataclasses.install()
     with fast_imports.fast_imports():
         import uvloop
 

@@ -16,6 +16,7 @@ import socket
 import sys
 from typing import Final
 
+from argosy.base import lazy_dataclasses
 from argosy.daemon import fast_imports
 from argosy.daemon import fork as forked
 
@@ -32,6 +33,7 @@ def main() -> None:
     link = socket.socket(fileno=os.dup(0))
     with open(os.devnull, "rb") as nothing:
         os.dup2(nothing.fileno(), 0)
+    lazy_dataclasses.install()
     with fast_imports.fast_imports():
         from argosy.deploy.supervisor import __main__ as supervisor
         from argosy.deploy.supervisor import zygote
