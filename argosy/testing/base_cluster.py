@@ -27,9 +27,7 @@ POLL_S = 0.1
 MAX_POLL_S = 1.0
 LEAST_PAUSE_S = 0.02
 CHECKING_SHARE = 0.2
-"""The largest fraction of time that `eventually` spends rerunning its check after changes. The rest is left for the
-cluster.
-"""
+"""The largest fraction of time that `eventually` spends rerunning its check. The rest is left for the cluster."""
 MAX_SEEN = 8
 """The maximum number of queries that `eventually` watches for changes between attempts."""
 _ANY: Any = object()
@@ -209,17 +207,17 @@ class BaseCluster(ABC):
             return []
 
     def _wait_for_change(self, pause_s: float, checked_s: float) -> None:
-        """Pause for up to `pause_s` between two attempts of `Cluster.eventually`.
+        """Pause for `pause_s` between two attempts of `Cluster.eventually`.
 
         The pause ends early if an object that the last attempt read changes. `checked_s` is how long that attempt
-        took: the slower it was, the longer the minimum pause.
+        took: the slower it was, the longer the minimum pause, up to `MAX_POLL_S`.
         """
         from argosy.testing import kubectl_get
 
         seen = [each for part in self._check_queries.values() for each in part]
         least_s = max(LEAST_PAUSE_S, checked_s * (1 / CHECKING_SHARE - 1))
         if not seen or least_s >= pause_s:
-            self._sleep(pause_s)
+            self._sleep(max(pause_s, min(least_s, MAX_POLL_S)))
             return
         self._sleep(least_s)
         until = self._clock.monotonic() + pause_s - least_s

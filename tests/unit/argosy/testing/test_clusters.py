@@ -32,6 +32,16 @@ def test_eventually_returns_a_truthy_or_expected_value(offline: Cluster) -> None
     assert offline.eventually(lambda: None, equals=None, timeout_s=0) is None
 
 
+@pytest.mark.parametrize(("checked_s", "pause_s"), [(0.001, 0.1), (0.1, 0.4), (5.0, 1.0)])
+def test_eventually_pauses_longer_after_a_slow_check(
+    offline: Cluster, monkeypatch: pytest.MonkeyPatch, checked_s: float, pause_s: float
+) -> None:
+    pauses: list[float] = []
+    monkeypatch.setattr(offline, "_sleep", pauses.append)
+    offline._wait_for_change(0.1, checked_s)
+    assert pauses == [pytest.approx(pause_s)]
+
+
 def test_eventually_failure_reports_the_last_value_or_error(offline: Cluster) -> None:
     def nobody() -> bool:
         raise AssertionError("pods are left: ['a']")
