@@ -51,6 +51,7 @@ PACKAGES_BY_REQUIREMENT: Final[dict[str, tuple[str, ...]]] = {
     "etcdctl": ("etcd-client",),
     "h2load": ("nghttp2-client",),
     "chromium": ("chromium",),
+    "chromium-headless-shell": ("chromium-headless-shell",),
     "node": ("nodejs",),
     "pg_lsclusters": ("postgresql",),
     "mariadbd": ("mariadb-server-core",),
@@ -76,6 +77,8 @@ TEST_REQUIREMENTS: Final = (
     *("pg_lsclusters", "mariadbd", "my_print_defaults", "rabbitmq-server", "epmd", "prometheus"),
 )
 """The programs that Argosy's own tests need. Only Debian's package names are known."""
+DEBIAN_ONLY_TEST_REQUIREMENTS: Final = ("chromium-headless-shell",)
+"""The programs that speed up the tests, and that Ubuntu does not package."""
 SERVICE_BY_PACKAGE: Final = {
     "containerd": "containerd",
     "nginx-light": "nginx",
@@ -124,6 +127,7 @@ def missing_requirements(*, uplink: bool = True, optional: bool = False, tests: 
         *(UPLINK_REQUIREMENTS if uplink else ()),
         *(OPTIONAL_REQUIREMENTS if optional else ()),
         *(TEST_REQUIREMENTS if tests else ()),
+        *(DEBIAN_ONLY_TEST_REQUIREMENTS if tests and detect_distribution().name.startswith("Debian") else ()),
     )
     further = OPTIONAL_DEBIAN_REQUIREMENTS if optional and detect_distribution().family == "debian" else ()
     result = [name for name in dict.fromkeys((*wanted, *further)) if not is_installed(name)]
