@@ -16,7 +16,7 @@ import yaml
 
 from argosy.deploy.lifecycle import recording
 from argosy.deploy.spec.layout import Layout
-from argosy.testing import Cluster, clusters
+from argosy.testing import FAST_GO_ENV, Cluster, clusters
 from tests.e2e import balanced as balanced_clusters
 from tests.e2e import clients, commands, namespaces
 from tests.e2e.balanced import BalancedCluster
@@ -103,6 +103,15 @@ def forked_commands() -> Iterator[None]:
     """Make `Cluster.argosy` fork its commands."""
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(clusters, "run", commands.run)
+        yield
+
+
+@pytest.fixture(scope="session", autouse=True)
+def fast_go_programs() -> Iterator[None]:
+    """Save a quarter of the CPU time of each kubectl and Helm that a test starts without `Cluster.kubectl`."""
+    with pytest.MonkeyPatch.context() as patch:
+        for name, value in FAST_GO_ENV.items():
+            patch.setenv(name, value)
         yield
 
 

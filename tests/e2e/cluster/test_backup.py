@@ -51,11 +51,19 @@ app.run()
 """
 
 
-@pytest.fixture
-def saved(cluster_kubectl: str) -> Iterator[Cluster]:
+@pytest.fixture(scope="module")
+def saved(cluster_kubectl: str, tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    """Yield a cluster with a volume, a Secret, a loaded image and files on its node."""
+    image = tmp_path_factory.mktemp("saved") / "image"
+    image.write_bytes(oci.build_archive(write_backup.builds()[:1]))
     cluster = Cluster.start(nodes=1, stores=1, kubectl=cluster_kubectl)
     try:
         cluster.need_containers()
+        cluster.apply(CLAIM, WRITER)
+        cluster.wait("pod/writer", "condition=Ready")
+        cluster.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
+        cluster.argosy("image load", str(image))
+        cluster.argosy("node exec", "node-1", "--", "touch", *HOST_PATHS)
         yield cluster
     finally:
         cluster.stop()
@@ -63,7 +71,9 @@ def saved(cluster_kubectl: str) -> Iterator[Cluster]:
 
 def make_restore_target(cluster: Cluster) -> Cluster:
     """Return a handle for a second cluster that does not exist yet."""
-    return Cluster(f"{cluster.name}-2", cluster.kubeconfig.with_name("another"), cluster.kubectl_binary)
+    directory = cluster.kubeconfig.with_name("another")  # Stopping a cluster removes its kubeconfig's directory.
+    directory.mkdir()
+    return Cluster(f"{cluster.name}-2", directory / "kubeconfig", cluster.kubectl_binary)
 
 
 def read_volume_log(cluster: Cluster) -> str:
@@ -89,13 +99,8 @@ def image_ids(cluster: Cluster) -> list[str]:
 def test_backup_is_restored_beside_the_running_cluster(
     saved: Cluster, tmp_path: Path, flags: tuple[str, ...], kept: str
 ) -> None:
-    saved.apply(CLAIM, WRITER)
-    saved.wait("pod/writer", "condition=Ready")
-    saved.kubectl("create", "secret", "generic", "known", "--from-literal=a=b")
+    saved.delete("configmap/later", "--ignore-not-found")
     before = saved.get("secret", "known")
-    (tmp_path / "image").write_bytes(oci.build_archive(write_backup.builds()[:1]))
-    saved.argosy("image load", str(tmp_path / "image"))
-    saved.argosy("node exec", "node-1", "--", "touch", *HOST_PATHS)
     file = tmp_path / "backup"
     saved.argosy("backup", str(file), *flags)
     assert file.stat().st_mode & 0o777 == 0o600
