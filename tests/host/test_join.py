@@ -23,7 +23,8 @@ DENY_INGRESS = {
     "metadata": {"name": "deny"},
     "spec": {"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Ingress"]},
 }
-REPAIR_S = 5.0
+# Sooner than the periodic check. Emulation is too slow for the real limit, which e2e/cluster/test_firewall.py checks.
+REPAIR_S = 20.0
 # Runs in the guest, so that SSH is not timed. Prints the milliseconds until each table is restored.
 FLUSH_AND_TIME_REPAIR = """
 tables=$(nft list tables | grep argosy)
