@@ -135,7 +135,8 @@ def main() -> int:
     code = apiserver.main(request["arguments"], os.environ)
     sys.stdout.flush()
     sys.stderr.flush()
-    connection.send(bytes([code]))
+    with contextlib.suppress(ConnectionError):  # the launcher was killed
+        connection.send(bytes([code]))
     return code
 
 
