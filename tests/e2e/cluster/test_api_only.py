@@ -17,6 +17,7 @@ from argosy.base import well_known
 from argosy.recording import file
 from argosy.testing import run
 from tests.e2e import clients
+from tests.oidc_issuer import run_issuer
 from tests.ports import free_ports
 
 UNSHARE_COMMAND = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
@@ -130,6 +131,19 @@ def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None
     assert not (user.home / logs / "removed").exists(), "logs are of the cluster that is there"
     assert "/registry/namespaces/default " in user.argosy("store", "keys")
     user.argosy("down")
+
+
+def test_kubectl_logs_in_with_an_oidc_token(user: UnprivilegedUser, tmp_path: Path) -> None:
+    def whoami(token: str) -> subprocess.CompletedProcess[str]:
+        user.kubectl("config", "set-credentials", "oidc", f"--token={token}")
+        line = ("--user=oidc", "auth", "whoami", "-o", "jsonpath={.status.userInfo.username}")
+        return user.run_command(clients.newest_kubectl(), *line, check=False)
+
+    with run_issuer(tmp_path) as issuer:
+        flag = f"apiserver:--authentication-config={issuer.file()['authentication_config']}"
+        user.argosy("up", "--api-only", own_port(), "--in-memory", "--flag", flag)
+        assert whoami(issuer.token(sub="tester")).stdout == "tester"
+        assert "Unauthorized" in whoami(issuer.token(aud="another-client")).stderr
 
 
 def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -> None:

@@ -72,6 +72,18 @@ def test_logs_are_where_collectors_expect_them(cluster: Cluster, space: str) -> 
     cluster.eventually(lambda: run_on_node(cluster, "sh", "-c", read), equals="stdout F collected\n" * 2)
 
 
+def test_a_large_log_is_rotated_without_losing_lines(cluster: Cluster, space: str) -> None:
+    script = 'yes "$(printf %01000d 0)" | head -n 11000; exec sleep 1d'
+    container = {"name": "main", "image": "busybox:1.35", "command": ["sh", "-c", script]}
+    spec = {"nodeName": NODE, "terminationGracePeriodSeconds": 0, "containers": [container]}
+    cluster.apply({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "loud", "namespace": space}, "spec": spec})
+    directory = f"/var/log/pods/{space}_loud_*/main"
+    wait = f"until [ -e {directory}/0.log.1 ] && [ -e {directory}/0.log ]; do sleep 0.5; done"
+    run_on_node(cluster, "timeout", "100", "sh", "-c", wait)
+    count = f"cat {directory}/0.log.1 {directory}/0.log | wc -l"
+    cluster.eventually(lambda: int(run_on_node(cluster, "sh", "-c", count)), equals=11000)
+
+
 @pytest.mark.soak
 def test_static_pod_starts_without_the_api_server(cluster: Cluster, put: Callable[[str], None]) -> None:
     put("alone")

@@ -15,7 +15,8 @@ import pytest
 
 from argosy.deploy.images import archives
 
-CONTENT = bytes(range(256)) * 9000
+# Long runs of one byte, because bzip2 takes seconds to sort a short repeated pattern.
+CONTENT = b"".join(bytes([value]) * 9000 for value in range(256))
 
 
 @pytest.mark.parametrize("pack", [bytes, gzip.compress, bz2.compress, lzma.compress])
