@@ -29,8 +29,8 @@ MAX_DEFAULT_JOBS: Final = 4
 """A large run takes up to 1 GiB, so more than this many at a time must be asked for."""
 DEFAULT_HTML: Final = "simulation.html"
 FLAG_HEADINGS: Final = {
-    "Scenario options": "--filename --from-cluster --context --kubeconfig --namespace --load --model --hours "
-    "--start --nodes --node-group --cpu-per-request --startup --flag",
+    "Manifest options": "--filename --from-cluster --context --kubeconfig --namespace",
+    "Scenario options": "--load --model --hours --start --nodes --node-group --cpu-per-request --startup --flag",
     "Load file options": "--column --load-shape --values --decimal --date-order --time-unit --time-zone --duplicates",
     "History options": "--prometheus --history --history-for --history-period --history-query",
     "Run options": "--compare --name --assert --seed --seeds --sensitivity --jobs",
