@@ -248,6 +248,8 @@ class Scenario(Struct, frozen=True, kw_only=True):
     """Valid flags of the autoscaler process, such as `--scan-interval=10`."""
     metrics_resolution_s: float = 15.0
     """How often the metrics server samples pods."""
+    metrics_phase: float | None = None
+    """When metrics are sampled, as a fraction of their period. By default, the seed decides."""
     kubelet_delay_s: float = 0.0
     """How old a kubelet's usage figures are when the metrics server reads them."""
     scrape_interval_s: float = 15.0

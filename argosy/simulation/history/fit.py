@@ -98,12 +98,18 @@ class _Fit:
         for name in (each for each in ("metricsResolution", "scrapeInterval") if each in assumed):
             errors = [0.0, 0.0]
             if history.step_s <= MAX_TIMING_STEP_S and np.ptp(history.replicas):
-                results = self._run([self._build_replay(history, **{name: each}) for each in DELAYS_S])
-                errors = [estimates.compute_errors(history, self._get_replicas(each)).mean() for each in results]
+                errors = [self._find_least_error(history, name, each) for each in DELAYS_S]
             if errors.count(min(errors)) == 1:
                 self._settings[name] = f"{DELAYS_S[errors.index(min(errors))]}s"
             else:
                 self._unfitted.append(name)
+
+    def _find_least_error(self, history: Measurements, name: str, period_s: int) -> float:
+        """Return a sampling period's error at its best phase. Out of phase, even the true period fits poorly."""
+        replay = self._build_replay(history, **{name: period_s})
+        offsets_s = range(0, period_s, DELAYS_S[0])
+        results = self._run([replace(replay, metrics_phase=each / period_s) for each in offsets_s])
+        return min(float(estimates.compute_errors(history, self._get_replicas(each)).mean()) for each in results)
 
     def test(self, history: Measurements) -> Backtest:
         """Simulate a history that nothing was fitted to, and compare the replicas."""

@@ -63,7 +63,8 @@ async def _simulate(
     async with cluster:
         model.watch()
         events = EventRunner(cluster, model)
-        sampler = _Sampler(model, events, progress, rng.random())
+        phase = rng.random() if scenario.metrics_phase is None else scenario.metrics_phase
+        sampler = _Sampler(model, events, progress, phase)
         client, manifests = cluster.client("kubectl"), sort_manifests(scenario)
         await create_objects(client, (each for each in manifests if each.kind in FIRST_KINDS))
         await asyncio.sleep(SETTLE_S)

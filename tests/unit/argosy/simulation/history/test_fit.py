@@ -137,6 +137,5 @@ def test_the_command_recovers_the_inputs_of_another_simulation(tmp_path: Path, r
         test = json.loads(subprocess.check_output(command, cwd=tmp_path))["history"]
     assert float(test["fitted"]["cpuPerRequest"].removesuffix("ms")) == pytest.approx(10, rel=0.05)
     assert float(test["fitted"]["startup"].removesuffix("s")) == pytest.approx(40, abs=8)
-    # As the reference says, the fit can be one choice too low.
-    assert test["fitted"]["metricsResolution"] in (f"{resolution_s}s", f"{resolution_s // 2}s")
+    assert test["fitted"]["metricsResolution"] == f"{resolution_s}s"
     assert test["relative_error"] < 0.05
