@@ -72,6 +72,10 @@ class Catalog:
         targets = dict.fromkeys(map(self._widen, self.default_workloads))
         shared = {key for target in targets if target.kind == "Service" for key in self._members[target]}
         self.default_targets = [key for key in targets if key not in shared]
+        self.is_default_ambiguous: bool = len(self.default_targets) > 1 or (
+            base.is_default_ambiguous if base else self._has_other_servers({*shared, *self.default_workloads})
+        )
+        """Whether load that names no workload could as well be meant for another target."""
 
     def match(self, name: str) -> list[Key]:
         """Return the workloads with this name or, if there are none, those with such a Service or `app` label."""
@@ -139,6 +143,13 @@ class Catalog:
         narrowest = min(services, key=lambda each: len(self._members[each]), default=key)
         members = self.list_members(narrowest)
         return narrowest if len(members) > 1 and key in members else key
+
+    def _has_other_servers(self, chosen: set[Key]) -> bool:
+        """Return whether another Deployment has a Service too, and no autoscaler singles out the chosen workloads."""
+        if any(key in self.scalers or key.kind == "ScaledJob" for key in chosen):
+            return False
+        others = (key for key in self.objects.keys() - chosen if key.namespace != "kube-system")
+        return any(key.kind == "Deployment" and self._services_of[key] for key in others)
 
     def _find_default_workloads(self) -> list[Key]:
         keys = [key for key in self.objects if key.namespace != "kube-system"] or list(self.objects)

@@ -41,7 +41,7 @@ def find_misdirected_load(
             reason = f"The load is for {meant}, which {problem}"
         elif servers and series in assignment.guessed:
             reason = f"The load names no workload, and may be for {servers}, which is not simulated"
-        elif series in assignment.guessed and len(catalog.default_targets) > 1:
+        elif series in assignment.guessed and catalog.is_default_ambiguous:
             reason = "The load names no workload, and several could be meant"
             remedy = "Choose each receiver with `--load WORKLOAD=FILE`."
         else:

@@ -34,3 +34,16 @@ def test_doubts(tmp_path, monkeypatch, other: dict, columns: str, flag: str, out
     (scenario,) = build_scenarios(InputFlags(files=["redis.yaml", "other.yaml"], loads=[f"{flag}load.csv"]))
     assert "".join(doubt.reason.partition("; ")[2] for doubt in scenario.doubts) == outcome
     assert bool(scenario.workloads[0].doubts) == ("redis" in outcome)
+
+
+@pytest.mark.parametrize("flag", ["", "web="])
+def test_an_external_service_does_not_settle_the_receiver(tmp_path, monkeypatch, flag: str) -> None:
+    monkeypatch.chdir(tmp_path)
+    external = {"type": "NodePort", "selector": {"app": "ingress"}}
+    objects = [deployment("web"), deployment("ingress"), SERVICE]
+    objects.append({**SERVICE, "metadata": {"name": "ingress"}, "spec": external})
+    write("dump.yaml", {"apiVersion": "v1", "kind": "List", "items": objects})
+    write("load.csv", "time,rps\n0,5\n")
+    (scenario,) = build_scenarios(InputFlags(files=["dump.yaml"], loads=[f"{flag}load.csv"]))
+    expected = [] if flag else ["The load names no workload, and several could be meant; it went to ingress."]
+    assert [doubt.reason for doubt in scenario.doubts] == expected
