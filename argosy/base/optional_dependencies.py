@@ -9,7 +9,7 @@ import sys
 from typing import Final
 
 CLUSTER_MODULES: Final = (
-    *("pysyncobj", "hpack", "isal", "lightkube", "jwt", "numpy"),
+    *("pysyncobj", "hpack", "isal", "lightkube", "jwt", "numpy", "jmespath"),
     *("dns", "cel_expr_python", "re2", "redis", "lark", "pymysql", "aiormq", "jinja2", "promql_parser"),
 )
 CLOUD_MODULES: Final = {
