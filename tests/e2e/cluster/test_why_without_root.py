@@ -8,7 +8,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.e2e.cluster.test_api_only import NAME, UnprivilegedUser
+from tests.e2e.cluster.test_api_only import NAME, UnprivilegedUser, own_port
 from tests.e2e.conftest import EXAMPLES
 
 
@@ -16,7 +16,7 @@ from tests.e2e.conftest import EXAMPLES
 def user(tmp_path_factory: pytest.TempPathFactory) -> Iterator[UnprivilegedUser]:
     found = UnprivilegedUser(tmp_path_factory.mktemp("home"))
     try:
-        found.argosy("up", "--api-only", "--in-memory", "--hollow-nodes", "1")
+        found.argosy("up", "--api-only", own_port(), "--in-memory", "--hollow-nodes", "1")
         found.kubectl("create", "namespace", "shop")
         found.kubectl("config", "set-context", "--current", "--namespace=shop")
         found.kubectl("create", "deployment", "web", "--image=nginx")
@@ -94,12 +94,6 @@ def test_why_finds_a_cluster_by_name_without_a_kubeconfig(user: UnprivilegedUser
     assert "Everything is healthy" in user.run_command(*line).stdout
 
 
-def test_why_reports_an_unreachable_api_server(user: UnprivilegedUser) -> None:
-    user.argosy("stop")
-    code, printed = why(user)
-    assert code == 2 and f"the API server does not respond; run `argosy status --name {NAME}`" in printed
-
-
 def test_simulate_reads_the_same_cluster(user: UnprivilegedUser) -> None:
     """`argosy simulate --from-cluster` is tested here, so that it needs no cluster of its own."""
     user.kubectl("create", "secret", "generic", "never-read", "--from-literal=key=value")
@@ -109,3 +103,10 @@ def test_simulate_reads_the_same_cluster(user: UnprivilegedUser) -> None:
     assert "web" in [each["name"] for each in run["workloads"]]
     assert run["totals"]["peak_nodes"] == 1
     assert "never-read" not in done.stdout  # The report would list it as ignored.
+
+
+def test_why_reports_an_unreachable_api_server(user: UnprivilegedUser) -> None:
+    """This stops the shared cluster, so it comes last."""
+    user.argosy("stop")
+    code, printed = why(user)
+    assert code == 2 and f"the API server does not respond; run `argosy status --name {NAME}`" in printed
