@@ -8,6 +8,7 @@ import shutil
 import signal
 import subprocess
 from collections.abc import Iterator
+from unittest import mock
 
 import pytest
 
@@ -15,6 +16,7 @@ from argosy.deploy.chaos.components import LocalCluster
 from argosy.deploy.lifecycle import cleanup
 from argosy.deploy.linux import children, netns
 from argosy.deploy.linux.polling import wait_until
+from argosy.deploy.network.lan import Lan
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import Layout
@@ -32,7 +34,9 @@ def layout() -> Iterator[Layout]:
     os.makedirs(found.state_dir, mode=0o700)
     os.makedirs(found.run_dir, mode=0o700)
     try:
-        yield found
+        # These LANs have the default CIDR without reserving it. A route on the host would take it from a cluster.
+        with mock.patch.object(Lan, "_connect_machine"):
+            yield found
     finally:
         cleanup.remove_cluster(found)
         shutil.rmtree(found.log_dir, ignore_errors=True)
