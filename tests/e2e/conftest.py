@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import itertools
 import json
 import os
 import subprocess
@@ -274,20 +275,29 @@ class LoadGenerator:
 
     def __init__(self, command: list[str]) -> None:
         self._process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self._bodies: set[str] = set()
+
+    def wait_for_responders(self, count: int) -> None:
+        """Wait until there have been this many different responses. The load needs the flag `--every-second`."""
+        for line in itertools.islice(self._process.stdout, 180):
+            self._bodies.update(json.loads(line)["answers"])
+            if len(self._bodies) >= count:
+                return
+        pytest.fail(f"expected {count} different responses, got {sorted(self._bodies)}")
 
     def finish(self) -> dict:
         """Stop the load and return {"sent", "failed", "errors", "answers": {body: count}, "seconds"}."""
         out, _ = self._process.communicate("", timeout=60)
-        return json.loads(out)
+        return json.loads(out.splitlines()[-1])
 
 
 @pytest.fixture
 def load(cluster: Cluster) -> Iterator[object]:
     running: list[LoadGenerator] = []
 
-    def start(node: str, url: str, rate: int = 200) -> LoadGenerator:
+    def start(node: str, url: str, rate: int = 200, *flags: str) -> LoadGenerator:
         script = str(ROOT / "tests" / "load.py")
-        running.append(LoadGenerator(command_in_node(cluster, node, sys.executable, script, url, str(rate))))
+        running.append(LoadGenerator(command_in_node(cluster, node, sys.executable, script, url, str(rate), *flags)))
         return running[-1]
 
     yield start

@@ -24,8 +24,10 @@ def test_a_node_is_added_and_removed_and_no_request_is_lost(cluster: Cluster, lo
             cluster.wait("pod/pioneer", "condition=Ready", "-n", space)
             assert nodes_with_pods(cluster, space) == {NODE}
             vip = cluster.get("service", "web", "-n", space)["spec"]["clusterIP"]
-            generator = load("node-1", f"http://{vip}/", 100)
+            generator = load("node-1", f"http://{vip}/", 100, "--every-second")
+            generator.wait_for_responders(2)
             cluster.argosy("node remove", NODE)
+            generator.wait_for_responders(4)  # A drain does not wait for the last pod's replacement.
             report = generator.finish()
             assert (report["failed"], len(report["answers"])) == (0, 4), report
             assert NODE not in nodes_with_pods(cluster, space), "the pod that nobody replaces is gone, too"
