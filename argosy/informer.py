@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.access_warnings import AccessTracker
 from argosy.client import Client, Event, EventType, ObjectList, Resource
 from argosy.host import Host
@@ -239,6 +239,10 @@ class Informer:
             delay_s = self._relists.next_delay_s(self._host.clock.monotonic())
             if delay_s or not consistent:
                 await self._pause(delay_s or retries.MIN_DELAY_S, error)
+
+    async def _stay_empty(self) -> None:
+        await self._replace((), "")
+        await asyncio.get_running_loop().create_future()
 
     async def _list_until_done(self, consistent: bool) -> None:
         while True:
@@ -513,5 +517,8 @@ class InformerFactory:
             await informer.wait_synced()
 
     def _start(self, key: tuple[str, ...]) -> None:
-        name = f"informer {key[2]}"
-        self._tasks[key] = background.spawn_essential(self._informers[key].run(), name)
+        group, _, plural = key[:3]
+        informer = self._informers[key]
+        # Argosy's own components see no objects of a resource that their emulated Kubernetes version lacks.
+        work = informer.run() if versions.current().serves(group, plural) else informer._stay_empty()
+        self._tasks[key] = background.spawn_essential(work, f"informer {plural}")

@@ -12,7 +12,7 @@ import math
 from collections.abc import Callable, Sequence
 from typing import Any, Final
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.api_only import clients
 from argosy.api_only.in_process_network import InProcessNetwork
 from argosy.base.errors import describe_error
@@ -44,8 +44,10 @@ class ControlPlane:
     def __init__(self, layout: Layout, config: ClusterConfig, listen_fd: int, host: Host, network: Network) -> None:
         """Prepare the control plane's components for the cluster that `config` describes, without starting them.
 
-        `listen_fd` is the file descriptor of the socket on which the API server will accept connections.
+        `listen_fd` is the file descriptor of the socket on which the API server will accept connections. The
+        cluster's Kubernetes version and feature gates become those of the process.
         """
+        versions.activate(config.features)
         self._layout, self._config, self._host = layout, config, host
         topology = build_host_topology(config, HostDnsConfig())
         inside = [f"{item.ip}:{item.client_port}" for item in topology.etcd_members]

@@ -23,7 +23,8 @@ COMMAND_HEADINGS: Final = {
     "Setup and help": "setup doctor examples version help",
 }
 FLAG_HEADINGS: Final = {
-    "Cluster options": "--name --config --skip-unsupported --manifests --demo --api-only --in-memory --kubeconfig",
+    "Cluster options": "--name --config --skip-unsupported --manifests --demo --api-only --in-memory --kubeconfig "
+    "--kubernetes-version --feature-gates",
     "Join options": "--join --token",
     "Node options": "--nodes --node-name --node-cpus --node-memory --node-disk --node-label --node-taint "
     "--node-group --hollow-nodes --kubelet-config --cloud --metadata-url",

@@ -13,7 +13,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from types import MappingProxyType
 from typing import Final, Protocol, TypeVar
 
-from argosy.base.well_known import KUBERNETES_VERSION
+from argosy import versions
 
 CONTENT_TYPE: Final = "text/plain; version=0.0.4; charset=utf-8"
 _ESCAPES: Final = str.maketrans({"\\": "\\\\", '"': '\\"', "\n": "\\n"})
@@ -116,11 +116,8 @@ def _count_tasks() -> int:
 
 def process_metrics() -> list[MetricLines]:
     """Return this process's resource usage metrics and `kubernetes_build_info`."""
-    version = {
-        "major": str(KUBERNETES_VERSION[0]),
-        "minor": str(KUBERNETES_VERSION[1]),
-        "git_version": f"v{KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}.0",
-    }
+    features = versions.current()
+    version = {"major": features.major, "minor": features.minor, "git_version": features.git_version}
     help_text = "A metric with a constant 1 value, labeled by the Kubernetes API version served"
     return [
         *resource_usage_metrics(),

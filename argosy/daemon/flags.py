@@ -5,7 +5,8 @@ int, float, bool (`--flag`, `--no-flag` or Go's `--flag=false`), tuple[str, ...]
 its own `read` function. A `repeated` flag is passed once for each value of its tuple.
 
 A flag lists the flags that it `needs`, and the process does not start without them: an incomplete set of TLS files
-must never result in plain text. Every process also accepts `--fault-controls` (argosy.daemon.fault_controls).
+must never result in plain text. Every process also accepts `--fault-controls` (argosy.daemon.fault_controls), and
+`--emulated-version` and `--feature-gates` (argosy.versions).
 """
 
 from __future__ import annotations
@@ -17,6 +18,7 @@ import sys
 from collections.abc import Callable, Sequence
 from typing import Any, Final, NoReturn, TypeVar, cast, get_type_hints
 
+from argosy import versions
 from argosy.base import booleans
 from argosy.daemon import fault_controls
 from argosy.objects import durations
@@ -143,9 +145,13 @@ def parse(config: type[ConfigT], program: str, description: str, arguments: Sequ
         default="",
         help="file that controls injected clock and disk faults, for tests",
     )
+    arg_parser.add_argument("--emulated-version", default="", help="Kubernetes version to emulate")
+    arg_parser.add_argument("--feature-gates", default="", help="NAME=true|false,…")
     given = sys.argv[1:] if arguments is None else arguments
     values = vars(arg_parser.parse_args([normalize_bool_flag(config, argument) for argument in given]))
     controls = str(values.pop("fault_controls"))
+    version = values.pop("emulated_version")
+    gates = values.pop("feature_gates")
     result = config(**values)
     if problem := missing_flag_error(result):
         arg_parser.error(problem)
@@ -154,6 +160,10 @@ def parse(config: type[ConfigT], program: str, description: str, arguments: Sequ
             fault_controls.enable_fault_injection(controls)
         except (OSError, ValueError) as error:
             arg_parser.error(f"{FAULT_CONTROLS_FLAG}: {error}")
+        try:
+            versions.activate(versions.FeatureSet(version, [gates]))
+        except ValueError as error:
+            arg_parser.error(str(error))
     return result
 
 

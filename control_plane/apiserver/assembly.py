@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from dataclasses import dataclass
 
+from argosy import versions
 from argosy.control_plane.apiserver.access.audit import auditor as auditors
 from argosy.control_plane.apiserver.access.audit.auditor import Auditor
 from argosy.control_plane.apiserver.access.auth import modes, static_tokens
@@ -153,7 +154,7 @@ def build_components(
         aggregation=aggregation,
         pipeline=pipeline,
         metrics=metrics,
-        kinds=listed,
+        kinds=tuple(kind for kind in listed if versions.current().serves(kind.group, kind.plural)),
         crd_controller=CrdController(pipeline, WebhookConverterFactory(webhooks, host.rng)),
         http=http,
         auditor=auditors.build_auditor(config, host, metrics.audit),

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from argosy import versions
 from argosy.config_file.documents import Document
 from argosy.config_file.schema import (
     AnyType,
@@ -104,6 +105,9 @@ CLUSTER_SCHEMA: Final = RecordType(
         Field("apiVersion", StringType((API_VERSION,)), "", required=True),
         Field("kind", StringType(("Cluster",)), "", required=True),
         Field("name", StringType(check=check_cluster_name, example="name"), "Cluster name.", "argosy", "--name"),
+        Field("kubernetesVersion", StringType(check=versions.parse_version, example="version"),
+            "Kubernetes version to emulate.", versions.DEFAULT_VERSION, "--kubernetes-version"),
+        Field("featureGates", MapType(BooleanType()), "Feature gates of all components.", flag="--feature-gates"),
         Field("nodes", ListType(NODE_SCHEMA), "", "3 nodes", "--nodes"),
         Field("nodeGroups", ListType(NODE_GROUP_SCHEMA), "Autoscaled node groups.", "", "--node-group"),
         Field("hollowNodes", NumberType(0, MAX_HOLLOW_NODES), "Simulated nodes.", "0", "--hollow-nodes"),
@@ -163,6 +167,8 @@ def read_settings(document: Document, name: str = "", *, skip: bool = False) -> 
     found.raise_if_invalid(skip)
     beside, etcd = document.resolve_path, data.get("etcd", {})
     flags = {
+        "kubernetes_version": data.get("kubernetesVersion"),
+        "feature_gates": [f"{gate}={is_on}" for gate, is_on in data.get("featureGates", {}).items()] or None,
         "stores": data.get("stores"),
         "store_disk": data.get("storeDisk"),
         "apiservers": data.get("apiServers"),

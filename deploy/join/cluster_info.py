@@ -12,6 +12,7 @@ import json
 from dataclasses import dataclass
 from typing import Any, Final
 
+from argosy import versions
 from argosy.base.errors import UserError
 from argosy.deploy.join.tokens import BOOTSTRAP_GROUP
 from argosy.deploy.spec.cluster import ClusterConfig
@@ -52,6 +53,8 @@ class ClusterInfo:
     service_cidr: str = SERVICE_CIDR
     """The Service CIDR, which is the default if the control plane does not publish one."""
     cni: str = "auto"
+    kubernetes_version: str = versions.DEFAULT_VERSION
+    feature_gates: tuple[str, ...] = ()
 
 
 def build_config_map(info: ClusterInfo) -> JsonObject:
@@ -80,6 +83,8 @@ def build_config_map(info: ClusterInfo) -> JsonObject:
             "cluster-domain": info.cluster_domain,
             "service-cidr": info.service_cidr,
             "cni": info.cni,
+            "kubernetes-version": info.kubernetes_version,
+            "feature-gates": ",".join(info.feature_gates),
         },
     }
 
@@ -91,6 +96,7 @@ def parse_config_map(obj: JsonObject) -> ClusterInfo:
     data: dict[str, str] = obj.get("data") or {}
     try:
         cluster: dict[str, Any] = json.loads(data["kubeconfig"])["clusters"][0]["cluster"]
+        features = versions.FeatureSet(data.get("kubernetes-version", ""), [data.get("feature-gates", "")])
         return ClusterInfo(
             base64.b64decode(cluster["certificate-authority-data"], validate=True).decode(),
             str(cluster["server"]),
@@ -100,6 +106,8 @@ def parse_config_map(obj: JsonObject) -> ClusterInfo:
             data["cluster-domain"],
             data.get("service-cidr", SERVICE_CIDR),
             cni=data.get("cni", "auto"),
+            kubernetes_version=features.version,
+            feature_gates=features.switches,
         )
     except (KeyError, IndexError, TypeError, ValueError, binascii.Error) as error:
         raise ClusterInfoError(

@@ -297,6 +297,8 @@ async def ensure_builtin_objects(api: Client, layout: Layout, config: ClusterCon
         config.cluster_domain,
         config.service_cidr,
         cni=config.cni,
+        kubernetes_version=config.kubernetes_version,
+        feature_gates=config.feature_gates,
     )
     await retry_until_done(partial(_publish, api, info), "cannot publish the ConfigMap cluster-info", timeout_s)
 

@@ -15,6 +15,7 @@ from collections.abc import Iterable
 from dataclasses import asdict, dataclass, field, replace
 from typing import Any, Final
 
+from argosy import versions
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IpFamily, ip_family, join_host_port
 from argosy.base.well_known import RUN_ROOT, STATE_ROOT, cluster_name_flag, is_host_root
@@ -249,6 +250,23 @@ class ClusterConfig:
     """The lifetime of the certificates issued here, which tests shorten. The CAs last longer."""
     flags: dict[str, list[str]] = field(default_factory=dict)
     """Further flags by process kind (`apiserver`, `controllers`, …) or by one process's name (`etcd-1`)."""
+    kubernetes_version: str = versions.DEFAULT_VERSION
+    feature_gates: tuple[str, ...] = ()
+    """The gates that differ from that version's defaults, as sorted NAME=true or NAME=false."""
+
+    @property
+    def features(self) -> versions.FeatureSet:
+        """The cluster's Kubernetes version with the state of its feature gates."""
+        return versions.FeatureSet(self.kubernetes_version, self.feature_gates)
+
+    @property
+    def feature_flags(self) -> tuple[str, ...]:
+        """The flags that pass the version and the gates to a component. The defaults need none."""
+        is_emulated = self.kubernetes_version != versions.DEFAULT_VERSION
+        return (
+            *(("--emulated-version", self.kubernetes_version) if is_emulated else ()),
+            *(("--feature-gates", ",".join(self.feature_gates)) if self.feature_gates else ()),
+        )
 
     @property
     def pod_cidrs(self) -> tuple[str, ...]:
@@ -381,6 +399,8 @@ def save_config(config: ClusterConfig, layout: Layout) -> None:
         ("load_balancer", True),
         ("endpoint", None),
         ("store_peers", ()),
+        ("kubernetes_version", versions.DEFAULT_VERSION),
+        ("feature_gates", ()),
     ):
         if written[name] == usual:
             del written[name]  # omitting defaults lets older releases read the file

@@ -214,6 +214,7 @@ def _api_server(
         python_command(
             "argosy.control_plane.apiserver",
             *store,
+            *config.feature_flags,
             *("--listen-grpc", ",".join(grpc), *several),
             *("--advertise-address", ip, "--advertise-port", str(item.port)),
             *("--ca", f"{pki}/ca.crt", "--client-ca", f"{pki}/ca.crt"),
@@ -249,6 +250,7 @@ def _client(
         *("--api-servers", servers, "--ca", f"{layout.pki_dir}/ca.crt"),
         *("--certificate", f"{layout.pki_dir}/{kind}.crt", "--key", f"{layout.pki_dir}/{kind}.key"),
         *_log(layout, name),
+        *config.feature_flags,
         *_extra_flags(config, kind, name),
     ]
 

@@ -10,7 +10,7 @@ from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
 from typing import Protocol
 
-from argosy.base.well_known import KUBERNETES_VERSION
+from argosy import versions
 from argosy.node_agent.config import Config
 from argosy.node_agent.pod_spec import huge_pages
 from argosy.node_agent.runtime.interface import Image, RuntimeHealth
@@ -22,8 +22,6 @@ from argosy.pod_network.condition import BLOCKED_REASON, NETWORK_UNAVAILABLE, RE
 from argosy.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
 from argosy.scheduling.taints import parse_taint
 
-KUBELET_VERSION = f"v{KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}.0"
-"""The reported version, which is that of the Kubernetes API that Argosy implements."""
 MAX_REPORTED_IMAGES = 50
 DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
 """The features that the Node declares, sorted. The scheduler keeps pods that need one off nodes without it
@@ -242,7 +240,7 @@ def build_node_status(
             "kernelVersion": system.kernel,
             "osImage": system.os_image,
             "containerRuntimeVersion": state.runtime_version,
-            "kubeletVersion": KUBELET_VERSION,
+            "kubeletVersion": versions.current().git_version,
             "kubeProxyVersion": "",
             "operatingSystem": "linux",
             "architecture": system.architecture,

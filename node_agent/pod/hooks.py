@@ -7,6 +7,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 from urllib.parse import urlsplit
 
+from argosy import versions
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.probes.http_action import HTTP_INSTEAD_OF_HTTPS, build_request, send_with_redirects
 from argosy.node_agent.pod_spec.field_refs import go_quote
@@ -18,7 +19,6 @@ from argosy.wire.http import HttpError, Request
 HOOK_TIMEOUT_S = 86_400.0
 """Upstream sets no limit. The pod's grace period cuts a preStop hook short before this one."""
 MAX_OUTPUT_CHARS = 1024
-USER_AGENT = "kube-lifecycle/1.36"
 
 
 class HookError(Exception):
@@ -84,7 +84,11 @@ async def run_handler(
             raise HookError(f"Exec lifecycle hook ([{shown}]) {failed} {why}, message: {go_quote(output)}")
     elif action := handler.get("httpGet"):
         try:
-            await _send_with_fallback(context, pod, build_request(action, container, pod_ips, USER_AGENT))
+            await _send_with_fallback(
+                context,
+                pod,
+                build_request(action, container, pod_ips, f"kube-lifecycle/{versions.current().version}"),
+            )
         except (HttpError, ValueError) as error:
             raise HookError(f"HTTP lifecycle hook ({action.get('path', '')}) {failed} {error}") from None
     elif handler.get("sleep") is not None:

@@ -7,13 +7,14 @@ from __future__ import annotations
 
 import itertools
 import os
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from pathlib import Path
 
 import pytest
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+from argosy import versions
 from argosy.informer import Cache
 from argosy.objects.types import JsonObject
 from tests.mutation_detector import MutationDetector
@@ -57,3 +58,16 @@ def mutation_detector(monkeypatch: pytest.MonkeyPatch) -> Iterator[MutationDetec
     monkeypatch.setattr(Cache, "put", held)
     yield detector
     assert detector.mutations() == []
+
+
+@pytest.fixture
+def emulate() -> Iterator[Callable[..., None]]:
+    """Yield a function that sets the version and gates for one test: `emulate("1.34", "EnvFiles=true")`."""
+    from argosy.control_plane.apiserver.pipeline.verbs.pod_validation_cache import VALID_POD_KEYS
+
+    def activate(version: str = "", *gates: str) -> None:
+        versions.activate(versions.FeatureSet(version, gates))
+        VALID_POD_KEYS.clear()
+
+    yield activate
+    activate()

@@ -13,6 +13,7 @@ from argosy.cli.cluster_config import (
     node_groups,
     process_flags,
     scheduler_file,
+    version_flags,
 )
 
 if TYPE_CHECKING:
@@ -34,6 +35,7 @@ def apply_to_existing(
 
     _check_counts(existing, options, file_settings)
     _check_immutable_flags(existing, options)
+    version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
     _check_disks(existing, options)
     _check_audit(layout, options)
     scheduler_file.check_unchanged(options.scheduler_config, layout, existing)

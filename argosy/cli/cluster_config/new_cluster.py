@@ -5,7 +5,7 @@ from __future__ import annotations
 from dataclasses import replace
 from typing import TYPE_CHECKING
 
-from argosy.cli.cluster_config import cidrs, flag_values, kubelet_file, node_groups, process_flags
+from argosy.cli.cluster_config import cidrs, flag_values, kubelet_file, node_groups, process_flags, version_flags
 
 if TYPE_CHECKING:
     from argosy.cli.cluster_config.up_options import UpOptions
@@ -59,6 +59,7 @@ def build_cluster_config(options: UpOptions, file_settings: FileSettings, *, upl
     result = cidrs.assign_cidrs(
         replace(result, **file_settings.cluster_fields), options.ip_family, file_settings.cluster_fields, len(nodes)
     )
+    result = version_flags.apply_to_new(result, options.kubernetes_version, options.feature_gates)
     result = flag_values.enable_addons(result, gateway=options.gateway, snapshots=options.snapshots)
     if options.kubelet_config:
         result = replace(result, kubelet=kubelet_file.read_kubelet_flags(options.kubelet_config))

@@ -11,6 +11,7 @@ from argosy.cli.cluster_config import flag_values, node_groups
 from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.kubelet_file import KubeletConfigOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
+from argosy.cli.cluster_config.version_flags import FeatureGatesOption, KubernetesVersionOption
 from argosy.cli.options import (
     CLUSTER_NAME_ENV_VAR,
     DEFAULT_NAME,
@@ -84,6 +85,8 @@ class UpOptions:
         int | None, typer.Option(help="Number of routed subnets to spread the nodes over, round-robin. [default: 1]")
     ] = None
     ip_family: IpFamilyOption = ""
+    kubernetes_version: KubernetesVersionOption = ""
+    feature_gates: FeatureGatesOption = None
     node_group: Annotated[list[str] | None, typer.Option(help=node_groups.NODE_GROUP_HELP)] = None
     hollow_nodes: Annotated[
         int | None,

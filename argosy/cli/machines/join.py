@@ -249,4 +249,6 @@ def _member_config(local_config: ClusterConfig, cluster: ClusterInfo) -> Cluster
         cluster_dns=cluster.cluster_dns,
         cluster_domain=cluster.cluster_domain,
         cni=cluster.cni,
+        kubernetes_version=cluster.kubernetes_version,
+        feature_gates=cluster.feature_gates,
     )

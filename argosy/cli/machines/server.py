@@ -8,9 +8,10 @@ from typing import TYPE_CHECKING, Annotated
 import typer
 
 from argosy.base.well_known import cluster_name_flag, recreate_cluster_hint
-from argosy.cli.cluster_config import cidrs, flag_values, scheduler_file
+from argosy.cli.cluster_config import cidrs, flag_values, scheduler_file, version_flags
 from argosy.cli.cluster_config.cidrs import IpFamilyOption
 from argosy.cli.cluster_config.scheduler_file import SchedulerConfigOption
+from argosy.cli.cluster_config.version_flags import FeatureGatesOption, KubernetesVersionOption
 from argosy.cli.help_layout import GroupedFlagsCommand
 from argosy.cli.machines.node_options import IgnoreFirewallOption
 from argosy.cli.options import DEFAULT_NAME, NameOption, WaitOption, command_from_dataclass
@@ -37,6 +38,8 @@ class ServerOptions:
         ),
     ] = ""
     ip_family: IpFamilyOption = ""
+    kubernetes_version: KubernetesVersionOption = ""
+    feature_gates: FeatureGatesOption = None
     stores: Annotated[int | None, typer.Option(help="Number of etcd members: 1, 3 or 5. [default: 1]")] = None
     etcd_servers: Annotated[
         str, typer.Option(help="Comma-separated URLs of an external etcd to use instead of the built-in one.")
@@ -128,6 +131,7 @@ def _start(layout: Layout, options: ServerOptions, progress: Progress, change: C
             port=DEFAULT_API_PORT if options.port is None else options.port,
             flags=process_flags.parse_process_flags(options.flag or []),
         )
+        config = version_flags.apply_to_new(config, options.kubernetes_version, options.feature_gates)
         external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=True)
         config = replace(config, etcd_identity=bool(options.etcd_certificate), cni=options.cni or "auto")
         flag_values.check_pod_network(config.cni)
@@ -248,6 +252,7 @@ def _check_same(existing: ClusterConfig, options: ServerOptions) -> None:
             f"--name to create a new cluster, or run `argosy down{its_flag}` to leave that one"
         )
     flag_values.reject_conflicting_flags(existing, cidrs.compare_ip_family(existing, options.ip_family))
+    version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
     others = [part for part in options.advertise_address.lower().split(",") if part.strip() not in existing.addresses]
     asked_and_there = {
         "advertise-address": (options.advertise_address if any(others) else None, ",".join(existing.addresses)),

@@ -8,7 +8,7 @@ from dataclasses import fields
 from typing import TYPE_CHECKING, Any, Final
 
 from argosy.base import optional_dependencies, well_known
-from argosy.cli.cluster_config import changes, flag_values, process_flags, scheduler_file
+from argosy.cli.cluster_config import changes, flag_values, process_flags, scheduler_file, version_flags
 from argosy.cli.cluster_config import cidrs as address_ranges
 from argosy.cli.options import program_name
 from argosy.cli.progress import Progress
@@ -25,6 +25,8 @@ API_ONLY_FLAGS: Final = {
     "in_memory",
     "hollow_nodes",
     "ip_family",
+    "kubernetes_version",
+    "feature_gates",
     "port",
     "flag",
     "audit_policy",
@@ -101,6 +103,7 @@ def start(layout: Layout, config: ClusterConfig, new: UpOptions | None, default_
 def _check_same(existing: ClusterConfig, options: UpOptions, cidrs: Mapping[str, Any]) -> None:
     """Raise ValueError for the first flag that conflicts with the existing cluster."""
     _check_flags(options)
+    version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
     flag_values.reject_conflicting_flags(
         existing,
         ("--in-memory", options.in_memory, existing.in_memory),
@@ -163,4 +166,5 @@ def _new_config(options: UpOptions, cidrs: Mapping[str, Any]) -> ClusterConfig:
         address=LOOPBACK,
         flags=process_flags.parse_process_flags(options.flag or []),
     )
+    config = version_flags.apply_to_new(config, options.kubernetes_version, options.feature_gates)
     return address_ranges.assign_cidrs(config, options.ip_family, cidrs, 0)

@@ -16,6 +16,7 @@ from argosy.control_plane.apiserver.state.storage.store import REGISTRY_PREFIX
 from argosy.kinds.kind import Kind, ServedVersion, Subresource, no_backfill
 from argosy.objects.storage import PV_NODE_FIELD, SELECTED_NODE_FIELD
 from argosy.objects.types import JsonObject
+from argosy.versions import current as current_features
 
 INDEXED_FIELDS: Final = {
     ("", "pods"): ("spec.nodeName",),
@@ -162,6 +163,8 @@ class ResourceRegistry:
         cache = ResourceCache(etcd_key_prefix(kind), fields, decode)
         stored = ServedResource(kind, kind.group, kind.version, None, cache)
         self._stored[kind.group, kind.plural] = stored
+        if not current_features().serves(kind.group, kind.plural):
+            return stored  # Admission and authorization still find its cache, which stays empty.
         self._register(stored)
         for version in kind.other_versions:
             group = kind.group if version.group is None else version.group

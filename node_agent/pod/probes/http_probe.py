@@ -2,12 +2,11 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.node_agent.pod.probes.http_action import build_request, send_with_redirects
 from argosy.node_agent.pod.probes.probe import ProbeOutcome, ProbeResult, ProbeTarget
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient, HttpError
-
-USER_AGENT = "kube-probe/1.36"
 
 
 async def probe_http(http: HttpClient, action: JsonObject, subject: ProbeTarget, timeout_s: float) -> ProbeResult:
@@ -15,7 +14,9 @@ async def probe_http(http: HttpClient, action: JsonObject, subject: ProbeTarget,
     status is a failure.
     """
     try:
-        request = build_request(action, subject.container, subject.pod_ips, USER_AGENT)
+        request = build_request(
+            action, subject.container, subject.pod_ips, f"kube-probe/{versions.current().version}"
+        )
     except ValueError as error:
         return ProbeResult(ProbeOutcome.UNKNOWN, str(error))
     try:

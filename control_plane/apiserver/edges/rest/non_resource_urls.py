@@ -9,7 +9,7 @@ from typing import Final
 import orjson
 from aiohttp import web
 
-from argosy import yaml_io
+from argosy import versions, yaml_io
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
 from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics
 from argosy.control_plane.apiserver.background.aggregation.merged_discovery import MergedDiscovery
@@ -26,17 +26,13 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import (
 from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.control_plane.apiserver.types.schema.catalog import KUBERNETES_VERSION
 from argosy.daemon import health_metrics
 
 ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
 GRPC_HEADERS: Final = {"Argosy-Grpc": "argosy.v1"}
 """Sent with /version, to tell clients that this address also serves the gRPC API."""
-VERSION_INFO: Final = {
-    "major": str(KUBERNETES_VERSION[0]),
-    "minor": str(KUBERNETES_VERSION[1]),
-    "gitVersion": f"v{KUBERNETES_VERSION[0]}.{KUBERNETES_VERSION[1]}.0",
+BUILD_INFO: Final = {
     "gitCommit": "",
     "gitTreeState": "clean",
     "buildDate": "2026-01-01T00:00:00Z",
@@ -50,6 +46,21 @@ OPENAPI_V2_PROTOBUF_ACCEPTED: Final = (
     OPENAPI_V2_PROTOBUF,
 )
 """The accepted media types. Clients request the one with `@`, but cannot parse it in a Content-Type."""
+
+
+def _version_info() -> dict[str, str]:
+    """Return the body of /version. Unlike upstream's emulation, it changes gitVersion too, which tools read."""
+    features = versions.current()
+    return {
+        "major": features.major,
+        "minor": features.minor,
+        "emulationMajor": features.major,
+        "emulationMinor": features.minor,
+        "minCompatibilityMajor": features.major,
+        "minCompatibilityMinor": str(int(features.minor) - 1),
+        "gitVersion": features.git_version,
+        **BUILD_INFO,
+    }
 
 
 class NonResourceHandler:
@@ -89,7 +100,7 @@ class NonResourceHandler:
         if parts[0] in ("healthz", "livez", "readyz"):
             return await self._health.serve(http, parts[0], "/".join(parts[1:]))
         if path == "/version":
-            return responses.json_response(http, orjson.dumps(VERSION_INFO), headers=GRPC_HEADERS)
+            return responses.json_response(http, orjson.dumps(_version_info()), headers=GRPC_HEADERS)
         if parts[0] in ("api", "apis"):
             return self._discover(http, parts)
         if parts[0] == "openapi":

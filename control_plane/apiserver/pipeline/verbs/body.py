@@ -108,7 +108,8 @@ def _read(request: ApiRequest, schemas: SchemaRegistry, expected: ExpectedKind) 
     if request.audit_record is not None:
         request.audit_record.set_request_object(obj)
     unknown = compiled.check_or_raise(obj)
-    if unknown or decoded.duplicates:
+    # Protobuf ignores unknown fields, which a client sends if it is newer than the emulated version.
+    if (unknown or decoded.duplicates) and parse_media_type(request.content_type) != PROTOBUF_MEDIA_TYPE:
         report_field_problems(
             request, compiled, decoded.strict_decoding_errors(unknown, is_strict=mode == FIELD_VALIDATION_STRICT)
         )

@@ -127,7 +127,7 @@ class OpenApiDocuments:
 
     def _fingerprint(self) -> bytes:
         digest = hashlib.sha256()
-        digest.update(self._catalog.version.encode())
+        digest.update(f"{self._catalog.version} {self._release}".encode())
         for kind in self._kinds:
             versions = [(v.group, v.version) for v in kind.other_versions]
             digest.update(

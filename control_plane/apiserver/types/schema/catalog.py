@@ -20,6 +20,7 @@ from argosy.control_plane.apiserver.types.schema.definitions import QUANTITY_DEF
 from argosy.control_plane.apiserver.types.schema.definitions import DefinitionBuilder
 from argosy.kinds.kind import Kind
 from argosy.objects.types import JsonObject
+from argosy.versions import current as current_features
 
 CORE_DEFINITIONS = (
     META_V1_PREFIX + "Status",
@@ -45,8 +46,8 @@ class DefinitionCatalog:
         """The definitions by name, without descriptions. They must not be modified."""
         self.version = version
         """The version of the package that the definitions come from, such as `1.36.3.8`."""
-        self.release = ".".join(version.split(".")[:2])
-        """The Kubernetes release of the definitions, such as `1.36`."""
+        self.release = current_features().version
+        """The Kubernetes release that the definitions describe, such as `1.36`."""
         self._by_gvk: dict[GroupVersionKind, str] = {}
         for name, definition in definitions.items():
             for gvk in definition.get(GVK_EXTENSION, ()):
@@ -60,7 +61,7 @@ class DefinitionCatalog:
 
         Raise RuntimeError if lightkube-models is not installed, or is for another Kubernetes release.
         """
-        return _load(None if kinds is None else frozenset(served_gvks(kinds)))
+        return _load(None if kinds is None else frozenset(served_gvks(kinds)), current_features().version)
 
     def definition_name(self, group: str, version: str, kind: str) -> str | None:
         """Return the name of a kind's definition, or None if the catalog does not have the kind."""
@@ -77,7 +78,8 @@ class DefinitionCatalog:
 
 
 @lru_cache(maxsize=4)
-def _load(wanted: frozenset[GroupVersionKind] | None) -> DefinitionCatalog:
+def _load(wanted: frozenset[GroupVersionKind] | None, _emulated_version: str) -> DefinitionCatalog:
+    """Build a catalog. The emulated version is part of the cache's key, because it selects the fields."""
     source = DefinitionBuilder(descriptions=False)
     version, release = source.models.version(), "{}.{}".format(*KUBERNETES_VERSION)
     if not version.startswith(f"{release}."):

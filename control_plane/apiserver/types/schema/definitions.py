@@ -11,6 +11,7 @@ from collections.abc import Iterable
 from functools import cache
 from typing import Final
 
+from argosy import versions
 from argosy.api_types import messages
 from argosy.api_types.messages import FieldEncoding, ProtoField
 from argosy.control_plane.apiserver.types.schema import merge_markers
@@ -108,6 +109,7 @@ class DefinitionBuilder:
 
     def __init__(self, *, descriptions: bool) -> None:
         self._descriptions = descriptions
+        self._unknown_fields = versions.current().unknown_fields
         self.models = ModelReader(descriptions=descriptions)
 
     def definition_name(self, group: str, version: str, kind: str) -> str | None:
@@ -138,6 +140,8 @@ class DefinitionBuilder:
         owner, typed = f"{table}.{short}", _table_fields(table, short)
         properties = {}
         for field in sorted(model.fields):
+            if self._unknown_fields and f"{short}.{field.name}" in self._unknown_fields:
+                continue
             schema = _value(module, field, typed.get(field.name))
             if field.is_list:
                 schema = {"items": schema, "type": "array"}

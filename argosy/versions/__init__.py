@@ -1,0 +1,40 @@
+"""The Kubernetes version that this process emulates, and its feature gates (KEP-4330).
+
+Like upstream's `DefaultFeatureGate`, they are set once when a process starts. Code calls `is_enabled` with a name
+from `argosy.versions.table` and never compares versions. It must not do so at import, which precedes the flags.
+"""
+
+from __future__ import annotations
+
+from argosy.versions.feature_set import DEFAULT_VERSION, FeatureSet, gate_problem, parse_gates, parse_version
+from argosy.versions.table import VERSIONS
+
+__all__ = (
+    "DEFAULT_VERSION",
+    "VERSIONS",
+    "FeatureSet",
+    "activate",
+    "current",
+    "gate_problem",
+    "is_enabled",
+    "parse_gates",
+    "parse_version",
+)
+
+_current = FeatureSet()
+
+
+def activate(features: FeatureSet) -> None:
+    """Set this process's version and feature gates. Call it before any component is built."""
+    global _current  # noqa: PLW0603  # passing it through every validation function would be worse
+    _current = features
+
+
+def current() -> FeatureSet:
+    """Return this process's version and feature gates."""
+    return _current
+
+
+def is_enabled(name: str) -> bool:
+    """Return whether an entry of the table's `GATES` or `CHANGES` is on in this process."""
+    return _current.enabled[name]

@@ -1,0 +1,311 @@
+"""The table of feature gates and API lifetimes, which is all that Argosy knows about Kubernetes versions.
+
+The gates are those of upstream's test/compatibility_lifecycle/reference/versioned_feature_list.yaml and of client-go,
+in a late patch release of each version. The resources and fields are those of api/openapi-spec/swagger.json.
+
+A lifetime has one word for each of `VERSIONS`. `on` and `off` are defaults, `ON` and `OFF` cannot be changed because
+the gate is locked or has been removed, and `-` means that the gate does not exist yet.
+"""
+
+from __future__ import annotations
+
+from typing import Final, NamedTuple
+
+VERSIONS: Final = ("1.33", "1.34", "1.35", "1.36")
+
+
+class Gate(NamedTuple):
+    """A feature gate that Argosy obeys. Lists are separated by spaces."""
+
+    lifetime: str
+    fields: str = ""
+    """The fields that the API server drops while the gate is off, as paths of `argosy.kinds.gated_fields`."""
+    needs: str = ""
+    """The gates without which this one is off."""
+    resource: str = ""
+    """The resource without which the gate cannot be switched on."""
+    is_implemented: bool = True
+
+
+GATES: Final = {
+    "AuthorizePodWebsocketUpgradeCreatePermission": Gate("- - on on"),
+    "CRDObservedGenerationTracking": Gate(
+        "- - off on",
+        fields="CustomResourceDefinition.status.observedGeneration "
+        "CustomResourceDefinition.status.conditions.*.observedGeneration",
+    ),
+    "CSIServiceAccountTokenSecrets": Gate("- - on ON", fields="CSIDriver.spec.serviceAccountTokenInSecrets"),
+    "ClearingNominatedNodeNameAfterBinding": Gate("- off on on"),
+    "ClusterTrustBundleProjection": Gate(
+        "off off off off", fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle", is_implemented=False
+    ),
+    "ComponentFlagz": Gate("off off off on"),
+    "ConstrainedImpersonation": Gate("- - off on"),
+    "ContainerRestartRules": Gate("- off on on", fields="Container.restartPolicyRules"),
+    "ContainerStopSignals": Gate("off off off off", fields="Container.lifecycle.stopSignal"),
+    "DRAAdminAccess": Gate(
+        "off on on ON",
+        fields="DeviceClaim.requests.*.exactly.adminAccess DeviceResult.adminAccess",
+        needs="DynamicResourceAllocation",
+    ),
+    "DRAConsumableCapacity": Gate(
+        "- off off on",
+        fields="Device.allowMultipleAllocations Device.capacity.*.requestPolicy "
+        "DeviceClaim.constraints.*.distinctAttribute DeviceRequest.capacity DeviceResult.consumedCapacity "
+        "DeviceResult.shareID ResourceClaim.status.devices.*.shareID",
+        needs="DynamicResourceAllocation",
+    ),
+    "DRADeviceBindingConditions": Gate(
+        "- off off on",
+        fields="Device.bindingConditions Device.bindingFailureConditions Device.bindsToNode "
+        "DeviceResult.bindingConditions DeviceResult.bindingFailureConditions",
+        needs="DynamicResourceAllocation DRAResourceClaimDeviceStatus",
+    ),
+    "DRADeviceTaints": Gate(
+        "off off off on", fields="Device.taints DeviceRequest.tolerations", needs="DynamicResourceAllocation"
+    ),
+    "DRAExtendedResource": Gate(
+        "- off off on",
+        fields="DeviceClass.spec.extendedResourceName Pod.status.extendedResourceClaimStatus",
+        needs="DynamicResourceAllocation",
+    ),
+    "DRAListTypeAttributes": Gate(
+        "- - - off",
+        fields="Device.attributes.*.bools Device.attributes.*.ints Device.attributes.*.strings "
+        "Device.attributes.*.versions",
+        is_implemented=False,
+    ),
+    "DRANodeAllocatableResources": Gate(
+        "- - - off",
+        fields="Pod.status.nodeAllocatableResourceClaimStatuses Device.nodeAllocatableResourceMappings",
+        is_implemented=False,
+    ),
+    "DRAPartitionableDevices": Gate(
+        "off off off on",
+        fields="Device.allNodes Device.consumesCounters Device.nodeName Device.nodeSelector "
+        "ResourceSlice.spec.perDeviceNodeSelection ResourceSlice.spec.sharedCounters",
+        needs="DynamicResourceAllocation",
+    ),
+    "DRAPrioritizedList": Gate(
+        "off on on on", fields="DeviceClaim.requests.*.firstAvailable", needs="DynamicResourceAllocation"
+    ),
+    "DRAResourceClaimDeviceStatus": Gate("on on on on", fields="ResourceClaim.status.devices"),
+    "DRAResourceClaimGranularStatusAuthorization": Gate("- - - on", needs="DRAResourceClaimDeviceStatus"),
+    "DeploymentReplicaSetTerminatingReplicas": Gate(
+        "off off on on", fields="Deployment.status.terminatingReplicas ReplicaSet.status.terminatingReplicas"
+    ),
+    "DynamicResourceAllocation": Gate(
+        "off on ON ON",
+        fields="Container.resources.claims Pod.status.resourceClaimStatuses PodSpec.resourceClaims",
+        resource="resourceclaims.resource.k8s.io",
+    ),
+    "EnvFiles": Gate("- off on on", fields="Container.env.*.valueFrom.fileKeyRef"),
+    "GenericWorkload": Gate("- - off off", fields="PodSpec.schedulingGroup", is_implemented=False),
+    "HPAConfigurableTolerance": Gate(
+        "off off on on",
+        fields="HorizontalPodAutoscaler.spec.behavior.scaleDown.tolerance "
+        "HorizontalPodAutoscaler.spec.behavior.scaleUp.tolerance",
+    ),
+    "HostnameOverride": Gate("- off on on", fields="PodSpec.hostnameOverride"),
+    "ImageVolume": Gate("off off on ON", fields="PodSpec.volumes.*.image"),
+    "ImageVolumeWithDigest": Gate(
+        "- - - off", fields="ContainerStatus.volumeMounts.*.volumeStatus", is_implemented=False
+    ),
+    "InPlacePodLevelResourcesVerticalScaling": Gate(
+        "- - off on",
+        fields="Pod.status.allocatedResources Pod.status.resources",
+        needs="NodeDeclaredFeatures PodLevelResources",
+    ),
+    "InPlacePodVerticalScaling": Gate(
+        "on on ON ON", fields="Container.resizePolicy ContainerStatus.allocatedResources ContainerStatus.resources"
+    ),
+    "InPlacePodVerticalScalingInitContainers": Gate("- - - on", needs="NodeDeclaredFeatures"),
+    "JobManagedBy": Gate("on on ON ON", fields="Job.spec.managedBy"),
+    "KubeletEnsureSecretPulledImages": Gate("off off on on"),
+    "MatchLabelKeysInPodTopologySpread": Gate(
+        "on on on on", fields="PodSpec.topologySpreadConstraints.*.matchLabelKeys"
+    ),
+    "MatchLabelKeysInPodTopologySpreadSelectorMerge": Gate("- on on on", needs="MatchLabelKeysInPodTopologySpread"),
+    "MaxUnavailableStatefulSet": Gate(
+        "off off off off", fields="StatefulSet.spec.updateStrategy.rollingUpdate.maxUnavailable"
+    ),
+    "MutableCSINodeAllocatableCount": Gate(
+        "off off on ON",
+        fields="CSIDriver.spec.nodeAllocatableUpdatePeriodSeconds VolumeAttachment.status.attachError.errorCode "
+        "VolumeAttachment.status.detachError.errorCode",
+    ),
+    "MutablePodResourcesForSuspendedJobs": Gate("- - off on"),
+    "MutableSchedulingDirectivesForSuspendedJobs": Gate("- - off on"),
+    "MutatingAdmissionPolicy": Gate(
+        "off off off on", resource="mutatingadmissionpolicies.admissionregistration.k8s.io"
+    ),
+    "NodeDeclaredFeatures": Gate("- - off on", fields="Node.status.declaredFeatures"),
+    "PodCertificateRequest": Gate(
+        "- off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
+    ),
+    "PodLevelResources": Gate("off on on on", fields="PodSpec.resources"),
+    "PodObservedGenerationTracking": Gate(
+        "off on ON ON", fields="Pod.status.conditions.*.observedGeneration Pod.status.observedGeneration"
+    ),
+    "PodTopologyLabelsAdmission": Gate("off off on on"),
+    "PreferSameTrafficDistribution": Gate("off on ON ON", fields="EndpointSlice.endpoints.*.hints.forNodes"),
+    "PreventStaticPodAPIReferences": Gate("- on on on"),
+    "RelaxedServiceNameValidation": Gate("- off off on"),
+    "ResourceHealthStatus": Gate("off off off on", fields="ContainerStatus.allocatedResourcesStatus"),
+    "ResourceHealthStatusMessage": Gate(
+        "- - - on",
+        fields="ContainerStatus.allocatedResourcesStatus.*.resources.*.message",
+        needs="ResourceHealthStatus",
+    ),
+    "RestartAllContainersOnContainerExits": Gate("- - off on", needs="ContainerRestartRules NodeDeclaredFeatures"),
+    "SELinuxChangePolicy": Gate("on on on ON", fields="PodSpec.securityContext.seLinuxChangePolicy"),
+    "ServiceCIDRStatusFieldWiping": Gate("- - - on"),
+    "StrictIPCIDRValidation": Gate("off off off on"),
+    "TokenRequestServiceAccountUIDValidation": Gate("- on on on"),
+    "UserNamespacesSupport": Gate("on on on ON", fields="PodSpec.hostUsers"),
+    "VolumeAttributesClass": Gate(
+        "off on on ON",
+        fields="PersistentVolume.spec.volumeAttributesClassName "
+        "PersistentVolumeClaim.spec.volumeAttributesClassName "
+        "PersistentVolumeClaim.status.currentVolumeAttributesClassName "
+        "PersistentVolumeClaim.status.modifyVolumeStatus",
+        resource="volumeattributesclasses.storage.k8s.io",
+    ),
+    "VolumeLimitScaling": Gate(
+        "- - off off", fields="CSIDriver.spec.preventPodSchedulingIfMissing", is_implemented=False
+    ),
+    "WatchList": Gate("off on on on"),
+}
+
+FIXED_GATES: Final = {
+    "- - - off": "CRIListStreaming ControllerManagerReleaseLeaderElectionLockOnExit DRAResourcePoolStatus "
+    "DRAWorkloadResourceClaims ManifestBasedAdmissionControlConfig NativeHistograms "
+    "PersistentVolumeClaimUnusedSinceTime PodLevelResourceManagers PodsAPI ShardedListAndWatch "
+    "TopologyAwareWorkloadScheduling WorkloadAwarePreemption WorkloadWithJob",
+    "- - - on": "AllowServiceExternalIPs AtomicFIFO ClientsAllowCARotation ClientsAllowTLSCacheGC "
+    "DeclarativeValidationBeta ExtendWebSocketsToKubelet PLEGOnDemandRelist "
+    "ReloadKubeletClientCAFile StaleControllerConsistencyDaemonSet "
+    "StaleControllerConsistencyJob StaleControllerConsistencyReplicaSet "
+    "StaleControllerConsistencyStatefulSet UnlockWhileProcessingFIFO",
+    "- - off off": "ChangeContainerStatusOnKubeletRestart CloudControllerManagerWatchBasedRoutesReconciliation "
+    "DRADeviceTaintRules GangScheduling MutablePVNodeAffinity "
+    "TaintTolerationComparisonOperators UserNamespacesHostNetworkSupport",
+    "- - on on": "InOrderInformersBatchProcess OpportunisticBatching "
+    "StructuredAuthenticationConfigurationJWKSMetrics",
+    "- ON ON ON": "ProbeHostPodSecurityStandards",
+    "- off off off": "InPlacePodVerticalScalingExclusiveMemory SchedulerAsyncAPICalls",
+    "- off on on": "NominatedNodeNameForExpectation",
+    "- on on on": "DRASchedulerFilterTimeout DetectCacheInconsistency KubeletPodResourcesListUseActivePods "
+    "SizeBasedListCostEstimate StatefulSetSemanticRevisionComparison "
+    "StructuredAuthenticationConfigurationEgressSelector",
+    "OFF OFF OFF OFF": "AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion",
+    "ON ON ON ON": "APIPriorityAndFairness AdmissionWebhookMatchConditions AggregatedDiscoveryEndpoint "
+    "AnyVolumeDataSource BtreeWatchCache CPUManager CPUManagerPolicyOptions "
+    "CRDValidationRatcheting CSIMigrationPortworx ComponentSLIs CronJobTimeZone "
+    "CronJobsScheduledAnnotation CustomResourceFieldSelectors "
+    "CustomResourceValidationExpressions DevicePluginCDIDevices DevicePlugins ElasticIndexedJob "
+    "EphemeralContainers GRPCContainerProbe HPAContainerMetrics HonorPVReclaimPolicy "
+    "IPv6DualStack IndexedJob JobBackoffLimitPerIndex JobPodFailurePolicy JobSuccessPolicy "
+    "LoadBalancerIPMode LogarithmicScaleDown MatchLabelKeysInPodAffinity MemoryManager "
+    "MinDomainsInPodTopologySpread MixedProtocolLBService NFTablesProxyMode "
+    "NodeInclusionPolicyInPodTopologySpread PDBUnhealthyPodEvictionPolicy "
+    "PodDisruptionConditions PodHostIPs PodIndexLabel PodSchedulingReadiness PodSecurity "
+    "ReadWriteOncePod RecursiveReadOnlyMounts RetryGenerateName ServerSideApply "
+    "ServerSideFieldValidation ServiceAccountTokenJTI ServiceAccountTokenNodeBinding "
+    "ServiceAccountTokenNodeBindingValidation ServiceAccountTokenPodNodeInfo "
+    "ServiceTrafficDistribution SidecarContainers SizeMemoryBackedVolumes "
+    "StatefulSetAutoDeletePVC StatefulSetStartOrdinal StrictCostEnforcementForVAP "
+    "StrictCostEnforcementForWebhooks StructuredAuthorizationConfiguration SuspendJob "
+    "TTLAfterFinished TopologyAwareHints TopologyManager ValidatingAdmissionPolicy",
+    "off OFF OFF OFF": "LegacySidecarContainers",
+    "off off OFF OFF": "AllowOverwriteTerminationGracePeriodSeconds UserNamespacesPodSecurityStandards",
+    "off off off OFF": "GitRepoVolumeDriver InTreePluginPortworxUnregister SeparateCacheWatchRPC",
+    "off off off ON": "InPlacePodVerticalScalingAllocatedStatus",
+    "off off off off": "APIServingWithRoutine AllAlpha AllowDNSOnlyNodeCSR "
+    "AllowInsecureKubeletCertificateSigningRequests AllowUnsafeMalformedObjectDeletion "
+    "CBORServingAndStorage CPUManagerPolicyAlphaOptions CSIVolumeHealth ClientsAllowCBOR "
+    "ClientsPreferCBOR CloudControllerManagerWebhook ClusterTrustBundle "
+    "ConcurrentWatchObjectDecode CoordinatedLeaderElection CrossNamespaceVolumeDataSource "
+    "DeclarativeValidationTakeover EventedPLEG HPAScaleToZero "
+    "InPlacePodVerticalScalingExclusiveCPUs KMSv1 KubeletInUserNamespace "
+    "KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring "
+    "LoggingAlphaOptions MemoryQoS PodAndContainerStatsFromCRI PodLogsQuerySplitStreams "
+    "QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi SELinuxMount "
+    "StorageCapacityScoring StorageVersionAPI StorageVersionMigrator "
+    "TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
+    "off off off on": "ComponentStatusz CustomCPUCFSQuotaPeriod UnknownVersionInteroperabilityProxy "
+    "WatchCacheInitializationPostStartHook",
+    "off off on on": "InformerResourceVersion KubeletCrashLoopBackOffMax WatchListClient",
+    "off on ON ON": "DisableAllocatorDualWrite",
+    "off on on ON": "ExternalServiceAccountTokenSigner KubeletPSI KubeletPodResourcesDynamicResources "
+    "KubeletPodResourcesGet",
+    "off on on on": "KubeletServiceAccountTokenForCredentialProviders ListFromCacheSnapshot "
+    "WindowsGracefulNodeShutdown",
+    "on ON ON ON": "APIServerTracing AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
+    "AuthorizeWithSelectors ConsistentListFromCache JobPodReplacementPolicy "
+    "KubeletCgroupDriverFromCRI KubeletTracing MultiCIDRServiceAllocator NodeSwap "
+    "OrderedNamespaceDeletion PodLifecycleSleepAction PodLifecycleSleepActionAllowZero "
+    "RecoverVolumeExpansionFailure RelaxedDNSSearchValidation "
+    "RelaxedEnvironmentVariableValidation ResilientWatchCacheInitialization "
+    "SchedulerQueueingHints SeparateTaintEvictionController StreamingCollectionEncodingToJSON "
+    "StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration WinDSR "
+    "WinOverlay",
+    "on on ON ON": "AggregatedDiscoveryRemoveBetaType ExecProbeTimeout ImageMaximumGCAge "
+    "SupplementalGroupsPolicy SystemdWatchdog",
+    "on on on ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
+    "NodeLogQuery ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
+    "on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
+    "CPUManagerPolicyBetaOptions ContainerCheckpoint ContextualLogging "
+    "DisableCPUQuotaWithExclusiveCPUs GracefulNodeShutdown "
+    "GracefulNodeShutdownBasedOnPodPriority KubeletSeparateDiskGC LoggingBetaOptions "
+    "OpenAPIEnums PodDeletionCost PodReadyToStartContainersCondition PortForwardWebsockets "
+    "ReloadKubeletServerCertificateFile RemoteRequestHeaderUID RotateKubeletServerCertificate "
+    "SchedulerAsyncPreemption SchedulerPopFromBackoffQ ServiceAccountNodeAudienceRestriction "
+    "StorageNamespaceIndex StorageVersionHash TopologyManagerPolicyBetaOptions "
+    "TranslateStreamCloseWebsocketRequests UnauthenticatedHTTP2DOSMitigation",
+}
+"""The other gates, by lifetime. No code reads them, so each accepts only its default."""
+
+CHANGES: Final = {
+    "MemoryLimitDecrease": "1.34",
+}
+"""The behaviors that upstream changed without a gate, each under a name of Argosy's and with its first version."""
+
+RESOURCES: Final = {
+    "deviceclasses.resource.k8s.io": "1.34",
+    "resourceclaims.resource.k8s.io": "1.34",
+    "resourceclaimtemplates.resource.k8s.io": "1.34",
+    "resourceslices.resource.k8s.io": "1.34",
+    "volumeattributesclasses.storage.k8s.io": "1.34",
+    "mutatingadmissionpolicies.admissionregistration.k8s.io": "1.36",
+    "mutatingadmissionpolicybindings.admissionregistration.k8s.io": "1.36",
+}
+"""The first version that serves a resource. Before that it is alpha or beta, and so is disabled by default."""
+
+FIELDS: Final = {
+    "Container.restartPolicyRules": "1.34",
+    "EnvVarSource.fileKeyRef": "1.34",
+    "EphemeralContainer.restartPolicyRules": "1.34",
+    "PodSpec.hostnameOverride": "1.34",
+    "PodStatus.extendedResourceClaimStatus": "1.34",
+    "VolumeProjection.podCertificate": "1.34",
+    "CSIDriverSpec.serviceAccountTokenInSecrets": "1.35",
+    "CustomResourceDefinitionCondition.observedGeneration": "1.35",
+    "CustomResourceDefinitionStatus.observedGeneration": "1.35",
+    "NodeStatus.declaredFeatures": "1.35",
+    "PodCertificateProjection.userAnnotations": "1.35",
+    "PodStatus.allocatedResources": "1.35",
+    "PodStatus.resources": "1.35",
+    "CSIDriverSpec.preventPodSchedulingIfMissing": "1.36",
+    "Device.nodeAllocatableResourceMappings": "1.36",
+    "DeviceAttribute.bools": "1.36",
+    "DeviceAttribute.ints": "1.36",
+    "DeviceAttribute.strings": "1.36",
+    "DeviceAttribute.versions": "1.36",
+    "ListMeta.shardInfo": "1.36",
+    "PodSpec.schedulingGroup": "1.36",
+    "PodStatus.nodeAllocatableResourceClaimStatuses": "1.36",
+    "ResourceHealth.message": "1.36",
+    "VolumeMountStatus.volumeStatus": "1.36",
+}
+"""The first version whose schema has a field, by TYPE.FIELD. To earlier versions it is an unknown field."""
