@@ -93,11 +93,13 @@ class HttpClient(Protocol):
         """
 
 
-def verifying_tls_context(ca: str = "") -> ReloadingTlsContext:
+def verifying_tls_context(ca: str = "", *, lazily: bool = False) -> ReloadingTlsContext:
     """Return a TLS context that verifies servers against the PEM bundle `ca`, or else the system's CAs.
 
     It follows Go's rules, which webhook authors know: any certificate in the bundle is trusted, even if it is not a
     CA, and the name must be a subject alternative name. Raises ssl.SSLError if the bundle has no certificate.
+
+    Loading the system's CAs takes 0.1 s and over 1 MiB. `lazily` leaves that to an event loop's first connection.
     """
     context = ReloadingTlsContext(ssl.PROTOCOL_TLS_CLIENT)
     context.hostname_checks_common_name = False
@@ -105,6 +107,8 @@ def verifying_tls_context(ca: str = "") -> ReloadingTlsContext:
     if ca:
         context.load_verify_locations(cadata=ca)
         context.verify_flags |= ssl.VERIFY_X509_PARTIAL_CHAIN
+    elif lazily:
+        context.needs_system_cas = True
     else:
         context.load_default_certs()
     context.set_alpn_protocols(["http/1.1"])

@@ -19,6 +19,8 @@ class ReloadingTlsContext(ssl.SSLContext):
 
     _files = ("", "")
     _stamps: tuple[object, ...] = ()
+    needs_system_cas = False
+    """Whether an event loop's next connection must first load the system's CAs."""
 
     def load_and_watch_cert(self, certificate: str, key: str) -> None:
         """Load a certificate and key from these PEM files, and reload them for new connections whenever the files
@@ -39,6 +41,9 @@ class ReloadingTlsContext(ssl.SSLContext):
         session: ssl.SSLSession | None = None,
     ) -> ssl.SSLObject:
         """Reload changed certificate files, then wrap the connection. Event loops call this for each one."""
+        if self.needs_system_cas:
+            self.load_default_certs()
+            self.needs_system_cas = False
         if self._files[0]:
             self._reload_if_changed()
         return super().wrap_bio(incoming, outgoing, server_side, server_hostname, session)

@@ -7,9 +7,11 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import functools
 import os
 import re
 import socket
+import ssl
 from dataclasses import asdict, dataclass, replace
 from typing import TYPE_CHECKING, Any, Final
 
@@ -22,6 +24,7 @@ from argosy.deploy.spec.layout import KUBELET_PORT
 from argosy.deploy.spec.processes import TlsProbe
 from argosy.deploy.supervisor.unit import BACKOFF_RESET_S, UnitState
 from argosy.host import RealClock
+from argosy.wire.renewed_tls import file_versions
 
 if TYPE_CHECKING:
     from argosy.deploy.supervisor.supervisor import Supervisor
@@ -194,20 +197,27 @@ async def check_process(namespace: str, probe: TlsProbe | None, pid: int, timeou
     return await asyncio.to_thread(_tls_problem, namespace, probe, timeout_s)
 
 
+@functools.lru_cache(maxsize=16)
+def _build_probe_context(ca: str, certificate: str, key: str, _versions: tuple[object, ...]) -> ssl.SSLContext:
+    """Build a probe's TLS context once for each version of its files, because that costs more than a handshake."""
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname = False
+    context.load_verify_locations(ca)
+    context.load_cert_chain(certificate, key)
+    return context
+
+
 def _tls_problem(namespace: str, probe: TlsProbe, timeout_s: float = PROBE_TIMEOUT_S) -> str:
     """Return an empty string if a server completes a TLS handshake with a cluster certificate, or else the problem.
 
     A TCP connection is not enough, because a hung process still accepts those.
     """
-    import ssl
 
     def shake() -> str:
         # Connect before loading certificates: a starting process is polled often and refuses connections.
         with socket.create_connection((probe.host, probe.port), timeout=timeout_s) as sock:
-            context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-            context.check_hostname = False
-            context.load_verify_locations(probe.ca)
-            context.load_cert_chain(probe.identity + ".crt", probe.identity + ".key")
+            files = (probe.ca, probe.identity + ".crt", probe.identity + ".key")
+            context = _build_probe_context(*files, file_versions(*files))
             with context.wrap_socket(sock, server_hostname=probe.host):
                 return ""
 

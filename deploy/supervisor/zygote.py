@@ -17,6 +17,7 @@ import os
 import select
 import signal
 import socket
+import ssl
 import sys
 import threading
 from collections import deque
@@ -234,6 +235,7 @@ def run(link: socket.socket, modules: Sequence[str]) -> NoReturn:
     program.
     """
     gc.disable()
+    ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)  # OpenSSL builds its tables of algorithms now, and the forks share them.
     arguments = serve_fork_requests(link, modules)
     if arguments is not None and forked.module_from_command(arguments) == BOOT_MODULE:
         arguments = boot.main(arguments[-1], execute=False)

@@ -19,7 +19,7 @@ def load_credentials(
     if ca_file:
         with open(ca_file, encoding="ascii") as file:
             ca_pem = file.read()
-    tls = verifying_tls_context(ca_pem)
+    tls = verifying_tls_context(ca_pem, lazily=True)
     if certificate:
         tls.load_and_watch_cert(certificate, key)
     found = {}

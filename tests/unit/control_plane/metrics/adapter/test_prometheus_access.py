@@ -60,6 +60,16 @@ def test_token_and_headers_are_sent_only_to_a_verified_server(tmp_path: Path) ->
         query_over_tls(tmp_path, load_credentials(str(tmp_path / "other.crt"), "", "", "", []))
 
 
+def test_system_cas_are_loaded_for_the_first_query(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    authority = pki.CertificateAuthority.create("prometheus", real_host())
+    authority.key_pair.write(str(tmp_path / "ca"))
+    authority.issue("prom", hosts=["prom.test"], server=True).write(str(tmp_path / "server"))
+    monkeypatch.setenv("SSL_CERT_FILE", str(tmp_path / "ca.crt"))
+    credentials = load_credentials("", "", "", "", [])
+    assert credentials.tls.get_ca_certs() == []
+    assert query_over_tls(tmp_path, credentials)[0] == 7
+
+
 def test_malformed_prometheus_header_flag_is_rejected(tmp_path: Path) -> None:
     with pytest.raises(ValueError, match="--prometheus-header x: expected NAME=VALUE"):
         load_credentials("", "", "", "", ["x"])
