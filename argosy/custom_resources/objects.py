@@ -30,7 +30,7 @@ def request_body(obj: Model) -> JsonObject:
 class CustomObjects(Generic[T]):
     """The objects of one custom resource, as returned by `CustomResource.objects`.
 
-    The methods work like those of `resource`, the `Resource` behind this handle. Use that to patch and delete.
+    The methods work like those of `resource`, the `Resource` behind this handle. Use that for further options.
     """
 
     def __init__(self, cls: type[T], resource: Resource) -> None:
@@ -78,6 +78,14 @@ class CustomObjects(Generic[T]):
         """Create or update an object with server-side apply, and return the result."""
         manifest = meta.without_managed_fields(request_body(obj))
         return self._decode(await self.resource.apply(manifest, field_manager=field_manager, force=force))
+
+    async def patch(self, name: str, patch: JsonObject, *, namespace: str = "") -> T:
+        """Change an object with a merge patch, which uses the JSON names of fields, and return the result."""
+        return self._decode(await self.resource.patch(name, patch, namespace=namespace))
+
+    async def delete(self, name: str, *, namespace: str = "") -> None:
+        """Delete an object without waiting for it to go. Raises ApiError 404 if it does not exist."""
+        await self.resource.delete(name, namespace=namespace)
 
 
 class SyncCustomObjects(Generic[T]):
@@ -127,3 +135,11 @@ class SyncCustomObjects(Generic[T]):
         """Create or update an object with server-side apply, and return the result."""
         manifest = meta.without_managed_fields(request_body(obj))
         return self._decode(self.resource.apply(manifest, field_manager=field_manager, force=force))
+
+    def patch(self, name: str, patch: JsonObject, *, namespace: str = "") -> T:
+        """Change an object with a merge patch, which uses the JSON names of fields, and return the result."""
+        return self._decode(self.resource.patch(name, patch, namespace=namespace))
+
+    def delete(self, name: str, *, namespace: str = "") -> None:
+        """Delete an object without waiting for it to go. Raises ApiError 404 if it does not exist."""
+        self.resource.delete(name, namespace=namespace)

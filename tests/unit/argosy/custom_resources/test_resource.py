@@ -149,6 +149,10 @@ def test_typed_handle_reads_and_writes_instances(with_api) -> None:
         assert await websites.wait("a", namespace="default", until=lambda each: each.status is not None) == site
         async with contextlib.aclosing(websites.follow()) as events:
             assert await anext(events) == (EventType.ADDED, site)
+        site = await websites.patch("a", {"spec": {"replicas": 3}}, namespace="default")
+        assert (site.spec.image, site.spec.replicas) == ("a", 3)
+        await websites.delete("a", namespace="default")
+        assert await websites.list() == []
 
     with_api(check)
 
