@@ -17,7 +17,7 @@ from collections.abc import AsyncIterator, Callable, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final, Protocol
 
-from argosy import logs, versions
+from argosy import logs
 from argosy.access_warnings import AccessTracker
 from argosy.client import Client, Event, EventType, ObjectList, Resource
 from argosy.host import Host
@@ -411,6 +411,8 @@ class InformerFactory:
 
     def __init__(self, client: Client, host: Host, *, lean: bool = False) -> None:
         """Create the factory. With `lean`, cached objects have no managedFields, which saves memory."""
+        self.unserved_resources: frozenset[str] = frozenset()
+        """The resources, as PLURAL.GROUP, whose informers stay empty instead of waiting for them to be served."""
         self._lean = lean
         self._client = client
         self._host = host
@@ -519,6 +521,5 @@ class InformerFactory:
     def _start(self, key: tuple[str, ...]) -> None:
         group, _, plural = key[:3]
         informer = self._informers[key]
-        # Argosy's own components see no objects of a resource that their emulated Kubernetes version lacks.
-        work = informer.run() if versions.current().serves(group, plural) else informer._stay_empty()
+        work = informer._stay_empty() if f"{plural}.{group}" in self.unserved_resources else informer.run()
         self._tasks[key] = background.spawn_essential(work, f"informer {plural}")

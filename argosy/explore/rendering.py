@@ -11,6 +11,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from argosy import versions
 from argosy.config_file.documents import parse_documents
 from argosy.deploy.lifecycle import manifests
 from argosy.deploy.lifecycle.manifests import Manifest
@@ -21,7 +22,6 @@ CHART_FILE: Final = "Chart.yaml"
 RELEASE: Final = "operator"
 RENDER_TIMEOUT_S: Final = 300.0
 SHOWN_LINES: Final = 12
-_KUBERNETES_VERSION: Final = "1.36.0"
 
 
 def is_kustomization(path: Path) -> bool:
@@ -41,7 +41,7 @@ def render(path: Path, helm_flags: Sequence[str] = (), cwd: Path | None = None) 
         return read_output([*tool, "--load-restrictor=LoadRestrictionsNone", str(path.absolute())], path)
     if not is_chart(path):
         return manifests.read([str(path)])
-    flags = ["--include-crds", "--namespace=default", f"--kube-version={_KUBERNETES_VERSION}", *helm_flags]
+    flags = ["--include-crds", "--namespace=default", f"--kube-version={versions.current().version}.0", *helm_flags]
     rendered = read_output(["helm", "template", RELEASE, str(path.absolute()), *flags], path, cwd)
     return [item for item in rendered if "install" in meta.annotations(item.obj).get("helm.sh/hook", "install")]
 

@@ -6,6 +6,7 @@ from typing import Final, Literal
 
 from msgspec import Struct
 
+from argosy import versions
 from argosy.base.errors import UserError
 from argosy.explore.core.coverage import FULL_COVERAGE, Shard
 from argosy.objects.types import JsonObject
@@ -85,6 +86,8 @@ class Settings(Struct, kw_only=True):
     """Whether each run has a network of its own, with nothing but its cluster."""
     disabled_controllers: list[str] = []
     nodes: int = NODES
+    kubernetes_version: str = versions.DEFAULT_VERSION
+    feature_gates: tuple[str, ...] = ()
     ignored: list[str] = []
     faults: list[str] = []
     """The faults to inject, or none for all."""

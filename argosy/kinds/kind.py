@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from enum import Enum
 from functools import cached_property
 
+from argosy import versions
 from argosy.objects import durations, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
@@ -81,6 +82,8 @@ class Subresource:
     group: str
     version: str
     verbs: tuple[str, ...] = ("get", "patch", "update")
+    gate: str = ""
+    """The feature gate without which it is not served, if any."""
 
 
 def no_errors(_obj: JsonObject) -> list[FieldError]:
@@ -302,6 +305,11 @@ class Kind:
         if any(column.name == NAME_COLUMN.name for column in self.columns):
             return self.columns
         return (NAME_COLUMN, *(self.columns or (AGE_COLUMN,)))
+
+    @property
+    def served_subresources(self) -> list[Subresource]:
+        """The subresources that no disabled feature gate removes."""
+        return [sub for sub in self.subresources if not sub.gate or versions.is_enabled(sub.gate)]
 
     def subresource(self, name: str) -> Subresource | None:
         """Return the kind's subresource with this name, or None if it has none."""

@@ -25,6 +25,7 @@ DEPRECATED_NODE_LABELS: Final = {
 }
 """Deprecated node labels, each with the warning for a selector that uses it."""
 BETA_STORAGE_CLASS_ANNOTATION: Final = "volume.beta.kubernetes.io/storage-class"
+LEGACY_FORM_TEXT: Final = "will be considered invalid in a future Kubernetes release: use"
 MAX_DNS_LABEL_CHARS: Final = 63
 
 
@@ -68,6 +69,11 @@ def get_fractional_byte_warnings(amounts: Mapping[str, object] | None, path: str
 
 def get_ip_warnings(text: object, path: str) -> list[str]:
     """Return a warning if an IPv6 address or CIDR is not in canonical form."""
+    given = str(text).strip()
+    if "/" in given and names.check_cidr(given) and not names.check_legacy_cidr(given):
+        return _get_legacy_cidr_warnings(given, path)
+    if names.check_ip(given) and not names.check_legacy_ip(given):
+        return [f'{path}: non-standard IP address "{given}" {LEGACY_FORM_TEXT} "{names.normalize_legacy_ip(given)}"']
     kind = "IPv6 CIDR value" if "/" in str(text) else "IPv6 address"
     try:
         usual = ipaddress.ip_network(str(text).strip()) if "/" in str(text) else ipaddress.ip_address(str(text))
@@ -76,6 +82,18 @@ def get_ip_warnings(text: object, path: str) -> list[str]:
     if usual.version == 4 or str(usual) == str(text):
         return []
     return [f'{path}: {kind} "{text}" should be in RFC 5952 canonical format ("{usual}")']
+
+
+def _get_legacy_cidr_warnings(given: str, path: str) -> list[str]:
+    """Return the warnings for a CIDR that only StrictIPCIDRValidation rejects."""
+    parsed = ipaddress.ip_interface(names.normalize_legacy_ip(given))
+    found = []
+    if parsed.ip != parsed.network.network_address:
+        choices = f'"{parsed.network}" or "{parsed.ip}/{parsed.max_prefixlen}"'
+        found.append(f'{path}: CIDR value "{given}" is ambiguous in this context (should be {choices}?)')
+    if names.check_cidr(given) != [names.HOST_BITS_MESSAGE]:
+        found.append(f'{path}: non-standard CIDR value "{given}" {LEGACY_FORM_TEXT} "{parsed.network}"')
+    return found
 
 
 def get_hostname_warnings(name: str, used_in: str) -> list[str]:

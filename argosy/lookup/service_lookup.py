@@ -13,6 +13,7 @@ from typing import Final
 from argosy.informer import Informer, InformerFactory
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import index_by_service, is_ready
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 ENDPOINT_SLICES: Final = ("discovery.k8s.io", "v1", "endpointslices")
@@ -96,7 +97,7 @@ class ServiceLookup:
         for item in self._slices.by_index(_INDEX, key):
             target = port if is_direct else _find_target_port(service, item, port)
             for endpoint in item.get("endpoints") or ():
-                address = str(endpoint["addresses"][0])
+                address = normalize_legacy_ip(str(endpoint["addresses"][0]))
                 name = endpoint.get("hostname") or address.replace(".", "-").replace(":", "-")
                 if target and is_ready(endpoint) and pod in ("", name):
                     found = True

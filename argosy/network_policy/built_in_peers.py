@@ -18,6 +18,7 @@ from typing import Final
 from argosy.network_policy.policy import IpBlock, PodPeer, PolicyPort, Rule
 from argosy.objects import meta, names
 from argosy.objects.endpoint_slice import CLIENT_ADDRESSES_ANNOTATION, DNS_SLICE_NAME, INGRESS_SLICE_NAMES
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 
@@ -95,7 +96,11 @@ def parse_built_in_component(slice_: JsonObject) -> BuiltInComponent | None:
     identity = IDENTITIES_BY_SLICE.get(meta.name(slice_))
     if identity is None:
         return None
-    addresses = [text for item in slice_.get("endpoints") or () for text in item.get("addresses") or ()]
+    addresses = [
+        text
+        for item in slice_.get("endpoints") or ()
+        for text in map(normalize_legacy_ip, item.get("addresses") or ())
+    ]
     served = [
         ComponentPort(str(address), str(port.get("protocol") or "TCP"), str(port["name"]), int(port["port"]), usual)
         for address in addresses

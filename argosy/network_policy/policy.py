@@ -13,6 +13,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.objects import meta, names, selectors
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.selectors import Selector
 from argosy.objects.types import JsonObject
 
@@ -164,7 +165,7 @@ def _parse_rules(rules: list[JsonObject] | None, peers: str, namespace: str) -> 
 def _parse_peer(peer: JsonObject, namespace: str) -> PodPeer | IpBlock:
     block = peer.get("ipBlock")
     if block is not None:
-        whole = ipaddress.ip_network(block["cidr"], strict=False)
+        whole = ipaddress.ip_network(normalize_legacy_ip(block["cidr"]), strict=False)
         return IpBlock(str(whole), _merge_cidrs(block.get("except") or (), whole.version))
     pods = selectors.from_label_selector(peer.get("podSelector") or {})
     if peer.get("namespaceSelector") is None:
@@ -185,7 +186,7 @@ def _parse_port(port: JsonObject) -> PolicyPort:
 
 def _merge_cidrs(texts: Iterable[str], version: int) -> tuple[str, ...]:
     """Merge overlapping CIDRs of one IP version, because nftables rejects sets with overlaps."""
-    networks = [ipaddress.ip_network(text, strict=False) for text in texts]
+    networks = [ipaddress.ip_network(normalize_legacy_ip(text), strict=False) for text in texts]
     if version == 4:
         found = ipaddress.collapse_addresses(item for item in networks if isinstance(item, ipaddress.IPv4Network))
         return tuple(str(item) for item in found)

@@ -13,6 +13,7 @@ from typing import Final
 
 from argosy.base.ip_families import ip_family
 from argosy.objects import conditions, meta
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 CLEANUP_FINALIZER: Final = "service.kubernetes.io/load-balancer-cleanup"
@@ -74,7 +75,7 @@ def annotated_source_ranges(service: JsonObject) -> list[str]:
 def ingress_ips(service: JsonObject) -> tuple[str, ...]:
     """Return the Service's load balancer IPs. Argosy assigns at most one per IP family."""
     ingress = (meta.status(service).get("loadBalancer") or {}).get("ingress") or ()
-    return tuple(str(item["ip"]) for item in ingress if item.get("ip"))
+    return tuple(normalize_legacy_ip(str(item["ip"])) for item in ingress if item.get("ip"))
 
 
 def assigned_node(service: JsonObject) -> tuple[str, bool]:

@@ -8,6 +8,8 @@ from __future__ import annotations
 import ipaddress
 import re
 
+from argosy import versions
+
 MAX_LABEL_LENGTH = 63
 MAX_SUBDOMAIN_LENGTH = 253
 MAX_QUALIFIED_NAME_LENGTH = 63
@@ -114,6 +116,7 @@ C_IDENTIFIER_MESSAGE = _regex_error(
     "MY_NAME",
     "MyName",
 )
+HOST_BITS_MESSAGE = "must not have bits set beyond the prefix length"
 PORT_MESSAGE = "must be between 1 and 65535, inclusive"
 NON_NEGATIVE_MESSAGE = "must be greater than or equal to 0"
 
@@ -266,6 +269,11 @@ def check_port_name(text: str) -> list[str]:
     return problems
 
 
+def check_service_name(text: str) -> list[str]:
+    """Validate a Service's name, and return the error messages, if any."""
+    return check_dns_label(text) if versions.is_enabled("RelaxedServiceNameValidation") else check_dns1035_label(text)
+
+
 def check_port(number: object) -> list[str]:
     """Validate that a port is an integer from 1 to 65535, and return the error messages, if any."""
     return [] if isinstance(number, int) and 1 <= number <= 65535 else [PORT_MESSAGE]
@@ -282,7 +290,7 @@ def _without_zeros(text: str) -> str:
 
 
 def check_ip(text: object) -> list[str]:
-    """Validate an IP address, rejecting ambiguous forms (strict validation, since Kubernetes 1.36)."""
+    """Validate an IP address, rejecting ambiguous forms."""
     given = text if isinstance(text, str) and "%" not in text else ""
     if _ipv4.fullmatch(given):
         return []
@@ -311,8 +319,40 @@ def check_cidr(text: object) -> list[str]:
     if _is_mapped(network.network_address):
         return ["must not have an IPv4-mapped IPv6 address"]
     if network.network_address != ipaddress.ip_address(given):
-        return ["must not have bits set beyond the prefix length"]
+        return [HOST_BITS_MESSAGE]
     return []
+
+
+def normalize_legacy_ip(text: str) -> str:
+    """Return an IP address or CIDR as Kubernetes reads it: without leading zeros, and as IPv4 if it is IPv4-mapped.
+
+    Without StrictIPCIDRValidation, objects may hold such forms, which the kernel's tools and nginx would misread.
+    """
+    if versions.is_enabled("StrictIPCIDRValidation"):
+        return text
+    given, slash, length = text.partition("/")
+    try:
+        address = ipaddress.ip_address(_without_zeros(given) if "." in given else given)
+    except ValueError:
+        return text
+    if slash and not re.fullmatch("[0-9]{1,8}", length):
+        return text
+    bits = int(length or address.max_prefixlen)
+    if isinstance(address, ipaddress.IPv6Address) and address.ipv4_mapped is not None and bits >= 96:
+        address = address.ipv4_mapped
+        bits -= 96
+    return f"{address}/{bits}" if slash else str(address)
+
+
+def check_legacy_ip(text: object) -> list[str]:
+    """Validate an IP address in a field that is older than strict validation (`IsValidIPForLegacyField`)."""
+    return check_ip(normalize_legacy_ip(str(text)))
+
+
+def check_legacy_cidr(text: object) -> list[str]:
+    """Validate a CIDR in a field that is older than strict validation (`IsValidCIDRForLegacyField`)."""
+    problems = check_cidr(normalize_legacy_ip(str(text)))
+    return [] if problems == [HOST_BITS_MESSAGE] and not versions.is_enabled("StrictIPCIDRValidation") else problems
 
 
 def check_interface_address(text: str) -> list[str]:

@@ -100,12 +100,14 @@ class Cluster(BaseCluster):
         api_only: bool = False,
         ip_family: str = "",
         segments: int = 1,
+        kubernetes_version: str = "",
     ) -> Cluster:
         """Create a cluster with `argosy up`, and return once every node is Ready. Remove it with `stop`.
 
         `stores` is the number of etcd members, and `flags` are further flags for `argosy up`. With `api_only`, nodes
         only simulate containers and state stays in memory. `ip_family` is `ipv4` (the default), `ipv6` or `dual`.
         With several `segments`, nodes are spread over that many subnets and pod traffic between them is tunnelled.
+        `kubernetes_version`, such as `1.34`, selects an earlier version than the default.
         """
         cluster = cls._with_temp_kubeconfig(name or leftovers.generate_cluster_name(), kubectl, api_only=api_only)
         kind = ["--nodes", str(nodes), "--stores", str(stores), "--no-uplink"]
@@ -113,6 +115,8 @@ class Cluster(BaseCluster):
             kind = ["--api-only", "--in-memory", "--hollow-nodes", str(nodes)]
         if ip_family:
             kind += ["--ip-family", ip_family]
+        if kubernetes_version:
+            kind += ["--kubernetes-version", kubernetes_version]
         if segments != 1:
             kind += ["--segments", str(segments)]
         try:

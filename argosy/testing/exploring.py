@@ -13,6 +13,8 @@ import pytest
 
 from argosy.base.errors import UserError, describe_error
 from argosy.base.verdict import Doubt, Verdict
+from argosy.deploy.spec.cluster import ClusterConfig, require_config
+from argosy.deploy.spec.layout import Layout
 from argosy.explore import explorer, html_report
 from argosy.explore.core.coverage import parse_coverage, parse_shard
 from argosy.explore.core.identity import parse_ids
@@ -92,9 +94,9 @@ class Exploring:
             return
         if cancel_timeout := getattr(item.config.hook, "pytest_timeout_cancel_timer", None):
             cancel_timeout(item=item)
-        self._explore(item)
+        self._explore(item, require_config(Layout(cluster.name)))
 
-    def _explore(self, item: pytest.Item) -> None:
+    def _explore(self, item: pytest.Item, cluster: ClusterConfig) -> None:
         directory = results.directory_for_test(self._options.results, item.nodeid)
         cache = getattr(self._config, "cache", None)  # Unlike the test's directory, it survives the next test run.
         settings = Settings(
@@ -106,6 +108,8 @@ class Exploring:
                     cwd=str(self._config.invocation_params.dir),
                 )
             ],
+            kubernetes_version=cluster.kubernetes_version,
+            feature_gates=cluster.feature_gates,
             ignored=self._config.getoption("argosy_explore_ignore") or [],
             patience_s=self._patience_s,
             budget_s=self._budget_s,

@@ -124,7 +124,10 @@ def cluster(cluster_kubectl: str, cluster_flags: Sequence[str], pytestconfig: py
         else:
             # Omit the flag for IPv4, so that a config file in `cluster_flags` can choose another family.
             family = ("--ip-family", options.ip_family) if options.ip_family != "ipv4" else ()
-            running = Cluster.start(name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags), api_only=api_only)
+            version = ("--kubernetes-version", options.kubernetes_version) if options.kubernetes_version else ()
+            running = Cluster.start(
+                name, kubectl=cluster_kubectl, flags=(*family, *cluster_flags, *version), api_only=api_only
+            )
         stack.callback(running.leave if exists or options.keep_cluster else running.stop)
         if os.geteuid() != 0 and not running.api_only:
             _note_limitation(running, pytestconfig)
@@ -149,8 +152,8 @@ def _note_limitation(rootless: Cluster, config: pytest.Config) -> None:
 def _cluster_exists(name: str, options: PluginOptions) -> bool:
     """Return whether a cluster called `name` exists on this machine.
 
-    Fail the test if the name is invalid, or if the existing cluster does not match `--argosy-cluster` or
-    `--argosy-ip-family`.
+    Fail the test if the name is invalid, or if the existing cluster does not match `--argosy-cluster`,
+    `--argosy-ip-family` or `--argosy-kubernetes-version`.
     """
     from argosy.deploy.spec import cluster as stored
     from argosy.deploy.spec.layout import Layout
@@ -166,4 +169,7 @@ def _cluster_exists(name: str, options: PluginOptions) -> bool:
     if config is not None and requested_families not in (None, set(config.ip_families)):
         there = " and ".join(config.ip_families)
         pytest.fail(f"--argosy-ip-family={options.ip_family}: cluster {name!r} has {there}", pytrace=False)
+    if config is not None and options.kubernetes_version not in ("", config.kubernetes_version):
+        flag = f"--argosy-kubernetes-version={options.kubernetes_version}"
+        pytest.fail(f"{flag}: cluster {name!r} runs Kubernetes {config.kubernetes_version}", pytrace=False)
     return config is not None

@@ -10,6 +10,7 @@ from typing import Final
 
 import pytest
 
+from argosy import versions
 from argosy.base.well_known import EXPLORE_SOCKET_ENV_VAR
 
 _CHOICES: Final = {
@@ -34,8 +35,8 @@ _CHOICES: Final = {
 }
 """Each option's choices and help text. The first choice is the default."""
 DEFAULT_RESULTS_DIR: Final = "argosy-results"
-OPTION_ALIASES: Final = ("--keep-cluster", "--cluster-name")
-"""Short aliases that match pytest-kind's options."""
+OPTION_ALIASES: Final = ("--keep-cluster", "--cluster-name", "--kubernetes-version")
+"""Short aliases that match the options of pytest-kind and `argosy up`."""
 
 
 @dataclass(frozen=True)
@@ -53,6 +54,7 @@ class PluginOptions:
     explores: bool = False
     explore_socket: str = ""
     """The socket of the exploration's run that started this pytest, if one did."""
+    kubernetes_version: str = ""
 
 
 OPTIONS_STASH_KEY: Final = pytest.StashKey[PluginOptions]()
@@ -91,6 +93,12 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         metavar="SEED",
         help="Replay and record `simulated_cluster` tests with this seed.",
     )
+    group.addoption(
+        "--argosy-kubernetes-version",
+        metavar="VERSION",
+        help="Kubernetes version of `cluster` and `simulated_cluster`, such as 1.34. Alias: --kubernetes-version.",
+    )
+    parser.addini("argosy_kubernetes_version", "Default for --argosy-kubernetes-version.")
     _add_explore_options(group)
 
 
@@ -152,7 +160,16 @@ def read_options(config: pytest.Config) -> PluginOptions:
         cluster_name=config.getoption("argosy_cluster_name"),
         explores=bool(config.getoption("argosy_explore") or config.getoption("argosy_explore_replay")),
         explore_socket=os.environ.get(EXPLORE_SOCKET_ENV_VAR, ""),
+        kubernetes_version=_kubernetes_version(config),
     )
+
+
+def _kubernetes_version(config: pytest.Config) -> str:
+    given = config.getoption("argosy_kubernetes_version") or config.getini("argosy_kubernetes_version")
+    try:
+        return versions.parse_version(given) if given else ""
+    except ValueError as error:
+        raise pytest.UsageError(f"--argosy-kubernetes-version: {error}") from None
 
 
 def _choice(config: pytest.Config, name: str) -> str:

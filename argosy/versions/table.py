@@ -28,6 +28,7 @@ class Gate(NamedTuple):
 
 
 GATES: Final = {
+    "AggregatedDiscoveryRemoveBetaType": Gate("on on ON ON"),
     "AuthorizePodWebsocketUpgradeCreatePermission": Gate("- - on on"),
     "CRDObservedGenerationTracking": Gate(
         "- - off on",
@@ -42,7 +43,7 @@ GATES: Final = {
     "ComponentFlagz": Gate("off off off on"),
     "ConstrainedImpersonation": Gate("- - off on"),
     "ContainerRestartRules": Gate("- off on on", fields="Container.restartPolicyRules"),
-    "ContainerStopSignals": Gate("off off off off", fields="Container.lifecycle.stopSignal"),
+    "ContainerStopSignals": Gate("off off off off", fields="Container.lifecycle.stopSignal", is_implemented=False),
     "DRAAdminAccess": Gate(
         "off on on ON",
         fields="DeviceClaim.requests.*.exactly.adminAccess DeviceResult.adminAccess",
@@ -144,6 +145,7 @@ GATES: Final = {
         "- off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
     ),
     "PodLevelResources": Gate("off on on on", fields="PodSpec.resources"),
+    "PodLogsQuerySplitStreams": Gate("off off off off"),
     "PodObservedGenerationTracking": Gate(
         "off on ON ON", fields="Pod.status.conditions.*.observedGeneration Pod.status.observedGeneration"
     ),
@@ -229,7 +231,7 @@ FIXED_GATES: Final = {
     "DeclarativeValidationTakeover EventedPLEG HPAScaleToZero "
     "InPlacePodVerticalScalingExclusiveCPUs KMSv1 KubeletInUserNamespace "
     "KubeletRegistrationGetOnExistsOnly LocalStorageCapacityIsolationFSQuotaMonitoring "
-    "LoggingAlphaOptions MemoryQoS PodAndContainerStatsFromCRI PodLogsQuerySplitStreams "
+    "LoggingAlphaOptions MemoryQoS PodAndContainerStatsFromCRI "
     "QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi SELinuxMount "
     "StorageCapacityScoring StorageVersionAPI StorageVersionMigrator "
     "TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
@@ -250,8 +252,7 @@ FIXED_GATES: Final = {
     "SchedulerQueueingHints SeparateTaintEvictionController StreamingCollectionEncodingToJSON "
     "StreamingCollectionEncodingToProtobuf StructuredAuthenticationConfiguration WinDSR "
     "WinOverlay",
-    "on on ON ON": "AggregatedDiscoveryRemoveBetaType ExecProbeTimeout ImageMaximumGCAge "
-    "SupplementalGroupsPolicy SystemdWatchdog",
+    "on on ON ON": "ExecProbeTimeout ImageMaximumGCAge SupplementalGroupsPolicy SystemdWatchdog",
     "on on on ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
     "NodeLogQuery ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
     "on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
@@ -267,7 +268,11 @@ FIXED_GATES: Final = {
 """The other gates, by lifetime. No code reads them, so each accepts only its default."""
 
 CHANGES: Final = {
+    "ContainerRestartPolicyDropping": "1.34",
+    "ExternalIPsDeprecation": "1.36",
     "MemoryLimitDecrease": "1.34",
+    "PodResizeAdmission": "1.36",
+    "PreferCloseDeprecation": "1.35",
 }
 """The behaviors that upstream changed without a gate, each under a name of Argosy's and with its first version."""
 

@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from argosy import versions
 from argosy.client import Client
 from argosy.control_plane.controllers.all import ALL_CONTROLLERS, controllers_with_snapshots
 from argosy.control_plane.controllers.base import Context, Controller
@@ -55,6 +56,7 @@ class ControllerManager:
     async def _lead(self) -> None:
         try:
             context = Context(self._config, self._host, self._client, lean=True)
+            context.informers.unserved_resources = versions.current().unserved_resources
             await run_controllers(context, self._selected, self._on_started)
         finally:
             self.controllers = []

@@ -17,6 +17,7 @@ from typing import Literal
 from argosy.base.ip_families import is_ip_address
 from argosy.control_plane.dns import names
 from argosy.objects.endpoint_slice import is_ready
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 RecordType = Literal["A", "AAAA", "CNAME", "SRV", "PTR", "NS"]
@@ -82,7 +83,7 @@ def _endpoints(service: JsonObject, slices: Iterable[JsonObject], base: str) -> 
         for endpoint in slice_.get("endpoints") or ():
             if not unready and not is_ready(endpoint):
                 continue
-            for address in endpoint.get("addresses") or ():
+            for address in map(normalize_legacy_ip, endpoint.get("addresses") or ()):
                 if is_ip_address(str(address)):
                     yield from _endpoint(
                         str(address), endpoint, slice_.get("ports") or (), base, is_headless(service)

@@ -12,6 +12,7 @@ from argosy.informer import Informer
 from argosy.lookup.service_lookup import index_by_cluster_ip
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import index_by_service, is_ready
+from argosy.objects.names import normalize_legacy_ip
 
 SERVICE_INDEX: Final = "service"
 CLUSTER_IP_INDEX: Final = "address"
@@ -38,7 +39,7 @@ class ClusterIpResolver:
             if (port.get("port"), port.get("protocol", "TCP")) == (server.port, protocol)
         ]
         return [
-            server._replace(host=endpoint["addresses"][0], port=port["port"])
+            server._replace(host=normalize_legacy_ip(endpoint["addresses"][0]), port=port["port"])
             for item in self._slices.by_index(SERVICE_INDEX, meta.key(services[0]))
             if item.get("addressType") != "FQDN"
             for port in item.get("ports") or ()

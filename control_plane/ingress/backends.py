@@ -7,6 +7,7 @@ from typing import Final
 
 from argosy.base.ip_families import join_host_port
 from argosy.objects import meta
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 SERVICE_INDEX: Final = "service"
@@ -59,7 +60,7 @@ def _ready(slices: Sequence[JsonObject], port_name: str, protocol: str) -> tuple
         numbers = [port["port"] for port in named if port.get("port") and port.get("protocol", "TCP") == protocol]
         for item in piece.get("endpoints") or ():
             conditions = item.get("conditions") or {}
-            for ip in (item.get("addresses") or ())[:1]:
+            for ip in map(normalize_legacy_ip, (item.get("addresses") or ())[:1]):
                 for number in numbers:
                     if conditions.get("ready") is not False:
                         ready[join_host_port(ip, number)] = None

@@ -11,7 +11,7 @@ import weakref
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.client import Client
 from argosy.control_plane.scheduler.framework.device_inventory import DeviceInventory
 from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import AllocationPlan
@@ -97,7 +97,9 @@ class DeviceWriter:
             if not meta.name(claim):
                 claim = await self._claims.create(claims.with_finalizer(claim))
                 self._inventory.record_write(claim)
-            return await self._reserve(info, claim, {**allocated, "allocationTimestamp": rfc3339(self._clock.now())})
+            if versions.is_enabled("DRADeviceBindingConditions"):
+                allocated = {**allocated, "allocationTimestamp": rfc3339(self._clock.now())}
+            return await self._reserve(info, claim, allocated)
         except (ApiError, asyncio.CancelledError) as error:
             if not isinstance(error, ApiError) or error.code in (503, 504):
                 self._hold(f"{info.uid}/{key}/{self._clock.monotonic()}", claims.allocation_results(allocated))

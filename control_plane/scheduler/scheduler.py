@@ -16,7 +16,7 @@ from collections.abc import Awaitable, Callable
 from dataclasses import replace
 from typing import Final
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.client import Client
 from argosy.control_plane.scheduler import nominations, preemption
 from argosy.control_plane.scheduler.config import Config
@@ -88,6 +88,7 @@ class Scheduler:
         self._host = host
         self._client = client
         self._factory = InformerFactory(client, host, lean=True)
+        self._factory.unserved_resources = versions.current().unserved_resources
         self._recorders = {item.name: EventRecorder(client, host, item.name) for item in settings.profiles}
         self._writer = SchedulerWriter(client, host, self._recorders, config.parallel_binds)
         self._extenders = ExtenderChain(settings.extenders, http or StreamHttpClient(), self._factory)

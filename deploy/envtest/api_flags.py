@@ -7,6 +7,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy import versions
 from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError
 
 PROGRAM: Final = "kube-apiserver"
@@ -34,6 +35,7 @@ _IMPLEMENTED: Final = (
         "strings",
         "additional admission plugins, such as OwnerReferencesPermissionEnforcement",
     ),
+    ("emulated-version", "string", f"Kubernetes version: {', '.join(versions.VERSIONS)}"),
     ("encryption-provider-config", "string", "file that selects what is encrypted in etcd"),
     (
         "encryption-provider-config-automatic-reload",
@@ -138,52 +140,14 @@ FLAGS: Final = (
     FlagSpec("insecure-port", "int", allowed_values=("0",), hidden=True),
 )
 
-DISABLED_FEATURES: Final = frozenset(
-    [
-        "APIServingWithRoutine",
-        "AllAlpha",
-        "AllowUnsafeMalformedObjectDeletion",
-        "CBORServingAndStorage",
-        "CPUManagerPolicyAlphaOptions",
-        "CSIVolumeHealth",
-        "ClusterTrustBundle",
-        "ClusterTrustBundleProjection",
-        "ContainerStopSignals",
-        "CoordinatedLeaderElection",
-        "CrossNamespaceVolumeDataSource",
-        "DRADeviceTaintRules",
-        "DRANodeAllocatableResources",
-        "DRAResourcePoolStatus",
-        "DRAWorkloadResourceClaims",
-        "GangScheduling",
-        "GenericWorkload",
-        "ManifestBasedAdmissionControlConfig",
-        "MutablePVNodeAffinity",
-        "PodCertificateRequest",
-        "PodLevelResourceManagers",
-        "PodsAPI",
-        "RuntimeClassInImageCriApi",
-        "SELinuxMount",
-        "ShardedListAndWatch",
-        "StorageVersionAPI",
-        "StorageVersionMigrator",
-        "TaintTolerationComparisonOperators",
-        "TopologyAwareWorkloadScheduling",
-        "UserNamespacesHostNetworkSupport",
-        "VolumeLimitScaling",
-        "WorkloadAwarePreemption",
-        "WorkloadWithJob",
-    ]
-)
-"""The API features that are off by default in Kubernetes 1.36 and that this API server cannot enable."""
 
-
-def check_feature_gates(flags: FlagSet) -> None:
-    """Raise UsageError if `--feature-gates` is malformed or tries to change a feature's fixed state."""
-    for item in flags.get_strings("feature-gates"):
-        name, _, value = item.rpartition(":")[2].partition("=")
-        if value.lower() not in ("true", "false"):
-            raise UsageError(f"--feature-gates: {item!r} is not NAME=true or NAME=false")
-        if (value.lower() == "true") == (name in DISABLED_FEATURES):
-            state = "is not implemented in Argosy" if name in DISABLED_FEATURES else "cannot be disabled"
-            raise UsageError(f"--feature-gates={item}: that feature {state}")
+def read_features(flags: FlagSet) -> versions.FeatureSet:
+    """Return what `--emulated-version` and `--feature-gates` select. Raises UsageError if that is not supported."""
+    version = flags.get_string("emulated-version").removeprefix("kube=")
+    gates = [item.strip().removeprefix("kube:") for item in flags.get_strings("feature-gates")]
+    try:
+        return versions.FeatureSet(version, gates)
+    except ValueError as error:
+        given = {"emulated-version": version, "feature-gates": ",".join(gates)}
+        shown = " ".join(f"--{name}={value}" for name, value in given.items() if value)
+        raise UsageError(f"{shown}: {error}") from None

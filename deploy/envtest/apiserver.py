@@ -13,13 +13,13 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.control_plane.apiserver.__main__ import serve
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.request import User
 from argosy.deploy.envtest import keys, recording
-from argosy.deploy.envtest.api_flags import FLAGS, PROGRAM, check_feature_gates
+from argosy.deploy.envtest.api_flags import FLAGS, PROGRAM, read_features
 from argosy.deploy.envtest.command_line import FlagSet, UsageError
 from argosy.deploy.network.machine_network import HostAddressError, find_source_address
 from argosy.host import Host, real_host
@@ -32,7 +32,6 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
     """Convert the flags to a Config. Raises UsageError, or OSError for an unreadable file."""
     if not (servers := flags.get_strings("etcd-servers")):
         raise UsageError("--etcd-servers must be specified")
-    check_feature_gates(flags)
     _check_apis(flags)
     signing, issuer = _signing_key_and_issuer(flags)
     address, port = flags.get_string("bind-address", "127.0.0.1"), flags.get_int("secure-port", 6443)
@@ -173,6 +172,7 @@ def main(arguments: Sequence[str], environment: Mapping[str, str]) -> int:
     try:
         flags.parse(arguments)
         config = config_from_flags(flags, host)
+        versions.activate(read_features(flags))
         names = _controllers(environment)
     except (UsageError, OSError) as error:
         print(f"{PROGRAM}: {error}", file=sys.stderr)

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import shlex
 import sys
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from pathlib import Path
 from typing import Final
 
@@ -21,21 +21,23 @@ PYTHON_ARGS_BY_PROGRAM: Final = {
 }
 
 
-def write_assets(folder: Path, kubectl: str | None) -> None:
-    """Create the directory or refresh its contents. Raises OSError."""
+def write_assets(folder: Path, kubectl: str | None, api_arguments: Sequence[str] = ()) -> None:
+    """Create the directory or refresh its contents. `api_arguments` precede the suite's own. Raises OSError."""
     folder.mkdir(parents=True, exist_ok=True)
     if kubectl is not None:
         replace_executable(folder / "kubectl", Path(kubectl).read_bytes())
-    for program, flags in ((etcd_flags.PROGRAM, etcd_flags.FLAGS), (api_flags.PROGRAM, api_flags.FLAGS)):
-        replace_executable(folder / program, _script(program, flags).encode())
+    replace_executable(folder / etcd_flags.PROGRAM, _script(etcd_flags.PROGRAM, etcd_flags.FLAGS, ()).encode())
+    replace_executable(
+        folder / api_flags.PROGRAM, _script(api_flags.PROGRAM, api_flags.FLAGS, api_arguments).encode()
+    )
 
 
-def _script(program: str, flags: Iterable[FlagSpec]) -> str:
+def _script(program: str, flags: Iterable[FlagSpec], arguments: Sequence[str]) -> str:
     """Return the text of the shell script that envtest runs as `program`, which is `etcd` or `kube-apiserver`.
 
     The script answers `--help` without starting Python, to save time: envtest asks for the help before each start.
     """
-    python = shlex.join([sys.executable, *PYTHON_ARGS_BY_PROGRAM[program]])
+    python = shlex.join([sys.executable, *PYTHON_ARGS_BY_PROGRAM[program], *arguments])
     return f"""#!/bin/sh
 if [ "$1" = --help ] || [ "$1" = -h ]; then
 cat <<'END'

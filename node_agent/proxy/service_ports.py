@@ -15,6 +15,7 @@ from argosy.base.ip_families import IpFamily as IpFamily
 from argosy.base.ip_families import canonical_host, join_host_port
 from argosy.objects import load_balancer
 from argosy.objects.endpoint_slice import is_ready
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 PROXY_NAME_LABEL: Final = "service.kubernetes.io/service-proxy-name"
@@ -200,13 +201,17 @@ def _service_port(
     family: IpFamily,
 ) -> ServicePort:
     external_ips = tuple(
-        dict.fromkeys(canonical_host(ip) for ip in spec.get("externalIPs") or () if ip_family(ip) == family)
+        dict.fromkeys(
+            canonical_host(ip)
+            for ip in map(normalize_legacy_ip, spec.get("externalIPs") or ())
+            if ip_family(ip) == family
+        )
     )
     ingress = ((service.get("status") or {}).get("loadBalancer") or {}).get("ingress") or ()
     balancer_ips = tuple(
-        canonical_host(str(item["ip"]))
+        canonical_host(normalize_legacy_ip(item["ip"]))
         for item in ingress
-        if item.get("ip") and item.get("ipMode") != "Proxy" and ip_family(str(item["ip"])) == family
+        if item.get("ip") and item.get("ipMode") != "Proxy" and ip_family(normalize_legacy_ip(item["ip"])) == family
     )
     node_port = _port(port.get("nodePort"))
     external = bool(node_port or external_ips or balancer_ips)
@@ -249,7 +254,7 @@ def _source_ranges(
     only firewall, so a family is blocked if only the other one has CIDRs. Upstream's proxy leaves it open for the
     cloud to block.
     """
-    given = [text.strip() for text in service["spec"].get("loadBalancerSourceRanges") or ()]
+    given = [normalize_legacy_ip(text.strip()) for text in service["spec"].get("loadBalancerSourceRanges") or ()]
     if not given and load_balancer.is_managed_by_argosy(service):
         given = load_balancer.annotated_source_ranges(service)
     ranges = tuple(cidr for cidr in given if ip_family(cidr) == family)
@@ -306,7 +311,7 @@ def collect_endpoints(
 
 
 def _candidate(item: JsonObject, port: int, node: ProxyNodeInfo) -> EndpointInfo | None:
-    addresses = item.get("addresses") or ()
+    addresses = list(map(normalize_legacy_ip, item.get("addresses") or ()))
     if not addresses or ip_family(str(addresses[0])) is None:
         return None
     conditions = item.get("conditions") or {}

@@ -97,6 +97,8 @@ def _build_replay_command(options: Options, point: Point) -> str:
         ("--upgrade-from", options.upgrade_from),
         ("--network", options.network),
         *(("--disable-controller", name) for name in options.disable_controller or ()),
+        ("--kubernetes-version", options.kubernetes_version),
+        *(("--feature-gates", gate) for gate in options.feature_gates or ()),
         ("--scenario", options.scenario),
         *(("--setup", path) for path in options.setup or ()),
         ("--service-account", options.service_account),

@@ -7,10 +7,12 @@ from typing import Annotated, Final
 
 import typer
 
+from argosy import versions
+
 FLAG_HEADINGS: Final = {
     "Project options": "--dry-run --save",
     "Scenario options": "--operator --upgrade-from --scenario --setup --service-account --nodes --network "
-    "--disable-controller",
+    "--disable-controller --kubernetes-version --feature-gates",
     "Exploration options": "--budget --jobs --fault --ignore --patience --settle --replay --list",
     "CI options": "--min-coverage --accept --shard --resume",
     "Output options": "--results --junit --json --help",
@@ -86,6 +88,10 @@ class Options:
         list[str] | None,
         _option("NAME", "Do not run this built-in controller, such as statefulset, or `all`. Repeatable."),
     ] = None
+    kubernetes_version: Annotated[
+        str, _option("VERSION", f"Kubernetes version to emulate. Default: {versions.DEFAULT_VERSION}.")
+    ] = ""
+    feature_gates: Annotated[list[str] | None, _option("NAME=BOOL", "Switch this feature gate. Repeatable.")] = None
     replay: Annotated[str, _option("POINT", "Test only this fault point, as printed with a finding.")] = ""
     list_points: Annotated[bool, typer.Option("--list", help="List the fault points without testing them.")] = False
     min_coverage: Annotated[

@@ -9,6 +9,7 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from argosy import versions
 from argosy.cli.faults.explore_options import Options
 from argosy.cli.options import parse_duration_flag
 from argosy.config_file.schema import suggest_name
@@ -38,6 +39,7 @@ def read_settings(options: Options) -> Settings:
         raise ValueError(f"pass the operator's directory, as in `argosy explore .`{also}")
     if flags.network == "none":
         require_namespaces()
+    _select_version(flags)
     setup = [action for path in flags.setup or () for action in scenario.read_actions(path, "--setup")]
     installed, actions = scenario.read_scenario(flags.scenario)
     settings = Settings(
@@ -67,6 +69,7 @@ def _read_project(options: Options, flags: Configuration) -> Settings:
     if flags.operator and saved.operator not in (None, flags.operator):
         saved.build = None
     config = saved.override(flags)
+    _select_version(config)
     project = inference.infer(root, config)
     settings = _add_limits(project.settings, config, options)
     stream = sys.stderr if options.as_json or options.list_points else sys.stdout
@@ -78,6 +81,11 @@ def _read_project(options: Options, flags: Configuration) -> Settings:
         print("Building the operator.", file=stream, flush=True)
         rendering.run_tool(["sh", "-c", config.build], "build the operator", root, BUILD_TIMEOUT_S)
     return settings
+
+
+def _select_version(config: Configuration) -> None:
+    """Set the Kubernetes version for which charts are rendered and clusters are started. Raises ValueError."""
+    versions.activate(versions.FeatureSet(config.kubernetes_version or "", config.feature_gates or ()))
 
 
 def _read_flags(options: Options) -> Configuration:
@@ -95,6 +103,8 @@ def _read_flags(options: Options) -> Configuration:
         service_account=options.service_account or None,
         network=options.network.lower() or None,
         nodes=options.nodes,
+        kubernetes_version=options.kubernetes_version or None,
+        feature_gates=options.feature_gates or None,
         disabled_controllers=options.disable_controller or None,
         upgrade_from=options.upgrade_from or None,
         faults=options.fault or None,
@@ -116,6 +126,8 @@ def _add_limits(settings: Settings, config: Configuration, options: Options) -> 
     return replace(
         settings,
         disabled_controllers=_select_controllers(_split_names(config.disabled_controllers)),
+        kubernetes_version=versions.current().version,
+        feature_gates=versions.current().switches,
         upgrade_from=config.upgrade_from or "",
         ignored=config.ignore or [],
         faults=faults,

@@ -7,6 +7,9 @@ from typing import Annotated
 
 import typer
 
+from argosy import versions
+from argosy.cli.cluster_config.version_flags import KubernetesVersionOption
+
 
 def register(app: typer.Typer) -> None:
     """Add the `argosy envtest-assets` command to the CLI."""
@@ -17,6 +20,7 @@ def envtest_assets(
     folder: Annotated[
         Path, typer.Argument(file_okay=False, help="Directory to create or update. Set KUBEBUILDER_ASSETS to it.")
     ],
+    kubernetes_version: KubernetesVersionOption = "",
 ) -> None:
     """Set up controller-runtime's envtest to use Argosy.
 
@@ -28,7 +32,8 @@ def envtest_assets(
 
     optional_dependencies.require_cluster_extra()
     kubectl = which()
-    assets.write_assets(folder, kubectl)
+    arguments = [f"--emulated-version={versions.parse_version(kubernetes_version)}"] if kubernetes_version else []
+    assets.write_assets(folder, kubectl, arguments)
     if kubectl is None:
         typer.echo(
             "kubectl was left out because it is not installed; if your suite needs it, install it and run this again",

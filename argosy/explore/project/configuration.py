@@ -33,6 +33,8 @@ FIELDS: Final = (
     Field("scenario", _TEXT, "A directory, script, kuttl test or Chainsaw test to use instead of the samples."),
     Field("network", StringType(NETWORKS), "`none` lets the operator reach only the cluster; `host` lifts that."),
     Field("nodes", NumberType(0, MAX_NODES), "The number of simulated nodes."),
+    Field("kubernetesVersion", _TEXT, "The Kubernetes version to emulate."),
+    Field("featureGates", _TEXTS, "The feature gates to switch, as NAME=true or NAME=false."),
     Field("disabledControllers", _TEXTS, "The built-in controllers that do not run."),
     Field("upgradeFrom", _TEXT, "The shell command that runs the operator's previous version."),
     Field("faults", _TEXTS, "The only checks and faults to try."),
@@ -63,6 +65,8 @@ class Configuration(msgspec.Struct, kw_only=True, rename="camel", omit_defaults=
     scenario: str | None = None
     network: str | None = None
     nodes: int | None = None
+    kubernetes_version: str | None = None
+    feature_gates: list[str] | None = None
     disabled_controllers: list[str] | None = None
     upgrade_from: str | None = None
     faults: list[str] | None = None
@@ -93,7 +97,11 @@ def read_configuration(file: Path) -> Configuration:
     if isinstance(data, dict):
         # An ID such as 12e45678 and a variable such as `DEBUG: true` are text.
         as_text = documents[0].data_as_text()
-        data = data | {name: as_text[name] for name in ("accepted", "environment", "arguments") if name in data}
+        data = data | {
+            name: as_text[name]
+            for name in ("accepted", "environment", "arguments", "kubernetesVersion")
+            if name in data
+        }
     report = schema.ValidationReport(documents[0])
     values = schema.validate_value(report, schema.RecordType(FIELDS), data)
     report.raise_if_invalid()

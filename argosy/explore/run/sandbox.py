@@ -96,7 +96,11 @@ class Sandbox:
         self.layout = RunLayout(CLUSTER_NAME, directory)
         self._listener = socket.create_server((LOOPBACK, port), backlog=socket.SOMAXCONN)
         self.port: int = self._listener.getsockname()[1]
-        self._config = _build_config(self.port, settings.nodes, settings.disabled_controllers)
+        self._config = replace(
+            _build_config(self.port, settings.nodes, settings.disabled_controllers),
+            kubernetes_version=settings.kubernetes_version,
+            feature_gates=settings.feature_gates,
+        )
         self._port_after_move = choose_port(settings)
         cluster.save_config(self._config, self.layout)
         self._pipeline: RequestPipeline | None = None

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns, volume_claim_spec, workload
 from argosy.kinds.kind import (
@@ -50,8 +51,11 @@ def default(obj: JsonObject) -> None:
         if not isinstance(strategy.get("rollingUpdate"), dict):
             strategy["rollingUpdate"] = {}
     rolling = strategy.get("rollingUpdate")
-    if strategy["type"] == "RollingUpdate" and isinstance(rolling, dict) and rolling.get("partition") is None:
-        rolling["partition"] = 0
+    if strategy["type"] == "RollingUpdate" and isinstance(rolling, dict):
+        if rolling.get("partition") is None:
+            rolling["partition"] = 0
+        if versions.is_enabled("MaxUnavailableStatefulSet"):
+            rolling.setdefault("maxUnavailable", 1)
     policy = ensure_map(spec, "persistentVolumeClaimRetentionPolicy")
     for field in ("whenDeleted", "whenScaled"):
         if not policy.get(field):

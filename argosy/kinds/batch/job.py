@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.api_types.quantities import align_quantities
 from argosy.kinds import columns, workload
 from argosy.kinds.batch.job_status import validate_status_update
@@ -134,8 +135,15 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
             errors.append(invalid_value(f"spec.{field}", after.get(field), IMMUTABLE_MESSAGE))
     path, template, fixed = "spec.template", after.get("template") or {}, before.get("template") or {}
     if before.get("suspend") and _has_no_pods(old):
-        path, template = "spec.template.spec", template.get("spec") or {}
-        fixed = _with_scheduling(fixed.get("spec") or {}, template)
+        wanted = template.get("spec") or {}
+        if versions.is_enabled("MutableSchedulingDirectivesForSuspendedJobs") or not meta.status(old).get(
+            "startTime"
+        ):
+            fixed = {**template, "spec": _with_scheduling(fixed.get("spec") or {}, wanted)}
+        if versions.is_enabled("MutablePodResourcesForSuspendedJobs"):
+            path = "spec.template.spec"
+            template = wanted
+            fixed = _with_resources(fixed.get("spec") or {}, wanted)
     if template != fixed:
         errors.append(invalid_value(path, template, IMMUTABLE_MESSAGE))
     return errors
@@ -148,11 +156,7 @@ def _has_no_pods(job: JsonObject) -> bool:
 
 
 def _with_scheduling(old: JsonObject, new: JsonObject) -> JsonObject:
-    """Return the old pod spec with the scheduling constraints and container resources of the new one.
-
-    These fields are mutable while a suspended Job has no pods, so that a queueing controller can set them (KEP-2926,
-    KEP-5440).
-    """
+    """Return the pod spec `old` with the scheduling directives of `new`."""
     result = dict(old)
     _copy_fields(result, new, *SCHEDULING_FIELDS)
     affinity, wanted = dict(result.get("affinity") or {}), new.get("affinity")
@@ -161,6 +165,12 @@ def _with_scheduling(old: JsonObject, new: JsonObject) -> JsonObject:
         result["affinity"] = affinity
     else:
         result.pop("affinity", None)
+    return result
+
+
+def _with_resources(old: JsonObject, new: JsonObject) -> JsonObject:
+    """Return the pod spec `old` with the containers' resources of `new`."""
+    result = dict(old)
     for group in ("containers", "initContainers"):
         before, now = result.get(group) or [], new.get(group) or []
         if [item.get("name") for item in before] == [item.get("name") for item in now] and before:

@@ -37,12 +37,12 @@ def _validate_port(port: JsonObject, path: str, name_needed: bool) -> list[Field
 
 def validate_address(address: object, path: str) -> list[FieldError]:
     """Validate an endpoint IP, which must not be unspecified, loopback, link-local or link-local multicast."""
-    errors = [invalid_value(path, address, text) for text in names.check_ip(address)]
+    errors = [invalid_value(path, address, text) for text in names.check_legacy_ip(address)]
     if errors:
         return errors
     import ipaddress
 
-    parsed = ipaddress.ip_address(str(address))
+    parsed = ipaddress.ip_address(names.normalize_legacy_ip(str(address)))
     if parsed.is_unspecified:
         detail = f"may not be unspecified ({address})"
     elif parsed.is_loopback:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.kinds import columns, warnings
 from argosy.kinds.core.service_validation import (
     TRAFFIC_POLICIES,
@@ -179,7 +180,7 @@ def _ports(obj: JsonObject) -> str:
 
 
 def _name_error(name: str) -> str:
-    return next(iter(names.check_dns_label(name)), "")
+    return next(iter(names.check_service_name(name)), "")
 
 
 def get_warnings(obj: JsonObject) -> list[str]:
@@ -199,7 +200,7 @@ def get_warnings(obj: JsonObject) -> list[str]:
             found.append("spec.SessionAffinity is ignored for headless services")
     for index, address in enumerate(external):
         found += warnings.get_ip_warnings(address, f"spec.externalIPs[{index}]")
-    if external and not headless and not elsewhere:
+    if external and not headless and not elsewhere and versions.is_enabled("ExternalIPsDeprecation"):
         found.append("spec.externalIPs is deprecated and may no longer be implemented in some clusters")
     if balancer:
         found += warnings.get_ip_warnings(balancer, "spec.loadBalancerIP")
@@ -209,7 +210,7 @@ def get_warnings(obj: JsonObject) -> list[str]:
         found.append('spec.externalIPs is ignored when spec.type is "ExternalName"')
     if not elsewhere and spec.get("externalName"):
         found.append('spec.externalName is ignored when spec.type is not "ExternalName"')
-    if spec.get("trafficDistribution") == "PreferClose":
+    if spec.get("trafficDistribution") == "PreferClose" and versions.is_enabled("PreferCloseDeprecation"):
         found.append('spec.trafficDistribution: "PreferClose" is deprecated; use "PreferSameZone"')
     return found
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.kinds import columns
 from argosy.kinds.core.endpoints import validate_address
 from argosy.kinds.label_rules import validate_labels
@@ -175,7 +176,7 @@ def _validate_source_ranges(obj: JsonObject, spec: JsonObject) -> list[FieldErro
         places = [(path, cidr) for cidr in annotated_source_ranges(obj)]
     errors = [] if spec.get("type") == "LoadBalancer" else [forbidden_field(path, LOAD_BALANCER_ONLY_MESSAGE)]
     return errors + [
-        invalid_value(where, cidr, complaint) for where, cidr in places for complaint in names.check_cidr(cidr)
+        invalid_value(where, cidr, complaint) for where, cidr in places for complaint in names.check_legacy_cidr(cidr)
     ]
 
 
@@ -205,7 +206,10 @@ def _validate_policies(spec: JsonObject) -> list[FieldError]:
         errors.append(invalid_value("spec.healthCheckNodePort", number, detail))
     elif number:
         errors += [invalid_value("spec.healthCheckNodePort", number, text) for text in names.check_port(number)]
-    for field, known in (("internalTrafficPolicy", TRAFFIC_POLICIES), ("trafficDistribution", TRAFFIC_DISTRIBUTIONS)):
+    distributions = (
+        TRAFFIC_DISTRIBUTIONS if versions.is_enabled("PreferSameTrafficDistribution") else ("PreferClose",)
+    )
+    for field, known in (("internalTrafficPolicy", TRAFFIC_POLICIES), ("trafficDistribution", distributions)):
         if spec.get(field) not in (None, *known):
             errors.append(not_supported(f"spec.{field}", spec[field], known))
     return errors
@@ -272,7 +276,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     for index, item in enumerate(found):
         where, address, mode, host = f"{path}[{index}]", item.get("ip"), item.get("ipMode"), item.get("hostname")
         if address:
-            errors += [invalid_value(f"{where}.ip", address, text) for text in names.check_ip(address)]
+            errors += [invalid_value(f"{where}.ip", address, text) for text in names.check_legacy_ip(address)]
             if mode is None:
                 errors.append(required(f"{where}.ipMode", "must be specified when `ip` is set"))
         elif mode is not None:

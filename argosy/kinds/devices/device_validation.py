@@ -29,10 +29,6 @@ MAX_TAINTS: Final = 16
 MAX_CONSUMED_COUNTER_SETS: Final = 2
 MAX_COUNTERS: Final = 32
 ATTRIBUTE_VALUE_FIELDS: Final = ("bool", "int", "string", "version")
-LIST_ATTRIBUTE_FIELDS: Final = ("bools", "ints", "strings", "versions")
-"""The list-valued attribute fields. They are not enabled in any release yet, so upstream drops them."""
-RESOURCE_MAPPINGS_FIELD: Final = "nodeAllocatableResourceMappings"
-"""A device field of an unreleased feature, which is dropped on write, as upstream does."""
 PER_DEVICE_SELECTION_TEXT: Final = "`perDeviceNodeSelection` is set to true in the ResourceSlice spec"
 ONE_NODE_SELECTION_MESSAGE: Final = (
     f"exactly one of `nodeName`, `nodeSelector`, or `allNodes` is required when {PER_DEVICE_SELECTION_TEXT}"
@@ -47,17 +43,6 @@ _VERSION: Final = re.compile(
     re.ASCII,
 )
 """Matches a semantic version as defined by semver.org 2.0.0."""
-
-
-def drop_unreleased_fields(device: JsonObject) -> None:
-    """Remove the resource mappings and the list-valued attributes from a ResourceSlice device, in place.
-
-    These fields belong to Kubernetes features that are not released yet.
-    """
-    device.pop(RESOURCE_MAPPINGS_FIELD, None)
-    for attribute in (device.get("attributes") or {}).values():
-        for key in LIST_ATTRIBUTE_FIELDS:
-            attribute.pop(key, None)
 
 
 def validate_device(device: JsonObject, path: str) -> list[FieldError]:

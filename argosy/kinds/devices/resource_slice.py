@@ -22,25 +22,6 @@ ONE_NODE_SELECTION_MESSAGE: Final = (
 )
 
 
-def prepare_create(obj: JsonObject) -> None:
-    """Drop the resource mappings and list-valued attributes from each device of a new ResourceSlice.
-
-    These fields belong to Kubernetes features that are not released yet.
-    """
-    for device in meta.spec(obj).get("devices") or ():
-        device_validation.drop_unreleased_fields(device)
-
-
-def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Drop the resource mappings and list-valued attributes from a ResourceSlice's devices if the update changes the
-    devices.
-
-    These fields belong to Kubernetes features that are not released yet.
-    """
-    if meta.spec(new).get("devices") != meta.spec(old).get("devices"):
-        prepare_create(new)
-
-
 def validate_create(obj: JsonObject) -> list[FieldError]:
     """Validate the spec of a new ResourceSlice, including all its devices."""
     return _validate(meta.spec(obj), {})
@@ -122,8 +103,6 @@ RESOURCE_SLICE = Kind(
     namespaced=False,
     validate_create=validate_create,
     validate_update=validate_update,
-    prepare_create=prepare_create,
-    prepare_update=prepare_update,
     has_generation=True,
     fields={
         "spec.nodeName": lambda obj: columns.get_str(obj, "spec", "nodeName"),

@@ -69,9 +69,9 @@ def _validate_address(address: str, kind: str, path: str, position: int) -> list
     if kind not in ADDRESS_TYPES:
         return []  # The error is reported once, for addressType.
     errors = validate_address(address, where)
-    if names.check_ip(address):
+    if names.check_legacy_ip(address):
         return errors
-    if (":" in address) != (kind == "IPv6"):
+    if (":" in names.normalize_legacy_ip(address)) != (kind == "IPv6"):
         errors.append(invalid_value(path, address, f"must be an {kind} address"))
     return errors
 

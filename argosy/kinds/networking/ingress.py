@@ -57,7 +57,7 @@ def _validate_backend(backend: JsonObject, path: str) -> list[FieldError]:
     if not name:
         errors.append(required(f"{path}.service.name"))
     else:
-        errors += [invalid_value(f"{path}.service.name", name, text) for text in names.check_dns_label(name)]
+        errors += [invalid_value(f"{path}.service.name", name, text) for text in names.check_service_name(name)]
     port = service.get("port") or {}
     if port.get("name") and port.get("number"):
         errors.append(invalid_value(path, "", "cannot set both port name & port number"))
@@ -157,7 +157,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
     for index, item in enumerate(ingress):
         where = f"status.loadBalancer.ingress[{index}]"
         if item.get("ip"):
-            errors += [invalid_value(f"{where}.ip", item["ip"], text) for text in names.check_ip(item["ip"])]
+            errors += [invalid_value(f"{where}.ip", item["ip"], text) for text in names.check_legacy_ip(item["ip"])]
         if item.get("hostname"):
             errors += _validate_host(item["hostname"], f"{where}.hostname")
             if _is_address(item["hostname"]):

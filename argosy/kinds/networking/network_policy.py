@@ -59,18 +59,18 @@ def _validate_ip_block(block: JsonObject, where: str) -> list[FieldError]:
     cidr = block.get("cidr")
     if not cidr:
         return [required(f"{where}.cidr")]
-    bad = names.check_cidr(cidr)
+    bad = names.check_legacy_cidr(cidr)
     if bad:
         return [invalid_value(f"{where}.cidr", cidr, text) for text in bad]
-    whole = ipaddress.ip_network(cidr, strict=False)
+    whole = ipaddress.ip_network(names.normalize_legacy_ip(cidr), strict=False)
     errors: list[FieldError] = []
     for index, text in enumerate(block.get("except") or ()):
         at = f"{where}.except[{index}]"
-        bad = names.check_cidr(text)
+        bad = names.check_legacy_cidr(text)
         if bad:
             errors += [invalid_value(at, text, message) for message in bad]
             continue
-        part = ipaddress.ip_network(text, strict=False)
+        part = ipaddress.ip_network(names.normalize_legacy_ip(text), strict=False)
         inside = part.version == whole.version and part.network_address in whole
         if not inside or part.prefixlen <= whole.prefixlen:
             errors.append(invalid_value(at, text, "must be a strict subset of `cidr`"))

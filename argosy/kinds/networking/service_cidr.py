@@ -5,6 +5,7 @@ from __future__ import annotations
 import ipaddress
 from typing import Final
 
+from argosy import versions
 from argosy.kinds import columns
 from argosy.kinds.kind import (
     AGE_COLUMN,
@@ -71,6 +72,17 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     return [invalid_value("spec.cidrs", after, IMMUTABLE_MESSAGE)]
 
 
+def _prepare_create(obj: JsonObject) -> None:
+    if versions.is_enabled("ServiceCIDRStatusFieldWiping") or "status" not in obj:
+        reset_status(obj)
+
+
+def _prepare_update(new: JsonObject, old: JsonObject) -> None:
+    if versions.is_enabled("ServiceCIDRStatusFieldWiping"):
+        preserve_status(new, old)
+    new.setdefault("status", {})
+
+
 SERVICE_CIDR = Kind(
     group=GROUP,
     version="v1",
@@ -81,8 +93,8 @@ SERVICE_CIDR = Kind(
     subresources=(status_subresource(GROUP, "v1", "ServiceCIDR"),),
     validate=validate,
     validate_update=validate_update,
-    prepare_create=reset_status,
-    prepare_update=preserve_status,
+    prepare_create=_prepare_create,
+    prepare_update=_prepare_update,
     status_readonly_metadata=CLIENT_METADATA_FIELDS,
     columns=(
         columns.computed_column(

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.kinds.label_rules import validate_selector
 from argosy.objects import names
 from argosy.objects.errors import (
@@ -172,7 +173,28 @@ def validate_topology_spread(constraints: list[JsonObject], path: str) -> list[F
             if item.get(field) is not None and item[field] not in NODE_INCLUSION_POLICIES:
                 errors.append(not_supported(f"{where}.{field}", item[field], NODE_INCLUSION_POLICIES))
         errors += validate_selector(item.get("labelSelector"), f"{where}.labelSelector")
-        errors += _validate_label_keys(item, where, "matchLabelKeys")
+        if versions.is_enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge"):
+            errors += _validate_label_keys(item, where, "matchLabelKeys")
+        else:
+            errors += _validate_unmerged_label_keys(item, f"{where}.matchLabelKeys")
+    return errors
+
+
+def _validate_unmerged_label_keys(constraint: JsonObject, path: str) -> list[FieldError]:
+    """Validate matchLabelKeys that are not merged into the labelSelector, which therefore must not use them."""
+    errors: list[FieldError] = []
+    keys = constraint.get("matchLabelKeys") or ()
+    if keys and constraint.get("labelSelector") is None:
+        errors.append(forbidden_field(path, "must not be specified when labelSelector is not set"))
+    selector = constraint.get("labelSelector") or {}
+    used = {
+        *(selector.get("matchLabels") or ()),
+        *(each.get("key") for each in selector.get("matchExpressions") or ()),
+    }
+    for index, key in enumerate(keys):
+        errors += validate_label_key(key, f"{path}[{index}]")
+        if key in used:
+            errors.append(invalid_value(f"{path}[{index}]", key, "exists in both matchLabelKeys and labelSelector"))
     return errors
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 
+from argosy import versions
 from argosy.kinds import resource_lists
 from argosy.kinds.pod.volume_validation import (
     validate_field_reference,
@@ -322,10 +323,20 @@ def _validate_security(context: JsonObject | None, path: str) -> list[FieldError
     return errors + validate_apparmor(context.get("appArmorProfile"), f"{path}.appArmorProfile")
 
 
-def validate_restart_policy(container: JsonObject, path: str) -> list[FieldError]:
+def validate_restart_policy(container: JsonObject, path: str, *, is_init: bool = False) -> list[FieldError]:
     """Validate a container's restartPolicy and restartPolicyRules, which override the pod's policy (KEP-5307)."""
     errors: list[FieldError] = []
     policy, rules = container.get("restartPolicy"), container.get("restartPolicyRules") or []
+    if policy is not None and not versions.is_enabled("ContainerRestartRules"):
+        if not is_init:
+            return [forbidden_field(f"{path}.restartPolicy", "may not be set for non-init containers")]
+        return [] if policy == "Always" else [not_supported(f"{path}.restartPolicy", policy, ["Always"])]
+    actions: tuple[str, ...] = RESTART_ACTIONS
+    if rules and not versions.is_enabled("RestartAllContainersOnContainerExits"):
+        actions = ("Restart",)
+        if is_init and policy == "Always":
+            detail = "restartPolicyRules are not allowed for init containers with restart policy Always"
+            return [forbidden_field(f"{path}.restartPolicyRules", detail)]
     if policy is None and rules:
         errors.append(required(f"{path}.restartPolicy", "must specify restartPolicy when restart rules are used"))
     elif policy not in (None, *RESTART_POLICIES):
@@ -334,8 +345,8 @@ def validate_restart_policy(container: JsonObject, path: str) -> list[FieldError
         errors.append(too_many(f"{path}.restartPolicyRules", len(rules), MAX_RESTART_RULES))
     for index, rule in enumerate(rules):
         where, codes = f"{path}.restartPolicyRules[{index}]", rule.get("exitCodes")
-        if rule.get("action") not in RESTART_ACTIONS:
-            errors.append(not_supported(f"{where}.action", rule.get("action", ""), RESTART_ACTIONS))
+        if rule.get("action") not in actions:
+            errors.append(not_supported(f"{where}.action", rule.get("action", ""), actions))
         if codes is None:
             errors.append(required(f"{where}.exitCodes", "must be specified"))
             continue

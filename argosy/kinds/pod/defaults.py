@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 
+from argosy import versions
 from argosy.kinds import resource_lists, volume_claim_spec
 from argosy.kinds.kind import ensure_map
 from argosy.kinds.pod import pod_resources
@@ -242,4 +243,5 @@ def default(pod: JsonObject) -> None:
     for group in ("initContainers", "containers"):
         for container in spec.get(group) or ():
             _requests_from_limits(container)
-    pod_resources.default_requests(spec)
+    if versions.is_enabled("PodLevelResources"):
+        pod_resources.default_requests(spec)

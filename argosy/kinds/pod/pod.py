@@ -45,7 +45,7 @@ POD = Kind(
         Subresource("log", "Pod", "", "v1", ("get",)),
         Subresource("portforward", "PodPortForwardOptions", "", "v1", ("create", "get")),
         proxy_subresource("Pod"),
-        Subresource("resize", "Pod", "", "v1"),
+        Subresource("resize", "Pod", "", "v1", gate="InPlacePodVerticalScaling"),
         status_subresource("", "v1", "Pod"),
     ),
     default=default,

@@ -3,40 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from typing import Final
 
-from argosy.kinds import columns
-from argosy.kinds.kind import Kind, preserve_status
+from argosy import versions
+from argosy.kinds.kind import preserve_status
 from argosy.kinds.pod.affinity_validation import PREFERRED_TERMS, REQUIRED_TERMS
 from argosy.kinds.pod.annotation_rules import copy_apparmor_to_fields
 from argosy.kinds.pod.defaults import DEFAULT_TERMINATION_GRACE_S
 from argosy.objects import meta
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.types import JsonObject
-
-_SPECS: Final[Mapping[str, tuple[str, ...]]] = {
-    "Pod": ("spec",),
-    "PodTemplate": ("template", "spec"),
-    "CronJob": ("spec", "jobTemplate", "spec", "template", "spec"),
-    **dict.fromkeys(
-        ("DaemonSet", "Deployment", "Job", "ReplicaSet", "ReplicationController", "StatefulSet"),
-        ("spec", "template", "spec"),
-    ),
-}
-"""The path to the PodSpec in each kind that has one."""
-
-
-def drop_disabled_fields(kind: Kind, obj: JsonObject) -> None:
-    """Drop the PodSpec fields behind disabled feature gates from a pod or workload, in place.
-
-    managedFields is not changed, so the field manager that set them still owns them.
-    """
-    path = _SPECS.get(kind.kind)
-    if path is None or kind.custom:
-        return
-    spec = columns.get_path(obj, *path)
-    if isinstance(spec, dict):
-        spec.pop("schedulingGroup", None)  # Behind upstream's GenericWorkload feature gate.
 
 
 def prepare_create(pod: JsonObject) -> None:
@@ -66,7 +41,8 @@ def _join_label_keys(spec: JsonObject, labels: Mapping[str, str]) -> None:
     Each key becomes an In or NotIn requirement in the labelSelector, with the pod's own value from `labels`.
     Requirements that are already present, as in a copy of an existing pod, are not added again.
     """
-    terms = list(spec.get("topologySpreadConstraints") or ())
+    is_merged = versions.is_enabled("MatchLabelKeysInPodTopologySpreadSelectorMerge")
+    terms = list(spec.get("topologySpreadConstraints") or ()) if is_merged else []
     for name in ("podAffinity", "podAntiAffinity") if spec.get("affinity") else ():
         affinity = spec["affinity"].get(name) or {}
         terms += affinity.get(REQUIRED_TERMS) or ()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import partial
 
+from argosy import versions
 from argosy.kinds import columns
 from argosy.kinds.pod import annotation_rules, spec_diff, status_validation
 from argosy.kinds.pod.affinity_validation import REQUIRED_TERMS
@@ -183,7 +184,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
             invalid_value("status.nominatedNodeName", nominated, text)
             for text in names.check_dns_subdomain(nominated)
         ]
-        if spec.get("nodeName"):
+        if spec.get("nodeName") and versions.is_enabled("ClearingNominatedNodeNameAfterBinding"):
             detail = "may not be set on pods that are already bound to a node"
             errors.append(forbidden_field("status.nominatedNodeName", detail))
     if after.get("qosClass", "") != before.get("qosClass", ""):

@@ -110,7 +110,7 @@ def _validate_init(spec: JsonObject, volumes: Mapping[str, JsonObject], path: st
     for index, container in until_enough(errors, spec.get("initContainers")):
         where, name = f"{path}[{index}]", container.get("name", "")
         errors += validate_container(container, volumes, where)
-        errors += validate_restart_policy(container, where)
+        errors += validate_restart_policy(container, where, is_init=True)
         if name in seen:
             errors.append(duplicate(f"{where}.name", name))
         elif name:
@@ -213,7 +213,9 @@ def _validate_dns(spec: JsonObject, path: str) -> list[FieldError]:
         detail = f"must not have more than {MAX_NAMESERVERS} nameservers"
         errors.append(invalid_value(f"{where}.nameservers", servers, detail))
     for index, server in enumerate(servers):
-        errors += [invalid_value(f"{where}.nameservers[{index}]", server, text) for text in names.check_ip(server)]
+        errors += [
+            invalid_value(f"{where}.nameservers[{index}]", server, text) for text in names.check_legacy_ip(server)
+        ]
     if len(searches) > MAX_SEARCH_DOMAINS:
         detail = f"must not have more than {MAX_SEARCH_DOMAINS} search paths"
         errors.append(invalid_value(f"{where}.searches", searches, detail))
@@ -318,7 +320,7 @@ def _validate_names(spec: JsonObject, path: str) -> list[FieldError]:
             errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_dns_label(value)]
     for index, alias in enumerate(spec.get("hostAliases") or ()):
         where, address = f"{path}.hostAliases[{index}]", alias.get("ip", "")
-        errors += [invalid_value(f"{where}.ip", address, text) for text in names.check_ip(address)]
+        errors += [invalid_value(f"{where}.ip", address, text) for text in names.check_legacy_ip(address)]
         for place, name in enumerate(alias.get("hostnames") or ()):
             errors += [
                 invalid_value(f"{where}.hostnames[{place}]", name, text) for text in names.check_dns_subdomain(name)

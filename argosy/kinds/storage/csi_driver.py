@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy import versions
 from argosy.kinds import columns
 from argosy.kinds.kind import AGE_COLUMN, Column, Kind, ensure_map
 from argosy.kinds.storage_validation import GROUP
@@ -84,23 +85,8 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     ]
 
 
-PREVENT_SCHEDULING_FIELD: Final = "preventPodSchedulingIfMissing"
-"""A field that new objects drop, as upstream does by default. Argosy's scheduler never waits for a driver."""
-
-
-def prepare_create(obj: JsonObject) -> None:
-    """Drop one field from a new CSIDriver's spec: the option to keep pods off nodes that lack the driver."""
-    meta.spec(obj).pop(PREVENT_SCHEDULING_FIELD, None)
-
-
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
-    """Prepare a CSIDriver update in place, and increment its generation if the spec changed.
-
-    The spec has an option to keep pods off nodes that lack the driver. That option is dropped unless the stored
-    CSIDriver already sets it.
-    """
-    if meta.spec(old).get(PREVENT_SCHEDULING_FIELD) is None:
-        meta.spec(new).pop(PREVENT_SCHEDULING_FIELD, None)
+    """Increment a CSIDriver's generation if its spec changes."""
     if meta.spec(new) != meta.spec(old):
         new["metadata"]["generation"] = meta.generation(old) + 1  # A new object has generation 0, which is omitted.
 
@@ -108,6 +94,8 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
 def get_warnings(obj: JsonObject) -> list[str]:
     """Return an API warning if a CSIDriver requests tokens but leaves serviceAccountTokenInSecrets unset."""
     spec = meta.spec(obj)
+    if not versions.is_enabled("CSIServiceAccountTokenSecrets"):
+        return []
     if not spec.get("tokenRequests") or spec.get("serviceAccountTokenInSecrets") is not None:
         return []
     return [
@@ -142,7 +130,6 @@ CSI_DRIVER = Kind(
     default=default,
     validate=validate,
     warnings=get_warnings,
-    prepare_create=prepare_create,
     prepare_update=prepare_update,
     validate_update=validate_update,
     unconditional_update=False,

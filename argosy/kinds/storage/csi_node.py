@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy import versions
 from argosy.kinds import columns
 from argosy.kinds.kind import AGE_COLUMN, Kind
 from argosy.kinds.storage_validation import GROUP, validate_driver_name
@@ -56,9 +57,10 @@ def _validate_driver(driver: JsonObject, path: str) -> list[FieldError]:
 
 def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Reject changes to an existing driver entry except for `allocatable`. Drivers can be added and removed."""
+    mutable = "allocatable" if versions.is_enabled("MutableCSINodeAllocatableCount") else ""
 
     def fixed(driver: JsonObject) -> JsonObject:
-        return {key: value for key, value in driver.items() if key != "allocatable" and value}
+        return {key: value for key, value in driver.items() if key != mutable and value}
 
     before = {driver.get("name"): driver for driver in meta.spec(old).get("drivers") or ()}
     return [

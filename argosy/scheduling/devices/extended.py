@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Mapping
 from typing import Final
 
+from argosy import versions
 from argosy.objects import meta, quantity
 from argosy.objects.types import JsonObject
 from argosy.scheduling.devices import claims
@@ -18,6 +19,8 @@ IMPLICIT_RESOURCE_PREFIX: Final = "deviceclass.resource.kubernetes.io/"
 
 def device_classes_by_resource(classes: Iterable[JsonObject]) -> dict[str, str]:
     """Map extended resources to DeviceClass names. In a conflict the newest class wins, then the first by name."""
+    if not versions.is_enabled("DRAExtendedResource"):
+        return {}
     found: dict[str, str] = {}
     by_name = sorted(classes, key=meta.name, reverse=True)
     for item in sorted(by_name, key=lambda item: meta.metadata(item).get("creationTimestamp") or ""):

@@ -18,6 +18,7 @@ from collections.abc import Callable, Coroutine, Sequence
 from dataclasses import replace
 from typing import Any, Final, TypeVar
 
+from argosy import versions
 from argosy.client import Client
 from argosy.control_plane.apiserver.config import Config as ApiConfig
 from argosy.control_plane.apiserver.server import ApiServer
@@ -216,6 +217,7 @@ class SimulatedCluster:
         config = self._controllers_config
         config = replace(config, load_balancer_pool=config.load_balancer_pool or ("198.18.0.0/16",))
         context = Context(config, *await self._start_at_random_moment("kube-controller-manager"), lean=True)
+        context.informers.unserved_resources = versions.current().unserved_resources
         await run_controllers(context, select_simulated_controllers(config, self.settings.shortcuts, self.nodes))
 
     async def _run_scheduler(self) -> None:

@@ -16,6 +16,7 @@ from typing import Final
 
 import pytest
 
+from argosy import versions
 from argosy.base import optional_dependencies
 from argosy.testing import results
 from argosy.testing.options import OPTIONS_STASH_KEY
@@ -52,6 +53,9 @@ def simulated_cluster(request: pytest.FixtureRequest, _argosy_seeded: None) -> I
     with contextlib.ExitStack() as stack:
         stack.callback(random.setstate, random.getstate())
         random.seed(seed)
+        if version := request.config.stash[OPTIONS_STASH_KEY].kubernetes_version:
+            stack.callback(versions.activate, versions.current())
+            versions.activate(versions.FeatureSet(version))
         recording = stack.enter_context(_saving_recording(request.node)) if _is_recorded(request.config) else ""
         simulation = Simulation(seed, _read_marker(request.node)["nodes"], recording)
         stack.callback(simulation.close)

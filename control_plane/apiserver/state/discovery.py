@@ -106,7 +106,9 @@ class DiscoveryDocuments:
         listed: list[JsonObject] = []
         for item in sorted(served, key=lambda one: one.plural):
             listed.append(_resource(item))
-            listed += [_subresource(item, sub) for sub in sorted(item.kind.subresources, key=lambda one: one.name)]
+            listed += [
+                _subresource(item, sub) for sub in sorted(item.kind.served_subresources, key=lambda one: one.name)
+            ]
         return self._encode_and_cache(
             key,
             {
@@ -214,13 +216,13 @@ def _aggregated_resource(served: ServedResource) -> JsonObject:
         result["shortNames"] = list(kind.short_names)
     if kind.categories:
         result["categories"] = list(kind.categories)
-    if kind.subresources:
+    if kind.served_subresources:
         result["subresources"] = [
             {
                 "subresource": sub.name,
                 "responseKind": {"group": sub.group, "version": sub.version, "kind": sub.kind},
                 "verbs": sorted(sub.verbs),
             }
-            for sub in sorted(kind.subresources, key=lambda one: one.name)
+            for sub in sorted(kind.served_subresources, key=lambda one: one.name)
         ]
     return result

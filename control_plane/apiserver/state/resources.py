@@ -119,7 +119,7 @@ class ServedResource:
 
     @cached_property
     def _subresources(self) -> Mapping[str, Subresource]:
-        return {sub.name: sub for sub in self.kind.subresources}
+        return {sub.name: sub for sub in self.kind.served_subresources}
 
     def to_storage(self, obj: JsonObject) -> JsonObject:
         """Convert an object from this API version to its kind's storage version."""

@@ -13,6 +13,7 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.host import Rng
 from argosy.objects import errors, meta
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 HostPort = tuple[str, int]
@@ -84,7 +85,7 @@ def _ready(item: JsonObject, accept: Callable[[JsonObject], bool]) -> list[str]:
     An endpoint without a `ready` condition counts as ready, as discovery/v1 specifies.
     """
     return [
-        str(endpoint["addresses"][0])
+        normalize_legacy_ip(str(endpoint["addresses"][0]))
         for endpoint in item.get("endpoints") or ()
         if endpoint.get("addresses")
         and (endpoint.get("conditions") or {}).get("ready") is not False

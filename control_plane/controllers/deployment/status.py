@@ -8,6 +8,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy import versions
 from argosy.control_plane.controllers.common.workloads import desired_replicas
 from argosy.control_plane.controllers.deployment import replica_sets, strategy
 from argosy.objects import conditions, meta
@@ -65,7 +66,8 @@ def compute_basic_status(
         "unavailableReplicas": max(0, replica_sets.total_desired_replicas(sets) - available),
     }
     status = {key: value for key, value in status.items() if value}
-    if all("terminatingReplicas" in meta.status(each) for each in sets):
+    is_counted = versions.is_enabled("DeploymentReplicaSetTerminatingReplicas")
+    if is_counted and all("terminatingReplicas" in meta.status(each) for each in sets):
         status["terminatingReplicas"] = replica_sets.sum_status_field(sets, "terminatingReplicas")
     if old.get("collisionCount"):
         status["collisionCount"] = old["collisionCount"]

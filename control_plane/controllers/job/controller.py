@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy import versions
 from argosy.client import PatchType
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
@@ -298,7 +299,8 @@ class JobController(Controller):
     def _suspend(self, view: JobSyncState, now: float) -> None:
         if view.set_condition("Suspended", True, "JobSuspended", "Job suspended", now):
             self.events.event(view.job, "Normal", "Suspended", "Job suspended")
-            view.status.pop("startTime", None)
+            if versions.is_enabled("MutableSchedulingDirectivesForSuspendedJobs"):
+                view.status.pop("startTime", None)
 
     # Creating and deleting pods.
 

@@ -14,6 +14,7 @@ from argosy.lookup.pod_lookup import select_pods
 from argosy.objects import meta, selectors
 from argosy.objects.chaos.pod_selection import matches
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 
@@ -94,7 +95,7 @@ class Selection:
         for item in self.slices.list(meta.namespace(service)):
             if meta.labels(item).get(SERVICE_NAME_LABEL) == meta.name(service) and item.get("addressType") != "FQDN":
                 for endpoint in item.get("endpoints") or ():
-                    yield from endpoint.get("addresses") or ()
+                    yield from map(normalize_legacy_ip, endpoint.get("addresses") or ())
 
 
 def _can_run(pod: JsonObject) -> bool:

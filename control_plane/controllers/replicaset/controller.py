@@ -9,6 +9,7 @@ from collections.abc import Collection, Sequence
 from itertools import chain
 from typing import ClassVar, Final
 
+from argosy import versions
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     MIN_RECONCILE_INTERVAL_S,
@@ -157,7 +158,7 @@ class ReplicaSetController(Controller):
         return [pod for each in sets for pod in self._pods.by_index(CONTROLLER_INDEX, meta.uid(each))]
 
     async def _write_status(self, replica_set: JsonObject, status: JsonObject) -> None:
-        if self.resource != REPLICA_SETS:
+        if self.resource != REPLICA_SETS or not versions.is_enabled("DeploymentReplicaSetTerminatingReplicas"):
             del status["terminatingReplicas"]  # A ReplicationController has no such field.
         if without_zeros(status) != without_zeros(meta.status(replica_set)):
             written = await self.writer(self.resource).update_status({**replica_set, "status": status})

@@ -22,6 +22,7 @@ from argosy.control_plane.controllers.service.trigger_times import TRIGGER_TIME_
 from argosy.lookup.resource_names import ENDPOINT_SLICES, ENDPOINTS, SERVICES
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import MANAGED_BY_LABEL, SERVICE_NAME_LABEL
+from argosy.objects.names import normalize_legacy_ip
 from argosy.objects.types import JsonObject
 
 MANAGED_BY_VALUE: Final = "endpointslicemirroring-controller.k8s.io"
@@ -146,7 +147,7 @@ def group_endpoints(endpoints: JsonObject, max_per_subset: int) -> tuple[dict[Sl
         sides += [(address, False) for address in subset.get("notReadyAddresses") or ()]
         skipped += max(0, len(sides) - max_per_subset)
         for address, ready in sides[:max_per_subset]:
-            ip = ipaddress.ip_address(str(address.get("ip")))
+            ip = ipaddress.ip_address(normalize_legacy_ip(str(address.get("ip"))))
             groups.setdefault((f"IPv{ip.version}", ports), {})[str(ip)] = _endpoint(address, str(ip), ready)
     return {group: [found[ip] for ip in sorted(found)] for group, found in groups.items()}, skipped
 

@@ -16,7 +16,7 @@ from collections.abc import Iterable, Sequence
 from typing import Protocol
 from urllib.parse import quote, unquote
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.files import atomic_file
 from argosy.node_agent.pod.images.keyring import Credential, CredentialOwner, repository_name
 from argosy.node_agent.runtime.interface import Image, Runtime
@@ -129,7 +129,7 @@ class PullRecords:
         if policy not in (NEVER_VERIFY, NEVER_VERIFY_PRELOADED, NEVER_VERIFY_ALLOWLISTED, ALWAYS_VERIFY):
             raise ValueError(f"--image-pull-credentials-verification-policy: unknown policy {policy!r}")
         self._store = store
-        self._policy = policy
+        self._policy = policy if versions.is_enabled("KubeletEnsureSecretPulledImages") else NEVER_VERIFY
         self._pulled = store.load(PULLED_KIND)
         """By image id: {"names": {repository: {"anyone": bool, "secrets": […], "accounts": […]}}}."""
         self._left = store.load(PULLING_KIND)

@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterator
 from typing import Any, Final
 
+from argosy import versions
 from argosy.config_file.documents import FieldPath, decode_text, parse_documents
 from argosy.config_file.schema import ValidationReport
 from argosy.kinds.label_rules import validate_annotations, validate_labels
@@ -108,5 +109,5 @@ def _faults(pod: JsonObject) -> Iterator[str]:
     yield from map(str, validate_labels(meta.labels(pod), "metadata.labels"))
     yield from map(str, validate_annotations(meta.annotations(pod), "metadata.annotations"))
     yield from map(str, (*POD.validate(pod), *POD.validate_create(pod)))
-    if resource := first_referenced_resource(pod):
+    if versions.is_enabled("PreventStaticPodAPIReferences") and (resource := first_referenced_resource(pod)):
         yield f"static pods may not reference {resource}"

@@ -11,6 +11,7 @@ import asyncio
 from argosy import logs
 from argosy.client import PatchType, Resource
 from argosy.host import Host
+from argosy.kinds.gated_fields import without_disabled_status
 from argosy.node_agent.pod.status.status_patch import apply_status, status_patch
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
@@ -103,7 +104,7 @@ class PodStatusReporter:
             return None
         if self._wanted == self._written and self._host.clock.monotonic() - self._written_at < MIN_REWRITE_INTERVAL_S:
             return None
-        return status_patch(self.pod, self._wanted)
+        return status_patch(self.pod, without_disabled_status("Pod", self._wanted))
 
     async def run(self) -> None:
         """Write the pod's status to the API server whenever it changes, until cancelled."""

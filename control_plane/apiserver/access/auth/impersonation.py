@@ -13,6 +13,7 @@ from dataclasses import dataclass, replace
 from typing import Final
 from urllib.parse import unquote
 
+from argosy import versions
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain, forbidden_error
 from argosy.control_plane.apiserver.access.auth.node_authorizer import NODE_USER_PREFIX, NODES_GROUP
@@ -62,7 +63,7 @@ class Impersonator:
         verb allowed it. Raises ApiError 403 if neither allows it.
         """
         first: errors.ApiError | None = None
-        for mode in _modes(action.user, target):
+        for mode in _modes(action.user, target) if versions.is_enabled("ConstrainedImpersonation") else [LEGACY_MODE]:
             try:
                 if mode != LEGACY_MODE:
                     self.authorization.require_allowed(action._replace(verb=f"impersonate-on:{mode}:{action.verb}"))

@@ -12,6 +12,7 @@ from dataclasses import dataclass
 from enum import Enum
 from functools import lru_cache
 
+from argosy import versions
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.objects import errors
 
@@ -120,7 +121,8 @@ def _negotiate(
             if form.value != wanted:
                 continue
             if form is ResponseForm.DISCOVERY:
-                if group == "apidiscovery.k8s.io" and version in ("v2", "v2beta1"):
+                served = ("v2",) if versions.is_enabled("AggregatedDiscoveryRemoveBetaType") else ("v2", "v2beta1")
+                if group == "apidiscovery.k8s.io" and version in served:
                     return ResponseFormat(form, version, media)
             elif group == "meta.k8s.io" and version in ("v1", "v1beta1"):
                 return ResponseFormat(form, version, media)

@@ -6,6 +6,7 @@ from typing import Final
 
 from aiohttp import web
 
+from argosy import versions
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.pipeline.pipeline import method_not_allowed_error, path_not_found_error
 from argosy.control_plane.apiserver.state import query_values
@@ -95,6 +96,10 @@ def parse_list_options(request: web.BaseRequest) -> ListOptions:
     query = request.query
     timeout = query.get("timeoutSeconds", "")
     initial = query.get("sendInitialEvents", "")
+    # This is checked only for REST, because the SDK's `initial_events` works with every version.
+    if initial and not versions.is_enabled("WatchList") and query_values.parse_bool(query.get("watch", "false")):
+        detail = "sendInitialEvents is forbidden for watch unless the WatchList feature gate is enabled"
+        raise errors.invalid("meta.k8s.io", "ListOptions", "", [errors.forbidden_field("sendInitialEvents", detail)])
     return ListOptions(
         label_selector=query.get("labelSelector", ""),
         field_selector=query.get("fieldSelector", ""),

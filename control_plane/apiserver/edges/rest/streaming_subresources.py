@@ -6,6 +6,7 @@ from typing import Final
 
 from aiohttp import web
 
+from argosy import versions
 from argosy.base import component_pods
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.config import Config
@@ -41,7 +42,8 @@ class StreamingSubresources:
         action = requests.attributes_from_path(http, path, user)
         record = http.get(AUDIT_RECORD_KEY)
         parts.authorization.require_allowed(action, record)
-        if path.subresource in POD_CONNECT_SUBRESOURCES:
+        needs_create = versions.is_enabled("AuthorizePodWebsocketUpgradeCreatePermission")
+        if needs_create and path.subresource in POD_CONNECT_SUBRESOURCES:
             # WebSockets are opened with GET, but `get` permission alone must not suffice (kubernetes issue 133515).
             parts.authorization.require_allowed(action._replace(verb="create"))
         request = ApiRequest(

@@ -10,6 +10,7 @@ from collections.abc import Mapping, Sequence
 from typing import Final
 from urllib.parse import quote, urlencode
 
+from argosy import versions
 from argosy.base import component_pods
 from argosy.objects import errors as status
 from argosy.objects.errors import FieldError
@@ -99,7 +100,7 @@ def kubelet_log_path(pod: JsonObject, query: QueryParameters) -> str:
         if _last(query, "sinceSeconds"):
             errors.append(status.forbidden_field("", "at most one of `sinceTime` or `sinceSeconds` may be specified"))
         pairs.append(("sinceTime", since))
-    if stream := _last(query, "stream"):
+    if versions.is_enabled("PodLogsQuerySplitStreams") and (stream := _last(query, "stream")):
         if stream not in LOG_STREAM_NAMES:
             errors.append(status.not_supported("stream", stream, LOG_STREAM_NAMES))
         pairs.append(("stream", stream))

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
 from argosy.control_plane.apiserver.config import Config
@@ -51,6 +52,13 @@ from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.storage.store import EtcdStorage
 from argosy.control_plane.apiserver.types.schema.schemas import SchemaRegistry
 from argosy.host import Host
+
+PLUGIN_GATES = {
+    MutatingPolicyAdmission.name: "MutatingAdmissionPolicy",
+    PodResizeValidator.name: "PodResizeAdmission",
+    PodTopologyLabels.name: "PodTopologyLabelsAdmission",
+}
+"""The entries of `argosy.versions.table` without which these plugins do not run."""
 
 
 def build_admission_plugins(
@@ -103,4 +111,9 @@ def build_admission_plugins(
         ResourceQuotaAdmission(resources, store, host.clock),
     ]
     opt_in = [OwnerReferencesAdmission(resources, authorization)]
-    return select_enabled_plugins(found, opt_in, config.enable_admission_plugins, config.disable_admission_plugins)
+    selected = select_enabled_plugins(
+        found, opt_in, config.enable_admission_plugins, config.disable_admission_plugins
+    )
+    return [
+        each for each in selected if each.name not in PLUGIN_GATES or versions.is_enabled(PLUGIN_GATES[each.name])
+    ]

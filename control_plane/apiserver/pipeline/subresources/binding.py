@@ -6,6 +6,7 @@ from dataclasses import replace
 
 import orjson
 
+from argosy import versions
 from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionAttributes, AdmissionOperation
 from argosy.control_plane.apiserver.pipeline.verbs import body
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
@@ -61,7 +62,8 @@ async def _bind(context: HandlerContext, request: ApiRequest, binding: JsonObjec
     scheduled["lastProbeTime"] = None
     status["conditions"] = conditions.with_condition(status.get("conditions") or (), scheduled)
     # The nomination is meaningless once the pod is bound (KEP-5278).
-    status.pop("nominatedNodeName", None)
+    if versions.is_enabled("ClearingNominatedNodeNameAfterBinding"):
+        status.pop("nominatedNodeName", None)
     return new
 
 

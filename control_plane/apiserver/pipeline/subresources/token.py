@@ -9,6 +9,7 @@ from typing import Final
 
 import orjson
 
+from argosy import versions
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes
 from argosy.control_plane.apiserver.access.auth.node_authorizer import is_node_user, node_name
 from argosy.control_plane.apiserver.access.auth.node_storage import CsiVolumeReferences
@@ -53,7 +54,8 @@ class TokenRequestHandler:
             )
         account = (await context.get_latest(request)).obj
         uid = meta.uid(account)
-        if sent["metadata"].get("uid") not in (None, "", uid):
+        checks_uid = versions.is_enabled("TokenRequestServiceAccountUIDValidation")
+        if checks_uid and sent["metadata"].get("uid") not in (None, "", uid):
             detail = (
                 f"the UID in the token request ({sent['metadata']['uid']}) does not match the UID of the service "
                 f"account ({uid})"

@@ -23,8 +23,8 @@ from argosy.control_plane.apiserver.state.storage.store import AllocationConflic
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
 from argosy.kinds.chaos.api_fault import API_FAULT
+from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.pod.pod import POD
-from argosy.kinds.pod.strategy import drop_disabled_fields
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.types import JsonObject
@@ -162,8 +162,9 @@ def _complete(request: ApiRequest, obj: JsonObject) -> list[FieldError]:
     This runs after mutating admission.
     """
     kind = request.resource.kind
+    if not kind.custom:
+        drop_disabled_fields(kind.kind, obj)
     kind.prepare_create(obj)
-    drop_disabled_fields(kind, obj)
     failures = metadata.validate(obj, kind)
     likeness = (
         pod_validation_cache.validation_cache_key(obj)

@@ -35,9 +35,9 @@ from argosy.control_plane.apiserver.state.storage.store import (
 )
 from argosy.control_plane.apiserver.types import offload
 from argosy.control_plane.apiserver.types.schema import metadata
+from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.kind import Kind
 from argosy.kinds.pod.pod import POD
-from argosy.kinds.pod.strategy import drop_disabled_fields
 from argosy.objects import errors, meta
 from argosy.objects.errors import FieldError
 from argosy.objects.times import rfc3339
@@ -235,10 +235,10 @@ def _complete(request: ApiRequest, new: JsonObject, old: JsonObject) -> list[Fie
     This runs after mutating admission. The hook is skipped for subresources.
     """
     kind = request.resource.kind
+    if not kind.custom:
+        drop_disabled_fields(kind.kind, new, old)
     if not request.subresource:
         kind.prepare_update(new, old)
-    if request.subresource != "status":
-        drop_disabled_fields(kind, new)
     metadata.bump_generation(new, old, kind, request.subresource)
     failures = metadata.validate(new, kind, is_create=False) + metadata.validate_update(new, old)
     if request.subresource == "status":

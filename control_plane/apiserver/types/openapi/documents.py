@@ -135,7 +135,9 @@ class OpenApiDocuments:
                     (kind.group, kind.version, kind.kind, kind.plural, kind.namespaced, kind.verbs, versions)
                 ).encode()
             )
-            digest.update(repr([(s.name, s.group, s.version, s.kind, s.verbs) for s in kind.subresources]).encode())
+            digest.update(
+                repr([(s.name, s.group, s.version, s.kind, s.verbs) for s in kind.served_subresources]).encode()
+            )
         # The definitions depend on the schema package and the API type tables, so hash their sources too.
         for source in (__file__, catalog_module.__file__, tables.__file__):
             directory = os.path.dirname(source)

@@ -123,7 +123,7 @@ class _Resource:
                 yield self._verb_operation(
                     verb, self._root + self._collection if verb == "create" else self._item, self._gvk
                 )
-        for sub in kind.subresources:
+        for sub in kind.served_subresources:
             yield from self._connections(sub) if sub.name in _CONNECT else self._subresource_operations(sub)
 
     def _lists(self, path: str, noun: str, where: str) -> Iterator[PathOperation]:

@@ -3,6 +3,7 @@
 from typing import Any
 
 from argosy.kinds import BUILTIN_KINDS
+from argosy.kinds.gated_fields import drop_disabled_fields
 from argosy.kinds.kind import Kind
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
@@ -31,6 +32,7 @@ def prepare_for_create(name: str, obj: JsonObject) -> JsonObject:
     kind, new = kind_of(name), meta.copy_object(obj)
     new.setdefault("metadata", {"name": "x", "namespace": "default"})
     kind.default(new)
+    drop_disabled_fields(kind.kind, new)
     kind.prepare_create(new)
     return new
 
@@ -40,7 +42,9 @@ def prepare_for_update(name: str, obj: JsonObject, old: JsonObject) -> JsonObjec
     kind, new = kind_of(name), meta.copy_object(obj)
     new.setdefault("metadata", {"name": "x", "namespace": "default"})
     kind.default(new)
-    kind.prepare_update(new, prepare_for_create(name, old))
+    stored = prepare_for_create(name, old)
+    drop_disabled_fields(kind.kind, new, stored)
+    kind.prepare_update(new, stored)
     return new
 
 

@@ -103,6 +103,7 @@ def needed(tmp_path: Path) -> list[str]:
 def api_config(*arguments: str) -> Config:
     given = FlagSet("kube-apiserver", api_flags.FLAGS)
     given.parse(arguments)
+    api_flags.read_features(given)
     return apiserver.config_from_flags(given, real_host())
 
 
@@ -120,6 +121,7 @@ def test_certificates_are_made_where_there_are_none(needed: list[str], tmp_path:
         "--feature-gates=JobManagedBy=false",
         "--feature-gates=GangScheduling=true",
         "--feature-gates=Word",
+        "--emulated-version=1.32",
         "--runtime-config=batch/v1=false",
         "--tls-cert-file=a",
         "--service-account-issuer=",

@@ -10,6 +10,7 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
+from argosy import versions
 from argosy.cel.environment import Environment
 from argosy.cel.error_messages import CelError
 from argosy.cel.metering import EXPRESSION_COST_LIMIT
@@ -103,6 +104,8 @@ class DraAdmission(FieldValidationPlugin):
         if attributes.subresource:
             results = resource_claim_spec.get_allocation_results(obj)
             found = await self._admin_access(attributes, results, "status.allocation.devices.results", old)
+            if not versions.is_enabled("DRAResourceClaimGranularStatusAuthorization"):
+                return found
             return found + claim_status.authorize_status_changes(
                 self._authorization.authorize, attributes_for_request(attributes.request), obj, old or {}
             )

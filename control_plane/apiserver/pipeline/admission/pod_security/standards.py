@@ -9,6 +9,7 @@ from dataclasses import dataclass, replace
 from enum import IntEnum
 from typing import Final
 
+from argosy import versions
 from argosy.control_plane.apiserver.pipeline.admission.pod_security import baseline, restricted
 from argosy.control_plane.apiserver.pipeline.admission.pod_security.pod import PodToCheck, Violation
 from argosy.objects.errors import FieldError, invalid_value
@@ -159,5 +160,7 @@ def find_violations(standard: LevelVersion, pod: JsonObject) -> list[Violation]:
     """Return the violations of a standard by a pod or pod template."""
     if standard.level is SecurityLevel.PRIVILEGED:
         return []
+    # "latest", like any later version, means the server's own.
+    standard = LevelVersion(standard.level, min(standard.minor_version, int(versions.current().minor)))
     checked_pod = PodToCheck.from_pod(pod, standard.minor_version)
     return [breach for check in _checks(standard) if (breach := check(checked_pod)) is not None]

@@ -97,8 +97,9 @@ def mounting_spec() -> JsonObject:
         ({"volumeClaimTemplates": []}, 'spec.template.spec.containers[0].volumeMounts[0].name: Not found: "data"'),
     ],
 )  # fmt: skip
-def test_stateful_set_rules(change: JsonObject, failure: str) -> None:
+def test_stateful_set_rules(emulate, change: JsonObject, failure: str) -> None:
     assert create_errors("StatefulSet", {"spec": mounting_spec()}) == []
+    emulate("", "MaxUnavailableStatefulSet=true")
     assert failure in create_errors("StatefulSet", {"spec": {**mounting_spec(), **change}})
 
 

@@ -1,0 +1,35 @@
+"""Tests that the table of gates agrees with the schema and with the code that reads it."""
+
+import re
+from pathlib import Path
+
+from argosy.control_plane.apiserver.types.schema.catalog import DefinitionCatalog, ref_name
+from argosy.kinds import BUILTIN_KINDS
+from argosy.kinds.gated_fields import expand_paths
+from argosy.versions.table import CHANGES, FIELDS, GATES, RESOURCES
+
+ROOT = Path(__file__).parents[4]
+
+
+def test_every_field_and_resource_exists() -> None:
+    catalog = DefinitionCatalog.load(BUILTIN_KINDS)
+    kinds = {kind.kind: catalog.definition_name(kind.group, kind.version, kind.kind) for kind in BUILTIN_KINDS}
+    for kind, *steps in expand_paths(" ".join(gate.fields for gate in GATES.values())):
+        schema = catalog.definitions[kinds[kind]]
+        for step in steps:
+            schema = catalog.definitions[ref_name(schema["$ref"])] if "$ref" in schema else schema
+            element = schema.get("items") or schema.get("additionalProperties")
+            schema = element if step == "*" else schema.get("properties", {}).get(step)
+            assert schema, (kind, steps)
+    assert set(FIELDS) <= {
+        f"{name.rpartition('.')[2]}.{field}"
+        for name, definition in catalog.definitions.items()
+        for field in definition.get("properties", ())
+    }
+    assert set(RESOURCES) <= {f"{kind.plural}.{kind.group}" for kind in BUILTIN_KINDS}
+
+
+def test_code_reads_every_entry_without_fields_and_no_other_name() -> None:
+    folders = "argosy/kinds argosy/objects argosy/scheduling argosy/daemon control_plane node_agent"
+    source = "".join(file.read_text() for folder in folders.split() for file in (ROOT / folder).rglob("*.py"))
+    assert set(re.findall(r'versions\.is_enabled\(\s*"(\w+)"', source)) <= {*GATES, *CHANGES}
