@@ -1,6 +1,6 @@
-"""Identifies the pods and the Deployment that stand for Argosy's own processes in kube-system.
+"""Identifies the pods and workloads that stand for Argosy's own processes in kube-system.
 
-etcd, the control plane and DNS are processes, but scripts written for kubeadm and kind wait for their pods. Each
+etcd, the control plane, DNS and kube-proxy are processes, but scripts for kubeadm and kind wait for their pods. Each
 supervisor therefore publishes a mirror pod for each such process (`deploy/supervisor/components/`).
 
 The pods name a node that does not exist, so no kubelet, drain or autoscaler sees them and they take no node's
@@ -21,7 +21,12 @@ MACHINE_ANNOTATION: Final = "argosy.dev/machine"
 """The address of the machine that runs the process. It is set only if the cluster can have several control planes."""
 DNS_NAME: Final = "coredns"
 """The name of the DNS server's Deployment and container."""
-DNS_LABELS: Final = {"k8s-app": "kube-dns"}
+PROXY_NAME: Final = "kube-proxy"
+CNI_NAME: Final = "kindnet"
+WORKLOAD_KINDS: Final = {DNS_NAME: "Deployment", PROXY_NAME: "DaemonSet", CNI_NAME: "DaemonSet"}
+"""The components that have a workload. The others are static pods upstream."""
+RESTARTED_AT_ANNOTATION: Final = "kubectl.kubernetes.io/restartedAt"
+SUPERVISOR_USER: Final = "system:argosy-supervisor"
 
 
 def image_name(component: str) -> str:
@@ -44,16 +49,32 @@ def machine_address(pod: Mapping[str, Any]) -> str:
     return str((pod["metadata"].get("annotations") or {}).get(MACHINE_ANNOTATION, ""))
 
 
+def component_name(pod: Mapping[str, Any]) -> str:
+    """Return the upstream name of a component pod's program, which is also that of its workload if it has one."""
+    return str(pod["spec"]["containers"][0]["name"])
+
+
 def is_dns_pod(pod: Mapping[str, Any]) -> bool:
     """Return whether a pod stands for a built-in DNS server."""
-    return is_component_pod(pod) and pod["spec"]["containers"][0]["name"] == DNS_NAME
+    return is_component_pod(pod) and component_name(pod) == DNS_NAME
 
 
-def is_dns_deployment(deployment: Mapping[str, Any]) -> bool:
-    """Return whether a Deployment stands for the built-in DNS servers. With another image, it is an ordinary one."""
-    metadata = deployment["metadata"]
-    if (metadata.get("namespace"), metadata.get("name")) != (NAMESPACE, DNS_NAME):
-        return False
-    return any(
-        item.get("image") == image_name(DNS_NAME) for item in deployment["spec"]["template"]["spec"]["containers"]
+def restarts_when_deleted(pod: Mapping[str, Any]) -> bool:
+    """Return whether a pod stands for a process that its deletion restarts. As upstream, a static pod's does not."""
+    return is_component_pod(pod) and component_name(pod) in WORKLOAD_KINDS
+
+
+def describe_process(pod: Mapping[str, Any]) -> str:
+    """Return the end of a sentence about a component pod, which says how to act on its process instead."""
+    process = process_name(pod)
+    return (
+        f"only stands for the process {process}; use `argosy chaos kill {process}` or `argosy chaos pause {process}`"
     )
+
+
+def is_component_workload(kind: str, workload: Mapping[str, Any]) -> bool:
+    """Return whether a workload stands for built-in processes. With another image, it is an ordinary one."""
+    name = workload["metadata"].get("name")
+    if workload["metadata"].get("namespace") != NAMESPACE or WORKLOAD_KINDS.get(name) != kind:
+        return False
+    return any(item.get("image") == image_name(name) for item in workload["spec"]["template"]["spec"]["containers"])

@@ -27,6 +27,7 @@ class Config:
 
     metric_resolution: float = option(15.0, "seconds between two scrapes of the nodes")
     kubelet_request_timeout: float = option(10.0, "timeout for scraping a kubelet, in seconds")
+    component_pids_file: str = option("", "the supervisor's list of the processes behind the pods in kube-system")
     prometheus_url: str = option(
         "",
         "Prometheus URL for custom and external metrics; http://NAME.NAMESPACE.svc:PORT uses a Service's endpoints",

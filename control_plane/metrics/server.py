@@ -8,11 +8,13 @@ from typing import Final
 from urllib.parse import SplitResult, urlsplit
 
 from argosy import logs, yaml_io
+from argosy.base import component_pods
 from argosy.client import Client
 from argosy.control_plane.metrics.adapter.custom_metrics import PrometheusAdapter
 from argosy.control_plane.metrics.adapter.prometheus_access import load_credentials
 from argosy.control_plane.metrics.adapter.rules import AdapterRules, RuleError, parse_rules
 from argosy.control_plane.metrics.api import MetricsApi
+from argosy.control_plane.metrics.component_usage import measure_components
 from argosy.control_plane.metrics.config import Config
 from argosy.control_plane.metrics.scrape_window import UsageWindow
 from argosy.control_plane.metrics.scraper import Scraper
@@ -64,13 +66,13 @@ class MetricsServer:
             config.prometheus_token_file,
             config.prometheus_header,
         )
-        window = UsageWindow()
-        self._scraper = Scraper(http, tls, host.clock, window, config.kubelet_request_timeout)
+        self._window = UsageWindow()
+        self._scraper = Scraper(http, tls, host.clock, self._window, config.kubelet_request_timeout)
         self.adapter = PrometheusAdapter(client, host.clock, self._prometheus, AdapterRules(), SERIES_LOOKBACK_S)
         self._changed = asyncio.Event()
         self._events = EventRecorder(client, host, "metrics-server")
         self.api = MetricsApi(
-            window, self._pods.list, self._nodes.list, self._pods.get, self._nodes.get, self.adapter
+            self._window, self._pods.list, self._nodes.list, self._pods.get, self._nodes.get, self.adapter
         )
         self.ready = False
         """Whether the first round of scrapes has finished."""
@@ -94,6 +96,8 @@ class MetricsServer:
         while True:
             begun_s = self._host.clock.monotonic()
             await self._scraper.scrape_nodes(self._nodes.list())
+            if path := self._config.component_pids_file:
+                self._window.add_scrape(component_pods.NODE_NAME, measure_components(path, self._host.clock.now()))
             self.ready = True
             await asyncio.sleep(max(0.0, begun_s + period_s - self._host.clock.monotonic()))
 

@@ -204,6 +204,11 @@ class Layout:
         return f"{self.state_dir}/planes.json"
 
     @property
+    def component_pids_file(self) -> str:
+        """The list of the processes behind the pods in kube-system, which the metrics server reads."""
+        return f"{self.run_dir}/component-pids.json"
+
+    @property
     def children_file(self) -> str:
         """The file in which the supervisor saves the PID and start time of each process that it runs.
 

@@ -327,7 +327,7 @@ def _metrics(
     arguments = python_command(
         "argosy.control_plane.metrics",
         *("--listen", join_host_port(item.ip, METRICS_PORT), "--server-certificate", f"{pki}/metrics-server.crt"),
-        *("--server-key", f"{pki}/metrics-server.key"),
+        *("--server-key", f"{pki}/metrics-server.key", "--component-pids-file", layout.component_pids_file),
         *_client(layout, config, topology, item, name, "metrics"),
     )
     probe = TlsProbe(item.ip, METRICS_PORT, f"{pki}/admin", f"{pki}/ca.crt")

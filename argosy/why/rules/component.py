@@ -1,4 +1,4 @@
-"""Explains the pods and the Deployment that stand for Argosy's own processes, which no kubelet or ReplicaSet runs."""
+"""Explains the pods and workloads that stand for Argosy's own processes, which no kubelet or ReplicaSet runs."""
 
 from __future__ import annotations
 
@@ -21,9 +21,10 @@ def diagnose_component_pod(snapshot: Snapshot, pod: JsonObject) -> RuleResult:
     return RuleResult("it is not ready", [Finding(reason, format_object_name(pod), cause, (), *next_step)])
 
 
-def diagnose_dns_deployment(snapshot: Snapshot) -> RuleResult:
-    """Diagnose the Deployment of the built-in DNS servers through their pods."""
-    pods = list(filter(component_pods.is_dns_pod, snapshot.list_objects("Pod", component_pods.NAMESPACE)))
+def diagnose_component_workload(snapshot: Snapshot, name: str) -> RuleResult:
+    """Diagnose the Deployment or DaemonSet of built-in processes through their pods."""
+    listed = filter(component_pods.is_component_pod, snapshot.list_objects("Pod", component_pods.NAMESPACE))
+    pods = [pod for pod in listed if component_pods.component_name(pod) == name]
     found = [
         finding for pod in sorted(pods, key=meta.name) for finding in diagnose_component_pod(snapshot, pod).findings
     ]

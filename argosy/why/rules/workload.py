@@ -60,8 +60,8 @@ def _not_yet_reconciled(snapshot: Snapshot, workload: JsonObject) -> Finding:
 def diagnose_workload(snapshot: Snapshot, workload: JsonObject) -> RuleResult:
     """Diagnose a workload that keeps a number of pods running."""
     kind, status, labels = object_kind(workload), meta.status(workload), _labels(workload)
-    if kind == "Deployment" and component_pods.is_dns_deployment(workload):
-        return component.diagnose_dns_deployment(snapshot)
+    if component_pods.is_component_workload(kind, workload):
+        return component.diagnose_component_workload(snapshot, meta.name(workload))
     creators = snapshot.owned_by(workload, "ReplicaSet", labels) if kind == "Deployment" else [workload]
     pods = [pod for each in creators for pod in snapshot.owned_by(each, "Pod", labels)]
     is_daemon = kind == "DaemonSet"

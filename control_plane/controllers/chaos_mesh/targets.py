@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from argosy.base.component_pods import is_component_pod
 from argosy.chaos_mesh import api, records, selection
 from argosy.chaos_mesh.api import TargetError
 from argosy.host import Rng
@@ -53,7 +52,5 @@ def _can_affect(experiment: JsonObject, pod: JsonObject) -> bool:
 
     A one-shot experiment, such as a pod kill, also requires that the pod is already scheduled.
     """
-    if is_component_pod(pod):
-        return False  # No kubelet would apply the fault.
     is_over = meta.is_deleting(pod) or meta.status(pod).get("phase") in ("Succeeded", "Failed")
     return not is_over and bool(meta.spec(pod).get("nodeName") or not api.is_one_shot(experiment))

@@ -9,6 +9,7 @@ import asyncio
 from collections.abc import Sequence
 from typing import Final
 
+from argosy.base import component_pods
 from argosy.control_plane.controllers.base import (
     CONTROLLER_INDEX,
     ORPHAN_INDEX,
@@ -142,6 +143,14 @@ class DaemonSetController(Controller):
             self.events.event(daemon_set, "Warning", "SelectingAll", message)
             return None
         owned_pods = await self._claim(daemon_set, self._pods, PODS)
+        if component_pods.is_component_workload("DaemonSet", daemon_set):
+            # The supervisor writes its pods and status. Any that it owns are from when it had a user's image.
+            leftovers = daemon_plan.DaemonSetPlan(
+                pods_to_delete=[pod for pod in owned_pods if not meta.is_deleting(pod)]
+            )
+            if error := await self._apply_plan(key, daemon_set, leftovers, ""):
+                raise error
+            return None
         revision, ordered, collisions = await self._sync_revisions(daemon_set)
         hash_ = meta.labels(revision).get(REVISION_LABEL, meta.name(revision))
         nodes, pods = self._nodes.list(), daemon_pods.group_by_node(owned_pods)
@@ -169,7 +178,8 @@ class DaemonSetController(Controller):
 
     async def _claim(self, daemon_set: JsonObject, informer: Informer, resource: ResourceName) -> list[JsonObject]:
         candidates = informer.by_index(CONTROLLER_INDEX, meta.uid(daemon_set))
-        candidates += informer.by_index(ORPHAN_INDEX, meta.namespace(daemon_set))
+        orphans = informer.by_index(ORPHAN_INDEX, meta.namespace(daemon_set))
+        candidates += [each for each in orphans if not component_pods.is_component_pod(each)]
         return await adopt_and_release(
             daemon_set, pod_selector(daemon_set), candidates, self.reader(DAEMON_SETS), self.writer(resource)
         )

@@ -112,7 +112,7 @@ class DeploymentController(Controller):
         behind, deployment = self.is_behind(key), self._deployments.get(key)
         if behind or deployment is None:
             return None
-        if component_pods.is_dns_deployment(deployment):
+        if component_pods.is_component_workload("Deployment", deployment):
             # The supervisors maintain it. Its ReplicaSets are from an earlier release or another image.
             for replica_set in self._sets.by_index(CONTROLLER_INDEX, meta.uid(deployment)):
                 await delete_with_uid_check(self.writer(REPLICA_SETS), replica_set)

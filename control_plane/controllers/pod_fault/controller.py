@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from argosy.base import component_pods
 from argosy.chaos_mesh.api import EXPERIMENT_ANNOTATION
 from argosy.control_plane.controllers.base import (
     LABEL_INDEX,
@@ -21,9 +22,9 @@ from argosy.control_plane.controllers.base import (
 from argosy.control_plane.controllers.pod_fault.selection import Selection
 from argosy.control_plane.controllers.pod_fault.status import (
     describe_history,
-    entry_of,
     phase_of,
     record_history,
+    target_entry_of,
     with_reports,
 )
 from argosy.control_plane.controllers.pod_fault.tracking import track_pods
@@ -132,7 +133,7 @@ class PodFaultController(Controller):
             if len(chosen) > MAX_PODS:
                 message = f"the target matches {len(chosen)} pods, but the limit is {MAX_PODS}; set target.count"
                 return {**old, "phase": FAILED, "message": message, "pods": []}
-            entries = [entry_of(pod) for pod in chosen]
+            entries = [target_entry_of(pod, effect) for pod in chosen]
         elif not entries:
             return dict(old)
         elif effect == "kill":
@@ -145,7 +146,7 @@ class PodFaultController(Controller):
 
     async def _kill(self, entry: JsonObject, grace_s: int) -> JsonObject:
         pod = self._pods.get(f"{entry['namespace']}/{entry['name']}")
-        if pod is not None and meta.is_mirror(pod):
+        if pod is not None and meta.is_mirror(pod) and not component_pods.restarts_when_deleted(pod):
             return {**entry, "state": FAILED, "message": "a static pod cannot be deleted; use containerKill"}
         try:
             await self.writer(PODS).delete(

@@ -31,7 +31,7 @@ class Selection:
         return {
             meta.uid(pod): pod
             for pod in self._candidates(selector)
-            if _can_run(pod) and matches(selector, pod, self.services.get)
+            if _can_run(pod) and not _is_spared(selector, pod) and matches(selector, pod, self.services.get)
         }
 
     def exists(self, entry: JsonObject) -> bool:
@@ -98,10 +98,15 @@ class Selection:
                     yield from map(normalize_legacy_ip, endpoint.get("addresses") or ())
 
 
+def _is_spared(selector: JsonObject, pod: JsonObject) -> bool:
+    """Return whether a pod stands for one of Argosy's processes, and only the wildcard `*` would select it."""
+    if not is_component_pod(pod):
+        return False
+    return meta.namespace(pod) not in selector["namespaces"] and meta.key(pod) not in selector.get("names", ())
+
+
 def _can_run(pod: JsonObject) -> bool:
     """Return whether a pod is unfinished and bound to a node."""
-    if is_component_pod(pod):
-        return False  # No kubelet would apply the fault.
     node = meta.spec(pod).get("nodeName")
     is_over = meta.status(pod).get("phase") in ("Succeeded", "Failed")
     return bool(node) and not is_over

@@ -3,18 +3,33 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from typing import Final
 
+from argosy.base import component_pods
 from argosy.objects import meta
 from argosy.objects.chaos import lapses, pod_faults
 from argosy.objects.chaos.pod_faults import ACTIVE, APPLIED, FAILED, FINISHED, NO_PODS, PENDING, WAITING
 from argosy.objects.times import rfc3339_micro
 from argosy.objects.types import JsonObject
 
+SHARED_ADDRESS_WARNING: Final = (
+    "a peer in kube-system uses its host's address, so traffic with the other processes there is affected too; "
+    "DNS shares one with the API server"
+)
+
 
 def entry_of(pod: JsonObject) -> JsonObject:
     """Build the entry that lists a target pod, in the pending state, in a PodFault's `status.pods`."""
     place = {"namespace": meta.namespace(pod), "name": meta.name(pod), "node": meta.spec(pod)["nodeName"]}
     return {**place, "uid": meta.uid(pod), "state": PENDING}
+
+
+def target_entry_of(pod: JsonObject, effect: str) -> JsonObject:
+    """Build a target's entry. It has failed already if no kubelet runs the pod, unless deleting the pod is enough."""
+    if not component_pods.is_component_pod(pod) or (effect == "kill" and component_pods.restarts_when_deleted(pod)):
+        return entry_of(pod)
+    message = f"{effect} has no effect, because the pod {component_pods.describe_process(pod)}"
+    return {**entry_of(pod), "state": FAILED, "message": message}
 
 
 def reports_of(fault: JsonObject) -> dict[tuple[str, str], JsonObject]:
@@ -49,6 +64,8 @@ def record_history(fault: JsonObject, now_s: float) -> JsonObject:
         for each in lapses.list_lapses(fault)
     ]
     new = [report["warning"] for report in reports_of(fault).values() if report.get("warning")]
+    if any(entry["node"] == component_pods.NODE_NAME for entry in meta.status(fault).get("peerPods") or ()):
+        new.append(SHARED_ADDRESS_WARNING)
     warnings = dict.fromkeys([*(meta.status(fault).get("warnings") or ()), *new])
     return {"lapses": recorded, "warnings": list(warnings)[: lapses.MAX_WARNINGS]}
 

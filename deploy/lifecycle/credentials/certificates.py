@@ -19,6 +19,7 @@ from collections.abc import Callable, Sequence
 from functools import partial
 from typing import Final
 
+from argosy.base.component_pods import SUPERVISOR_USER
 from argosy.deploy.spec.addon_objects import METRICS_HOST
 from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.deploy.spec.layout import EXTERNALGRPC_PORT, Layout
@@ -39,7 +40,7 @@ already bound.
 _MASTERS: Final = ("system:masters",)
 _CLIENTS: dict[str, tuple[str, tuple[str, ...]]] = {
     "admin": ("kubernetes-admin", _MASTERS),
-    "supervisor": ("system:argosy-supervisor", _MASTERS),
+    "supervisor": (SUPERVISOR_USER, _MASTERS),
     "scheduler": ("system:kube-scheduler", ()),
     "controllers": ("system:kube-controller-manager", ()),
     "dns": ("system:kube-dns", ()),

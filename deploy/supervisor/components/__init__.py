@@ -1,1 +1,1 @@
-"""Shows etcd, the control plane and DNS as pods in kube-system, with the health of their processes."""
+"""Shows etcd, the control plane, DNS and kube-proxy as pods in kube-system, with the health of their processes."""

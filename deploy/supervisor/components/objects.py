@@ -1,4 +1,4 @@
-"""Builds the pods and the `coredns` Deployment that stand for Argosy's processes. Does no I/O.
+"""Builds the pods and workloads that stand for Argosy's processes. Does no I/O.
 
 Names and labels follow kubeadm (`cmd/kubeadm/app/util/staticpod` and `phases/addons/dns`), so that the usual
 selectors match.
@@ -12,7 +12,7 @@ from dataclasses import dataclass
 from typing import Final
 
 from argosy.base import component_pods
-from argosy.base.component_pods import DNS_LABELS, DNS_NAME, NAMESPACE
+from argosy.base.component_pods import CNI_NAME, DNS_NAME, NAMESPACE, PROXY_NAME, WORKLOAD_KINDS
 from argosy.deploy.spec.cluster import ClusterConfig
 from argosy.deploy.spec.processes import ProcessSpec
 from argosy.objects import conditions, meta
@@ -26,6 +26,12 @@ UPSTREAM_NAMES: Final = {
     "dns": DNS_NAME,
 }
 """The kinds of process that are shown as pods, with their names in Kubernetes."""
+_WORKLOAD_LABELS: Final = {
+    DNS_NAME: {"k8s-app": "kube-dns"},
+    PROXY_NAME: {"k8s-app": PROXY_NAME},
+    CNI_NAME: {"k8s-app": CNI_NAME, "app": CNI_NAME, "tier": "node"},
+}
+STARTING: Final = "is starting"
 _UNKNOWN_EXIT_CODE: Final = 255
 
 
@@ -43,6 +49,7 @@ class ProcessHealth:
     last_exit: str = ""
     """How it last exited, as in `Unit.last_exit`."""
     exited_at: str = ""
+    pid: int = 0
 
 
 def machine_address(config: ClusterConfig) -> str:
@@ -62,12 +69,20 @@ def pod_name(config: ClusterConfig, spec: ProcessSpec) -> str:
 
 def build_pod(config: ClusterConfig, spec: ProcessSpec) -> JsonObject:
     """Return the mirror pod of a process, without a status."""
-    component = UPSTREAM_NAMES[spec.kind]
-    labels = dict(DNS_LABELS) if component == DNS_NAME else {"component": component, "tier": "control-plane"}
-    annotations = {meta.MIRROR: spec.name, component_pods.PROCESS_ANNOTATION: spec.name}
-    if machine := machine_address(config):
+    return _build_pod(UPSTREAM_NAMES[spec.kind], pod_name(config, spec), spec.name, machine_address(config))
+
+
+def build_node_pod(component: str, node: str, process: str) -> JsonObject:
+    """Return the pod that a DaemonSet would have on a node, without a status."""
+    return _build_pod(component, f"{component}-{node}", process, "")
+
+
+def _build_pod(component: str, name: str, process: str, machine: str) -> JsonObject:
+    labels = _WORKLOAD_LABELS.get(component, {"component": component, "tier": "control-plane"})
+    annotations = {meta.MIRROR: process, component_pods.PROCESS_ANNOTATION: process}
+    if machine:
         annotations[component_pods.MACHINE_ANNOTATION] = machine
-    metadata = {"name": pod_name(config, spec), "namespace": NAMESPACE, "labels": labels, "annotations": annotations}
+    metadata = {"name": name, "namespace": NAMESPACE, "labels": labels, "annotations": annotations}
     pod_spec = {
         "containers": [_container(component)],
         "nodeName": component_pods.NODE_NAME,
@@ -118,19 +133,39 @@ def _termination(health: ProcessHealth) -> JsonObject:
         code = int(value)
     elif how == "signal" and value in signal.Signals.__members__:
         code = 128 + signal.Signals[value]
+    elif how == "signal" and value.isdecimal():  # A node's PID 1 reports the number.
+        code = 128 + int(value)
     else:
         code = _UNKNOWN_EXIT_CODE
     return {"exitCode": code, "reason": "Error" if code else "Completed", "finishedAt": health.exited_at}
 
 
-def build_dns_deployment() -> JsonObject:
-    """Return the Deployment that stands for the built-in DNS servers."""
-    template = {"metadata": {"labels": dict(DNS_LABELS)}, "spec": {"containers": [_container(DNS_NAME)]}}
+def build_workload(name: str) -> JsonObject:
+    """Return the Deployment or DaemonSet that stands for a component's processes."""
+    labels = _WORKLOAD_LABELS[name]
+    tolerations = {"tolerations": [{"operator": "Exists"}]} if WORKLOAD_KINDS[name] == "DaemonSet" else {}
+    template = {"metadata": {"labels": labels}, "spec": {"containers": [_container(name)], **tolerations}}
+    # A selector is immutable, so it must be upstream's for upstream's manifest to apply.
+    selector = {"app": name} if name == CNI_NAME else labels
     return {
         "apiVersion": "apps/v1",
-        "kind": "Deployment",
-        "metadata": {"name": DNS_NAME, "namespace": NAMESPACE, "labels": dict(DNS_LABELS)},
-        "spec": {"replicas": 1, "selector": {"matchLabels": dict(DNS_LABELS)}, "template": template},
+        "kind": WORKLOAD_KINDS[name],
+        "metadata": {"name": name, "namespace": NAMESPACE, "labels": labels},
+        "spec": {"selector": {"matchLabels": selector}, "template": template},
+    }
+
+
+def build_daemon_set_status(daemon_set: JsonObject, pods: Sequence[JsonObject]) -> JsonObject:
+    """Return the status that a component's DaemonSet should have, given its pods."""
+    ready = sum(conditions.is_true(pod, "Ready") for pod in pods)
+    optional = {"updatedNumberScheduled": len(pods), "numberAvailable": ready, "numberUnavailable": len(pods) - ready}
+    return {
+        "observedGeneration": meta.generation(daemon_set),
+        "desiredNumberScheduled": len(pods),
+        "currentNumberScheduled": len(pods),
+        "numberMisscheduled": 0,
+        "numberReady": ready,
+        **{key: count for key, count in optional.items() if count},
     }
 
 

@@ -8,22 +8,27 @@ from __future__ import annotations
 
 import asyncio
 import contextlib
+import json
 import os
+import signal
 from typing import TYPE_CHECKING, Final
 
 from argosy import logs
 from argosy.base import component_pods
 from argosy.deploy.supervisor.components import objects
-from argosy.deploy.supervisor.components.health import STARTING, HealthTracker
-from argosy.deploy.supervisor.components.objects import ProcessHealth
-from argosy.deploy.supervisor.components.writer import write_components
+from argosy.deploy.supervisor.components.component import Component, ProxyFinder, list_components
+from argosy.deploy.supervisor.components.health import HealthTracker, listen_address
+from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
+from argosy.deploy.supervisor.components.writer import ComponentWriter
+from argosy.files import atomic_file
 from argosy.host import Clock
+from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client, Resource
+    from argosy.client import Resource
     from argosy.deploy.supervisor.supervisor import Supervisor
 
 PERIOD_S: Final = 1.0
@@ -43,12 +48,16 @@ class ComponentPublisher:
     def __init__(self, supervisor: Supervisor, clock: Clock) -> None:
         self._supervisor = supervisor
         self._clock = clock
-        self._client: Client | None = None
+        self._writer: ComponentWriter | None = None
+        self._listed_for: object = None
+        """The supervisor's `process_specs`, which it replaces at each reload, when the components were listed."""
+        self._components: dict[str, Component] = {}
+        self._proxies: dict[str, ProxyFinder] = {}
         self._trackers: dict[str, HealthTracker] = {}
         self._written: list[tuple[JsonObject, ProcessHealth]] | None = None
         """What the API is known to hold, or None if it must be read again."""
         self._has_changed = asyncio.Event()
-        """Set when a watch reports a change to the objects."""
+        """Set when a watch reports a change to the objects, or the next poll is due."""
         self._syncing = asyncio.Lock()
 
     async def run(self) -> None:
@@ -60,20 +69,23 @@ class ComponentPublisher:
         from argosy.deploy.network.routes import connect_as_supervisor
 
         async with connect_as_supervisor(layout, config) as client, asyncio.TaskGroup() as group:
-            self._client = client
+            self._writer = ComponentWriter(client, self._restart)
             group.create_task(self._watch(client.pods, component_pods.FIELD_SELECTOR))
-            group.create_task(self._watch(client.deployments, f"metadata.name={component_pods.DNS_NAME}"))
+            for name in component_pods.WORKLOAD_KINDS:
+                group.create_task(self._watch(self._writer.workload_resource(name), f"metadata.name={name}"))
             await asyncio.sleep(PERIOD_S)  # Most processes are ready by then, which saves a write for each.
             delay_s = MIN_WRITE_INTERVAL_S
             while True:
                 self._has_changed.clear()
                 async with self._syncing:
-                    is_written = await self._write(client, await self._observe())
+                    is_written = await self._write(self._writer, await self._observe())
                 delay_s = MIN_WRITE_INTERVAL_S if is_written else min(2 * delay_s, MAX_RETRY_DELAY_S)
-                await asyncio.sleep(delay_s)
-                with contextlib.suppress(TimeoutError):
-                    async with asyncio.timeout(PERIOD_S - MIN_WRITE_INTERVAL_S):
-                        await self._has_changed.wait()
+                earliest_s = self._clock.monotonic() + delay_s
+                timer = asyncio.get_running_loop().call_later(PERIOD_S, self._has_changed.set)
+                await self._has_changed.wait()
+                timer.cancel()
+                if (left_s := earliest_s - self._clock.monotonic()) > 0:
+                    await asyncio.sleep(left_s)
 
     async def publish_when_started(self, timeout_s: float) -> None:
         """Wait until no process is starting, and publish their health, giving up after `timeout_s`.
@@ -85,30 +97,75 @@ class ComponentPublisher:
             async with asyncio.timeout(timeout_s), self._syncing:
                 while True:
                     wanted = await self._observe()
-                    if self._client is not None and all(health.problem != STARTING for _, health in wanted):
-                        await self._write(self._client, wanted)
+                    if self._writer is not None and all(health.problem != STARTING for _, health in wanted):
+                        await self._write(self._writer, wanted)
                         return
                     await asyncio.sleep(STARTUP_PERIOD_S)
 
     async def _observe(self) -> list[tuple[JsonObject, ProcessHealth]]:
         """Return the pod and the health of each process that is shown."""
-        config, units = self._supervisor.config, self._supervisor.units
-        specs = [spec for spec in self._supervisor.process_specs.values() if spec.kind in objects.UPSTREAM_NAMES]
-        self._trackers = {spec.name: self._trackers.get(spec.name) or HealthTracker(self._clock) for spec in specs}
-        found = await asyncio.gather(
-            *(self._trackers[spec.name].observe(spec, units.get(spec.name)) for spec in specs)
-        )
-        return [(objects.build_pod(config, spec), health) for spec, health in zip(specs, found, strict=True)]
+        if self._listed_for is not self._supervisor.process_specs:
+            self._list_components()
+        # Only probes run concurrently, because a task costs more than the rest of a poll.
+        probed = [name for name, tracker in self._trackers.items() if tracker.is_probe_due]
+        found = dict(zip(probed, await asyncio.gather(*map(self._observe_process, probed)), strict=True))
+        wanted = []
+        for name, component in self._components.items():
+            health = found.get(name) or await self._observe_process(name)
+            wanted += [(pod, health) for pod in component.pods]
+        return wanted
 
-    async def _write(self, client: Client, wanted: list[tuple[JsonObject, ProcessHealth]]) -> bool:
+    async def _observe_process(self, name: str) -> ProcessHealth:
+        node = self._components[name].node
+        unit = self._supervisor.units.get(node or name)
+        return await self._trackers[name].observe(self._proxies[name].find(unit) if node else unit)
+
+    def _list_components(self) -> None:
+        supervisor = self._supervisor
+        self._listed_for = supervisor.process_specs
+        listed = list_components(supervisor.config, supervisor.topology, supervisor.process_specs.values())
+        old = {name: (listen_address(each.spec), each.node_ip) for name, each in self._components.items()}
+        self._components = {each.spec.name: each for each in listed}
+        self._trackers = {
+            name: self._trackers[name]
+            if old.get(name) == (listen_address(each.spec), each.node_ip)
+            else HealthTracker(self._clock, each.spec, each.node_ip)
+            for name, each in self._components.items()
+        }
+        self._proxies = {
+            each.spec.name: self._proxies.get(each.spec.name) or ProxyFinder() for each in listed if each.node
+        }
+
+    def _restart(self, name: str) -> None:
+        log.info("restarting a process because its pod was deleted", process=name)
+        self._trackers[name].expect_restart()
+        if name in self._proxies:
+            self._proxies[name].kill()
+        elif unit := self._supervisor.units.get(name):
+            unit.send_signal(signal.SIGKILL)
+
+    def _save_pids(self, wanted: list[tuple[JsonObject, ProcessHealth]]) -> None:
+        """Save the PIDs of the pods' processes, from which the metrics server measures their usage."""
+        listed = [
+            {"pod": meta.name(pod), "container": component_pods.component_name(pod), "pid": health.pid}
+            for pod, health in wanted
+            if health.pid
+        ]
+        try:
+            atomic_file.write_unsynced(self._supervisor.layout.component_pids_file, json.dumps(listed).encode())
+        except OSError as error:
+            log.warning("cannot save the PIDs for the metrics of kube-system", error=error)
+
+    async def _write(self, writer: ComponentWriter, wanted: list[tuple[JsonObject, ProcessHealth]]) -> bool:
         """Write the objects unless the API already holds them, and return whether it now does."""
         if wanted == self._written:
             return True
+        self._save_pids(wanted)
         machine, now = objects.machine_address(self._supervisor.config), rfc3339(self._clock.now())
         self._written = wanted  # Set first, so that a change that is seen during the write resets it.
         try:
             async with asyncio.timeout(WRITE_TIMEOUT_S):
-                await write_components(client, machine, wanted, now)
+                await writer.write(machine, wanted, now)
         except BaseException as error:
             self._written = None
             if not isinstance(error, ApiError | TimeoutError):

@@ -1,93 +1,141 @@
-"""Writes one machine's component pods and the `coredns` Deployment to the API.
+"""Writes one machine's component pods, and the Deployment and DaemonSets that count them, to the API.
 
-Each machine writes only its own pods. All of them write the Deployment, and agree, because they derive it from the
-same stored pods.
+Each machine writes only its own pods. All of them write the `coredns` Deployment, and agree, because they derive it
+from the same stored pods.
 """
 
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Awaitable, Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from typing import TYPE_CHECKING
 
 from argosy.base import component_pods
-from argosy.base.component_pods import DNS_NAME, NAMESPACE
+from argosy.base.component_pods import NAMESPACE, RESTARTED_AT_ANNOTATION, WORKLOAD_KINDS, component_name
 from argosy.deploy.supervisor.components import objects
-from argosy.deploy.supervisor.components.objects import ProcessHealth
+from argosy.deploy.supervisor.components.objects import STARTING, ProcessHealth
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.types import JsonObject
 
 if TYPE_CHECKING:
-    from argosy.client import Client
+    from argosy.client import Client, Resource
 
 
-async def write_components(
-    client: Client, machine: str, wanted: Sequence[tuple[JsonObject, ProcessHealth]], now: str
-) -> None:
-    """Make the stored pods of `machine` match `wanted`, and then the DNS Deployment match all DNS pods.
+class ComponentWriter:
+    """Writes the objects. When a workload's pod is deleted, it calls `restart` with the name of the pod's process."""
 
-    Pods without a machine are from when the cluster had one control plane, so they belong to any machine. Raises the
-    first ApiError after all writes have been tried.
-    """
-    listed = (await client.pods.list(namespace=NAMESPACE, fields=component_pods.FIELD_SELECTOR)).items
-    own = {
-        meta.name(pod): pod for pod in listed if not machine or component_pods.machine_address(pod) in ("", machine)
-    }
-    others = [pod for pod in listed if meta.name(pod) not in own]
-    writes: list[Awaitable[JsonObject | None]] = [
-        _write_pod(client, own.pop(meta.name(pod), None), pod, health, now) for pod, health in wanted
-    ]
-    results = await asyncio.gather(
-        *writes, *(_delete_pod(client, pod) for pod in own.values()), return_exceptions=True
-    )
-    written = [result for result in results if isinstance(result, dict)]
-    failures = [result for result in results if isinstance(result, BaseException)]
-    servers = [pod for pod in (*written, *others) if component_pods.is_dns_pod(pod)]
-    if any(map(component_pods.is_dns_pod, written)):
-        await _write_deployment(client, servers, now)
-    if failures:
-        raise failures[0]
+    def __init__(self, client: Client, restart: Callable[[str], None]) -> None:
+        self._client = client
+        self._restart = restart
+        self._stored: set[str] = set()
+        """The names of the pods that were seen in the API, which tells a deleted pod from a new one."""
+
+    async def write(self, machine: str, wanted: Sequence[tuple[JsonObject, ProcessHealth]], now: str) -> None:
+        """Make the stored pods of `machine` match `wanted`, and then the workloads match all pods.
+
+        Pods without a machine are from when the cluster had one control plane, so they belong to any machine. Raises
+        the first ApiError after all pods have been tried.
+        """
+        names = sorted(WORKLOAD_KINDS.keys() & {component_name(pod) for pod, _ in wanted})
+        workloads = dict(zip(names, await asyncio.gather(*map(self._get_workload, names)), strict=True))
+        listed = (await self._client.pods.list(namespace=NAMESPACE, fields=component_pods.FIELD_SELECTOR)).items
+        own = {
+            meta.name(pod): pod
+            for pod in listed
+            if not machine or component_pods.machine_address(pod) in ("", machine)
+        }
+        others = [pod for pod in listed if meta.name(pod) not in own]
+        self._stored = {meta.name(pod) for pod, _ in wanted} & {*self._stored, *own}
+        writes: list[Awaitable[JsonObject | None]] = [
+            self._write_pod(
+                own.pop(meta.name(pod), None), _as_restarted(pod, workloads.get(component_name(pod))), health, now
+            )
+            for pod, health in wanted
+        ]
+        results = await asyncio.gather(*writes, *map(self._delete_pod, own.values()), return_exceptions=True)
+        pods = [*(result for result in results if isinstance(result, dict)), *others]
+        failed = {
+            component_name(pod)
+            for (pod, _), result in zip(wanted, results, strict=False)
+            if not isinstance(result, dict)
+        }
+        for name in sorted(workloads.keys() - failed):
+            await self._write_workload(
+                name, workloads[name], [pod for pod in pods if component_name(pod) == name], now
+            )
+        for result in results:
+            if isinstance(result, BaseException):
+                raise result
+
+    async def _delete_pod(self, pod: JsonObject) -> None:
+        """Delete a component pod at once, unless it has been replaced. Raises ApiError."""
+        await self._client.pods.delete(meta.name(pod), namespace=NAMESPACE, grace_period_s=0, uid=meta.uid(pod))
+
+    async def _write_pod(
+        self, found: JsonObject | None, wanted: JsonObject, health: ProcessHealth, now: str
+    ) -> JsonObject:
+        """Create or replace a pod if necessary, update its status, and return it. Raises ApiError."""
+        name = meta.name(wanted)
+        if found is not None and not meta.finalizers(found):
+            if is_other := _is_other(found, wanted):
+                self._stored.discard(name)
+            if is_other or meta.is_deleting(found) or _restarted_at(wanted) not in ("", _restarted_at(found)):
+                await self._delete_pod(found)
+                found = None
+        if found is None and name in self._stored and component_pods.restarts_when_deleted(wanted):
+            self._stored.remove(name)  # The process must not restart again if the pod cannot be created.
+            self._restart(component_pods.process_name(wanted))
+            health = ProcessHealth(health.ip, STARTING)
+        pod = found or await self._client.pods.create(wanted)
+        self._stored.add(name)
+        status = objects.build_pod_status(pod, health, now)
+        return pod if status == meta.status(pod) else await self._client.pods.update_status({**pod, "status": status})
+
+    def workload_resource(self, name: str) -> Resource:
+        """Return the resource to which a component's workload belongs."""
+        return self._client.deployments if WORKLOAD_KINDS[name] == "Deployment" else self._client.daemonsets
+
+    async def _get_workload(self, name: str) -> JsonObject | None:
+        try:
+            return await self.workload_resource(name).get(name, namespace=NAMESPACE)
+        except ApiError as error:
+            if error.code != 404:
+                raise
+            return None
+
+    async def _write_workload(
+        self, name: str, found: JsonObject | None, pods: Sequence[JsonObject], now: str
+    ) -> None:
+        """Make a workload count these pods, unless a user has replaced it with their own. Raises ApiError."""
+        resource = self.workload_resource(name)
+        found = found or await resource.create(objects.build_workload(name))
+        if not component_pods.is_component_workload(WORKLOAD_KINDS[name], found):
+            return
+        if WORKLOAD_KINDS[name] == "DaemonSet":
+            status = objects.build_daemon_set_status(found, pods)
+        else:
+            if meta.spec(found)["replicas"] != len(pods):
+                found = await resource.update({**found, "spec": {**found["spec"], "replicas": len(pods)}})
+            status = objects.build_deployment_status(found, pods, now)
+        if status != meta.status(found):
+            await resource.update_status({**found, "status": status})
 
 
-async def _delete_pod(client: Client, pod: JsonObject) -> None:
-    """Delete a component pod at once, unless it has been replaced. Raises ApiError."""
-    await client.pods.delete(meta.name(pod), namespace=NAMESPACE, grace_period_s=0, uid=meta.uid(pod))
+def _restarted_at(obj: JsonObject) -> str:
+    return meta.annotations(obj).get(RESTARTED_AT_ANNOTATION, "")
 
 
-async def _write_pod(
-    client: Client, found: JsonObject | None, wanted: JsonObject, health: ProcessHealth, now: str
-) -> JsonObject:
-    """Create or replace a pod if necessary, update its status, and return it. Raises ApiError."""
-    if found is not None and not meta.finalizers(found) and (meta.is_deleting(found) or _is_other(found, wanted)):
-        await _delete_pod(client, found)
-        found = None
-    pod = found or await client.pods.create(wanted)
-    status = objects.build_pod_status(pod, health, now)
-    return pod if status == meta.status(pod) else await client.pods.update_status({**pod, "status": status})
+def _as_restarted(pod: JsonObject, workload: JsonObject | None) -> JsonObject:
+    """Return the pod with the annotation that `kubectl rollout restart` has left in its workload's template."""
+    if workload is None or not (restarted_at := _restarted_at(workload["spec"]["template"])):
+        return pod
+    annotations = {**meta.annotations(pod), RESTARTED_AT_ANNOTATION: restarted_at}
+    return {**pod, "metadata": {**pod["metadata"], "annotations": annotations}}
 
 
 def _is_other(found: JsonObject, wanted: JsonObject) -> bool:
     """Return whether a stored pod stands for another process than `wanted`, or has ended and cannot be updated."""
     identity = (component_pods.process_name, component_pods.machine_address)
-    return any(of(found) != of(wanted) for of in identity) or meta.status(found).get("phase") in (
-        "Succeeded",
-        "Failed",
-    )
-
-
-async def _write_deployment(client: Client, servers: Sequence[JsonObject], now: str) -> None:
-    """Make the DNS Deployment count these pods, unless a user has replaced it with their own. Raises ApiError."""
-    try:
-        found = await client.deployments.get(DNS_NAME, namespace=NAMESPACE)
-    except ApiError as error:
-        if error.code != 404:
-            raise
-        found = await client.deployments.create(objects.build_dns_deployment())
-    if not component_pods.is_dns_deployment(found):
-        return
-    if meta.spec(found)["replicas"] != len(servers):
-        found = await client.deployments.update({**found, "spec": {**found["spec"], "replicas": len(servers)}})
-    status = objects.build_deployment_status(found, servers, now)
-    if status != meta.status(found):
-        await client.deployments.update_status({**found, "status": status})
+    has_ended = meta.status(found).get("phase") in ("Succeeded", "Failed")
+    return has_ended or any(of(found) != of(wanted) for of in identity)

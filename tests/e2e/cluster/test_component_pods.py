@@ -30,6 +30,34 @@ def test_usual_waits_succeed_only_while_the_processes_run(cluster: Cluster) -> N
     cluster.wait("apiservice/v1beta1.metrics.k8s.io", "condition=Available")
 
 
+def test_kube_proxy_has_pods_with_logs_and_usage_whose_deletion_restarts_it(cluster: Cluster) -> None:
+    pod = "kube-proxy-node-1"
+
+    def restarts() -> int:
+        pods = cluster.get("pods", *SYSTEM, f"--field-selector=metadata.name={pod}")["items"]
+        containers = [each for found in pods for each in found["status"].get("containerStatuses", ())]
+        return next((each["restartCount"] for each in containers if each["ready"]), -1)
+
+    def measured() -> str:
+        return cluster.kubectl_result(*SYSTEM, "top", "pods").stdout
+
+    cluster.eventually(lambda: all(name in measured() for name in (pod, "coredns-")))
+    cluster.kubectl(*SYSTEM, "logs", pod)
+    cluster.wait(f"pod/{pod}", "condition=Ready", *SYSTEM)
+    before = restarts()
+    assert cluster.kubectl_result(*SYSTEM, "delete", "pod", pod, check=True).stderr == ""
+    cluster.eventually(restarts, equals=before + 1)
+    assert "successfully rolled out" in cluster.kubectl(
+        *SYSTEM, "rollout", "status", "ds/kube-proxy", "--timeout=60s"
+    )
+
+
+def test_changes_without_effect_say_so(cluster: Cluster) -> None:
+    for line in ("scale deploy/coredns --replicas=0", "delete ds/kube-proxy", "delete pod -l component=etcd"):
+        done = cluster.kubectl_result(*SYSTEM, *line.split(), "--dry-run=server", check=True)
+        assert "Warning: this has no effect" in done.stderr, line
+
+
 def test_port_forward_reaches_the_process(cluster: Cluster) -> None:
     (port,) = free_ports(1)
     url = f"http://127.0.0.1:{port}/metrics"

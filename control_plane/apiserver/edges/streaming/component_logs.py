@@ -24,7 +24,7 @@ from argosy.objects.types import JsonObject
 from argosy.streaming.pipe import CHUNK_BYTES
 
 FOLLOW_POLL_S: Final = 0.25
-_PROCESS_NAME: Final = re.compile(r"(etcd|apiserver|controllers|scheduler|dns)-\d+")
+_PROCESS_NAME: Final = re.compile(r"(etcd|apiserver|controllers|scheduler|dns)-\d+|[a-z0-9][a-z0-9.-]*/proxy")
 _LOCAL_TIME: Final = re.compile(rb"\d{4}-\d\d-\d\d \d\d:\d\d:\d\d,\d{3}")
 """The time at the start of a line that `argosy.logs` wrote. The lines of a traceback have none."""
 

@@ -14,6 +14,7 @@ from argosy.control_plane.apiserver.pipeline.admission.chain import AdmissionPlu
 ALWAYS_ENABLED_PLUGINS: Final = frozenset(
     {
         "ChaosMesh",
+        "ComponentWarnings",
         "CustomResourceDefinitions",
         "Devices",
         "PodResizeValidator",

@@ -12,6 +12,7 @@ from argosy.control_plane.apiserver.pipeline.admission.expressions import Expres
 from argosy.control_plane.apiserver.pipeline.admission.metrics import AdmissionMetrics
 from argosy.control_plane.apiserver.pipeline.admission.plugins.certificate_requests import CsrAdmission
 from argosy.control_plane.apiserver.pipeline.admission.plugins.chaos_mesh import ChaosMeshAdmission
+from argosy.control_plane.apiserver.pipeline.admission.plugins.component_warnings import ComponentWarnings
 from argosy.control_plane.apiserver.pipeline.admission.plugins.custom_resource_definitions import (
     CrdAdmission,
 )
@@ -98,6 +99,7 @@ def build_admission_plugins(
         CsrAdmission(authorization),
         RbacEscalationAdmission(rbac, authorization),
         ChaosMeshAdmission(resources, authorization),
+        ComponentWarnings(),
         CrdAdmission(schemas),
         WebhookConfigValidation(expressions),
         PolicyValidation(resources, authorization, expressions, config.is_audited),

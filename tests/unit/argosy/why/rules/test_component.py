@@ -16,7 +16,7 @@ def dns_pod(problem: str) -> dict:
 
 
 def test_only_the_process_decides_although_the_node_and_the_replicaset_are_missing() -> None:
-    deployment = objects.build_dns_deployment()
+    deployment = objects.build_workload("coredns")
     assert explain_first(dns_pod("")).is_healthy
     assert explain_first(deployment, dns_pod("")).is_healthy
     assert causes_of(explain_first(dns_pod("is paused"))) == ["the process dns-1 is paused"]

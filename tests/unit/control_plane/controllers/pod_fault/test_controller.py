@@ -156,8 +156,23 @@ async def test_invalid_faults_are_rejected_with_the_field(world: World) -> None:
 
 
 @scene(with_world)
-async def test_pods_of_argosys_own_processes_are_never_targets(world: World) -> None:
-    spec = {"nodeName": component_pods.NODE_NAME, "containers": [{"name": "main", "image": "app:1"}]}
-    metadata = {"name": "coredns", "namespace": "kube-system", "labels": {"app": "web"}}
-    await world.cluster.create("pods", {"metadata": {**metadata, "annotations": {meta.MIRROR: "a"}}, "spec": spec})
-    assert not (await world.inject({"partition": {}}, {**WEB, "namespaces": ["kube-system"]})).get("pods")
+async def test_pods_of_argosys_own_processes_can_be_peers_or_killed_and_say_what_else_fails(world: World) -> None:
+    await world.add_pod("web-0")
+    for name in ("coredns", "etcd"):
+        spec = {"nodeName": component_pods.NODE_NAME, "containers": [{"name": name, "image": "app:1"}]}
+        annotations = {meta.MIRROR: "a", component_pods.PROCESS_ANNOTATION: f"{name}-1"}
+        metadata = {"name": name, "namespace": "kube-system", "annotations": annotations}
+        pod = await world.cluster.create("pods", {"metadata": metadata, "spec": spec})
+        await world.cluster.client.pods.update_status({**pod, "status": {**pod["status"], "podIP": "10.77.2.1"}})
+    dns = {"names": ["kube-system/coredns"]}
+    for effect, target, more, phase, words in (
+        ("kill", {"names": ["coredns"], "namespaces": ["*"]}, {}, "NoPods", ""),
+        ("partition", WEB, {"network": {"peers": [dns]}}, "Active", "DNS shares one with the API server"),
+        ("pause", dns, {}, "Failed", "pause has no effect"),
+        ("kill", {"names": ["kube-system/etcd"]}, {}, "Failed", "use `argosy chaos kill etcd-1`"),
+        ("kill", dns, {}, "Finished", ""),
+    ):
+        status = await world.inject({effect: {}}, target, **more)
+        assert status["phase"] == phase and words in status.get("message", ""), status
+        await world.heal()
+    assert sorted(map(meta.name, await world.cluster.list("pods"))) == ["etcd", "web-0"]

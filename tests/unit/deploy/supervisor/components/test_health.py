@@ -30,14 +30,14 @@ def test_last_listen_flag_gives_the_address(flags: str, address: tuple[str, int]
 @scene(real_time)
 async def test_process_is_ready_only_while_it_runs_and_listens() -> None:
     clock = SimpleNamespace(now=lambda: 1e9, monotonic=lambda: 0.0)
-    tracker = HealthTracker(clock)
     with socket.socket() as port, subprocess.Popen(["cat"], stdin=subprocess.PIPE) as process:
         port.bind(("127.0.0.1", 0))
         spec = ProcessSpec("dns-1", "dns", ("--listen", f"127.0.0.1:{port.getsockname()[1]}"))
+        tracker = HealthTracker(clock, spec)
         unit = SimpleNamespace(pid=process.pid, restarts=0, last_exit="")
 
         async def problem() -> str:
-            return (await tracker.observe(spec, unit)).problem
+            return (await tracker.observe(unit)).problem
 
         assert await problem() == "is starting"
         port.listen()

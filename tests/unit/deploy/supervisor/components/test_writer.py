@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import pytest
+
 from argosy.base import component_pods
 from argosy.deploy.spec.cluster import ClusterConfig, ControlPlaneEndpoint
 from argosy.deploy.spec.processes import ProcessSpec
 from argosy.deploy.supervisor.components import objects
 from argosy.deploy.supervisor.components.objects import ProcessHealth
-from argosy.deploy.supervisor.components.writer import write_components
+from argosy.deploy.supervisor.components.writer import ComponentWriter
 from argosy.kinds.pod.summary import summarize_pod
 from argosy.objects import conditions, meta
 from tests.scene import scene
@@ -26,7 +28,7 @@ def machine(address: str) -> ClusterConfig:
 
 async def write(cluster: Cluster, health: dict[str, ProcessHealth], config: ClusterConfig = LOCAL, now=NOW) -> None:
     wanted = [(objects.build_pod(config, ProcessSpec(name, name[:-2], ())), each) for name, each in health.items()]
-    await write_components(cluster.client, objects.machine_address(config), wanted, now)
+    await ComponentWriter(cluster.client, pytest.fail).write(objects.machine_address(config), wanted, now)
 
 
 async def readiness(cluster: Cluster) -> dict[str, bool]:
@@ -94,3 +96,31 @@ async def test_deployment_controller_runs_coredns_only_with_a_users_image(cluste
     await set_image(component_pods.image_name("coredns"))
     assert await cluster.list("replicasets.apps") == []
     assert await dns_counts(cluster) == (1, 1, True)
+
+
+@scene(run)
+async def test_deletion_and_rollout_restart_a_workloads_process_once(cluster: Cluster) -> None:
+    restarted: list[str] = []
+    writer = ComponentWriter(cluster.client, restarted.append)
+    pods = [objects.build_node_pod("kube-proxy", node, f"{node}/proxy") for node in "ab"]
+    pods.append(objects.build_pod(LOCAL, ProcessSpec("etcd-1", "etcd", ())))
+    proxy = ("daemonsets.apps", "kube-system/kube-proxy")
+
+    async def count_ready() -> int:
+        await writer.write("", [(pod, READY) for pod in pods], NOW)
+        await cluster.settle()
+        return (await cluster.get(*proxy))["status"]["numberReady"]
+
+    cluster.start_controllers("daemonset-controller")
+    await cluster.create("nodes", {"metadata": {"name": "a"}})
+    assert (await count_ready(), restarted) == (2, [])
+    for pod in pods[1:]:
+        await cluster.delete("pods", meta.key(pod))
+    assert (await count_ready(), await count_ready(), restarted) == (1, 2, ["b/proxy"])
+    template = {"metadata": {"annotations": {component_pods.RESTARTED_AT_ANNOTATION: NOW}}}
+    await cluster.patch(*proxy, {"spec": {"template": template}})
+    assert (await count_ready(), await count_ready(), sorted(restarted[1:])) == (0, 2, ["a/proxy", "b/proxy"])
+    for image, own_pods in (("kube-proxy:1", 1), (component_pods.image_name("kube-proxy"), 0)):
+        await cluster.patch(*proxy, {"spec": {"template": {"spec": {"containers": [{"name": "a", "image": image}]}}}})
+        await count_ready()
+        assert (len(await cluster.list("pods")), len(restarted)) == (len(pods) + own_pods, 3)
