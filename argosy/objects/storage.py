@@ -38,6 +38,9 @@ NO_PROVISIONER: Final = "kubernetes.io/no-provisioner"
 LOCAL_PATH_CLASS: Final = "local-path"
 """The StorageClass that every cluster starts with. The kubelets act as its provisioner."""
 LOCAL_PATH_PROVISIONER: Final = "argosy.io/local-path"
+RANCHER_PROVISIONER: Final = "rancher.io/local-path"
+"""kind's provisioner. The volume binder hands its PVCs to the kubelets unless the cluster runs Rancher's own."""
+LOCAL_PATH_PROVISIONERS: Final = (LOCAL_PATH_PROVISIONER, RANCHER_PROVISIONER)
 
 IMMEDIATE_BINDING: Final = "Immediate"
 WAIT_FOR_FIRST_CONSUMER: Final = "WaitForFirstConsumer"

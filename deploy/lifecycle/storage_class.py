@@ -25,7 +25,7 @@ async def ensure_storage_class(api: Client, name: str) -> bool:
                 "name": name,
                 "annotations": {storage.DEFAULT_CLASS_ANNOTATION: "true"} if is_default else {},
             },
-            "provisioner": storage.LOCAL_PATH_PROVISIONER,
+            "provisioner": storage.RANCHER_PROVISIONER,
             "allowVolumeExpansion": True,
             "reclaimPolicy": "Delete",
             "volumeBindingMode": storage.WAIT_FOR_FIRST_CONSUMER,

@@ -100,7 +100,7 @@ def diagnose_pvc(snapshot: Snapshot, claim: JsonObject) -> RuleResult:
     if class_ and storage.waits_for_first_consumer(class_) and not storage.selected_node(claim):
         return RuleResult(f"Pending until a pod that uses it is scheduled, which is normal for StorageClass {name}")
     age = (f"it was created {snapshot.format_age(meta.metadata(claim).get('creationTimestamp'))} ago",)
-    if class_ is None or provisioner == storage.LOCAL_PATH_PROVISIONER:
+    if class_ is None or provisioner in storage.LOCAL_PATH_PROVISIONERS:
         next_step = "wait for it", kubectl_command(snapshot, "wait", claim, "--for=jsonpath={.status.phase}=Bound")
         return RuleResult(
             phase,

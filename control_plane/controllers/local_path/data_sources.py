@@ -61,7 +61,7 @@ class DataSourceController(Controller):
     def is_local_path_pvc(self, claim: JsonObject) -> bool:
         """Return whether the PVC's StorageClass uses the local-path provisioner and the PVC is not being deleted."""
         class_ = self.informer(STORAGE_CLASSES).get(storage.pvc_class_name(claim)) or {}
-        return class_.get("provisioner") == storage.LOCAL_PATH_PROVISIONER and not meta.is_deleting(claim)
+        return class_.get("provisioner") in storage.LOCAL_PATH_PROVISIONERS and not meta.is_deleting(claim)
 
     async def reconcile(self, key: str) -> float | None:
         """Annotate a local-path PVC with the data to copy and the node that holds it. Remove the copy annotation

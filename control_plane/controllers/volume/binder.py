@@ -37,6 +37,14 @@ STATUS_FIELDS_FROM_PV: Final = ("accessModes", "capacity", "currentVolumeAttribu
 """The PVC status fields that describe its bound PV."""
 UNSCHEDULED_EVENT_DELAY_S: Final = 15.0
 """The delay before an event reports that a PVC is waiting for its pod to be scheduled."""
+_PROVISIONER_INDEX: Final = "provisioner"
+
+
+def _by_provisioner(pod: JsonObject) -> tuple[str, ...]:
+    """Index the pods of Rancher's provisioner, by the labels of its manifest and its chart."""
+    labels = meta.labels(pod)
+    is_rancher = "local-path-provisioner" in (labels.get("app"), labels.get("app.kubernetes.io/name"))
+    return (storage.RANCHER_PROVISIONER,) if is_rancher else ()
 
 
 class VolumeBinder(Controller):
@@ -51,6 +59,7 @@ class VolumeBinder(Controller):
 
     def __init__(self, context: Context) -> None:
         super().__init__(context)
+        self.informer(PODS).add_index(_PROVISIONER_INDEX, _by_provisioner)
         self._claims = assume_cache.AssumeCache(self.informer(PERSISTENT_VOLUME_CLAIMS))
         self._volumes = assume_cache.AssumeCache(self.informer(PERSISTENT_VOLUMES))
         self._classes = self.informer(STORAGE_CLASSES)
@@ -220,6 +229,10 @@ class VolumeBinder(Controller):
             message = f"no volume plugin matched name: {provisioner}"
             self._record_event(claim, "Warning", "ProvisioningFailed", message)
             return
+        if provisioner == storage.RANCHER_PROVISIONER:
+            is_taken = meta.annotations(claim).get(storage.PROVISIONER_ANNOTATION) == storage.LOCAL_PATH_PROVISIONER
+            if is_taken or not self.informer(PODS).by_index(_PROVISIONER_INDEX, provisioner):
+                provisioner = storage.LOCAL_PATH_PROVISIONER
         wanted = dict.fromkeys((storage.PROVISIONER_ANNOTATION, storage.BETA_PROVISIONER_ANNOTATION), provisioner)
         if any(meta.annotations(claim).get(key) != provisioner for key in wanted):
             await self._write_claim(_annotate(claim, wanted))

@@ -169,3 +169,22 @@ async def test_provisioning_disk_errors_are_reported_and_retried(cluster: Cluste
     found = await cluster.get(PVCS, "default/c")
     assert found is not None
     assert meta.status(found)["phase"] == "Bound"
+
+
+@scene(run)
+async def test_ranchers_name_is_served_unless_its_own_provisioner_runs(cluster: Cluster) -> None:
+    async def provision(name: str) -> tuple[str, str]:
+        await cluster.create(PVCS, new_claim(name, storageClassName="own"))
+        await cluster.patch(PVCS, f"default/{name}", selected_node_patch("hollow-1"))
+        await cluster.settle()
+        claim = await cluster.get(PVCS, f"default/{name}")
+        return meta.status(claim)["phase"], meta.annotations(claim)[storage.PROVISIONER_ANNOTATION]
+
+    cluster.start_controllers(*NAMES)
+    cluster.start(build_hollow_provisioner(frozenset(["hollow-1"]), cluster.host, cluster.client).run())
+    await cluster.client.storageclasses.create({"metadata": {"name": "own"}, "provisioner": "rancher.io/local-path"})
+    assert await provision("first") == ("Bound", "argosy.io/local-path")
+    metadata = {"name": "theirs", "namespace": "default", "labels": {"app": "local-path-provisioner"}}
+    await cluster.create("pods", {"metadata": metadata, "spec": {"containers": [{"name": "a", "image": "a"}]}})
+    await cluster.settle()
+    assert await provision("second") == ("Pending", "rancher.io/local-path")

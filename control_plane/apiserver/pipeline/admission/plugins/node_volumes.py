@@ -61,7 +61,7 @@ class NodeVolumeRestrictions:
         name = storage.pv_class_name(volume)
         if meta.name(volume) != f"pvc-{meta.uid(claim)}" or name != storage.pvc_class_name(claim):
             return f'node "{node}" can only create a PersistentVolume whose name and storage class match its PVC'
-        if self._provisioner(name) != storage.LOCAL_PATH_PROVISIONER:
+        if self._provisioner(name) not in storage.LOCAL_PATH_PROVISIONERS:
             return f'node "{node}" is not a provisioner for storage class "{name}"'
         return ""
 
