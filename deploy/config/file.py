@@ -9,33 +9,34 @@ from argosy.config_file.schema import suggest_name
 from argosy.deploy.config import argosy_format, kind, registries
 from argosy.deploy.config.file_settings import FileSettings
 
-READERS_BY_API_VERSION = {
-    argosy_format.API_VERSION: argosy_format.read_settings,
-    kind.API_VERSION: kind.read_settings,
-}
+API_VERSIONS = (argosy_format.API_VERSION, kind.API_VERSION)
 
 
-def load_settings(file: str, name: str = "", *, skip: bool = False) -> FileSettings:
+def load_settings(file: str, name: str = "", *, skip: bool = False, version: str = "") -> FileSettings:
     """Load a configuration file, or standard input for `-`.
 
-    `name` is the cluster name from the command line, if any. With `skip`, unsupported settings are left out. Raises
-    OSError, or ConfigFileError naming the file, line and field.
+    `name` and the Kubernetes `version` are from the command line, if any. With `skip`, unsupported settings are left
+    out. Raises OSError, or ConfigFileError naming the file, line and field.
     """
-    return settings_from_document(read_single_document(file), name, skip=skip)
+    return settings_from_document(read_single_document(file), name, skip=skip, version=version)
 
 
-def settings_from_document(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
+def settings_from_document(
+    document: Document, name: str = "", *, skip: bool = False, version: str = ""
+) -> FileSettings:
     """Convert a document to settings according to its apiVersion. Raises ConfigFileError if it is invalid."""
     data = document.data
-    version = str(data.get("apiVersion") or "") if isinstance(data, dict) else ""
-    if version not in READERS_BY_API_VERSION:
-        known = " or ".join(READERS_BY_API_VERSION)
+    given = str(data.get("apiVersion") or "") if isinstance(data, dict) else ""
+    if given == kind.API_VERSION:
+        wanted = kind.read_settings(document, name, skip=skip, version=version)
+    elif given == argosy_format.API_VERSION:
+        wanted = argosy_format.read_settings(document, name, skip=skip)
+    else:
         raise ConfigFileError(
-            f"{document.format_location(('apiVersion',) if version else ())}: "
-            + (f"{version!r}: " if version else "not a cluster configuration: apiVersion is missing; ")
-            + f"expected {known}{suggest_name(str(version), list(READERS_BY_API_VERSION))}"
+            f"{document.format_location(('apiVersion',) if given else ())}: "
+            + (f"{given!r}: " if given else "not a cluster configuration: apiVersion is missing; ")
+            + f"expected {' or '.join(API_VERSIONS)}{suggest_name(given, list(API_VERSIONS))}"
         )
-    wanted = READERS_BY_API_VERSION[version](document, name, skip=skip)
     if wanted.registries is None:
         return wanted
     return replace(wanted, registries=registries.build_node_files(document, wanted.registries, ("registries",)))

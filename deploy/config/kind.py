@@ -5,12 +5,11 @@ Fields, defaults and rules follow kind's pkg/apis/config/v1alpha4 and pkg/intern
 
 from __future__ import annotations
 
-import re
 from collections.abc import Sequence
 from typing import Any, Final
 
+from argosy import versions
 from argosy.base.ip_families import format_url_host
-from argosy.base.well_known import KUBERNETES_VERSION
 from argosy.config_file.documents import Document, FieldPath
 from argosy.config_file.schema import (
     BooleanType,
@@ -23,7 +22,7 @@ from argosy.config_file.schema import (
     ValidationReport,
     validate_value,
 )
-from argosy.deploy.config import checks, containerd_patches, features, json_patches, kind_scalars
+from argosy.deploy.config import checks, containerd_patches, features, json_patches, kind_scalars, node_image
 from argosy.deploy.config.file_settings import FileSettings, NodeSettings
 from argosy.deploy.config.kubeadm import KubeadmPatchReader
 from argosy.deploy.config.kubelet import NodePatch
@@ -80,7 +79,7 @@ PORT_MAPPING_SCHEMA: Final = RecordType(
 NODE_SCHEMA: Final = RecordType(
     (
         Field("role", StringType((CONTROL_PLANE_ROLE, "worker")), "", CONTROL_PLANE_ROLE),
-        Field("image", StringType(), "Ignored."),
+        Field("image", StringType(), "Its tag selects the Kubernetes version."),
         Field(
             "labels",
             MapType(StringType(check=checks.validate_label_value), checks.validate_label_key),
@@ -132,8 +131,8 @@ CLUSTER_SCHEMA: Final = RecordType(
 )
 
 
-def read_settings(document: Document, name: str = "", *, skip: bool = False) -> FileSettings:
-    """Convert a kind document to cluster settings. `name`, if set, overrides the cluster name.
+def read_settings(document: Document, name: str = "", *, skip: bool = False, version: str = "") -> FileSettings:
+    """Convert a kind document to cluster settings. `name` and the Kubernetes `version` override the file's.
 
     Raises ConfigFileError listing every problem in the file, or ValueError if `name` is invalid.
     """
@@ -144,7 +143,7 @@ def read_settings(document: Document, name: str = "", *, skip: bool = False) -> 
     if report.errors:
         report.raise_if_invalid(skip)
     name = name or data.get("name", "") or DEFAULT_CLUSTER_NAME
-    reader = _Reader(report, data, name)
+    reader = _Reader(report, data, name, version)
     result = reader.build_settings()
     report.raise_if_invalid(skip)
     return FileSettings(**{**vars(result), "notes": tuple(report.notes)})
@@ -155,23 +154,18 @@ def default_settings(name: str = "") -> FileSettings:
     return read_settings(Document("--like-kind", {"kind": "Cluster", "apiVersion": API_VERSION}), name)
 
 
-def node_image_warning(image: str) -> str:
-    """Return a warning about a node image, or an empty string if its tag matches Argosy's Kubernetes version."""
-    version = re.search(r"kindest/node:v(\d+)\.(\d+)", image)
-    if version is not None and (int(version[1]), int(version[2])) == KUBERNETES_VERSION:
-        return ""
-    return f"{image}: this is Kubernetes {'.'.join(map(str, KUBERNETES_VERSION))}, whatever image is named"
-
-
 class _Reader:
     """Converts a validated kind document to FileSettings."""
 
-    def __init__(self, report: ValidationReport, data: dict[str, Any], name: str) -> None:
+    def __init__(self, report: ValidationReport, data: dict[str, Any], name: str, version: str) -> None:
         self._found = report
         self._data = data
         self._name = name
         self._nodes: Sequence[dict[str, Any]] = data.get("nodes") or [{}]
         self._roles = [node.get("role", CONTROL_PLANE_ROLE) for node in self._nodes]
+        planes = [node for node, role in zip(self._nodes, self._roles, strict=True) if role == CONTROL_PLANE_ROLE]
+        self._requested_version = node_image.select_version(version, planes[0].get("image", "") if planes else "")
+        self._version = self._requested_version or versions.DEFAULT_VERSION
 
     def build_settings(self) -> FileSettings:
         report, data = self._found, self._data
@@ -197,6 +191,7 @@ class _Reader:
         ]
         control = self._roles.count(CONTROL_PLANE_ROLE)
         flags: dict[str, Any] = {
+            "kubernetes_version": self._requested_version,
             "apiservers": min(control, MAX_API_SERVERS),
             "stores": max(number for number in (1, 3, 5) if number <= control),
             "flag": [f"{process}:{flag}" for process, given in patches.cluster.flags.items() for flag in given]
@@ -269,7 +264,7 @@ class _Reader:
         )
 
     def _image(self, path: FieldPath, image: str) -> None:
-        warning = node_image_warning(image)
+        warning = node_image.describe_mismatch(image, self._version)
         if warning and not any("whatever image" in note for note in self._found.notes):
             self._found.add_note(path, warning)
 

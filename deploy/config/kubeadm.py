@@ -11,6 +11,7 @@ import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import lru_cache
+from pathlib import Path
 from typing import Any, Final
 
 from argosy.config_file.documents import ConfigFileError, Document, FieldPath, parse_documents
@@ -227,10 +228,7 @@ class KubeadmPatchReader:
         The path is translated to a host path through the node's `extraMounts`, and reported as unsupported if no
         mount covers it.
         """
-        there = value
-        for mount in self._mounts:
-            if there == mount.target or there.startswith(mount.target.rstrip("/") + "/"):
-                there = mount.source + there[len(mount.target.rstrip("/")) :]
+        there = self._host_path(value)
         if there == value:
             self._found.add_unsupported(path, f"{value}: no extraMounts entry provides this file from the host")
         elif name == "audit-policy-file":
@@ -239,6 +237,18 @@ class KubeadmPatchReader:
             self.cluster.scheduler_config = there
         else:
             self._add("apiserver", f"--{name}={there}")
+
+    def _host_path(self, path: str) -> str:
+        for mount in self._mounts:
+            if path == mount.target or path.startswith(mount.target.rstrip("/") + "/"):
+                path = mount.source + path[len(mount.target.rstrip("/")) :]
+        return path
+
+    def _has_no_patches(self, patches: object) -> bool:
+        """Return whether kubeadm's `patches` names a mounted directory that is empty, or will be created so."""
+        directory = str(patches.get("directory", "")) if isinstance(patches, dict) else ""
+        there = self._host_path(directory)
+        return there != directory and not any(Path(there).glob("*"))
 
     def _verbosity(self, process: str, value: str) -> None:
         if value.isdigit() and int(value) >= MIN_DEBUG_VERBOSITY:
@@ -270,7 +280,7 @@ class KubeadmPatchReader:
     def _registration(self, path: FieldPath, body: Mapping[str, Any], node: NodePatch) -> None:
         for key, value in body.items():
             if key != "nodeRegistration" or not isinstance(value, dict):
-                if key in _WITHOUT_EFFECT.split():
+                if key in _WITHOUT_EFFECT.split() or (key == "patches" and self._has_no_patches(value)):
                     self._found.add_note((*path, key), NO_EFFECT_NOTE)
                 else:
                     self._report_unsupported((*path, key), value)

@@ -143,9 +143,7 @@ class UpOptions:
     ] = False
     image: Annotated[
         str,
-        typer.Option(
-            help="Accepted for kind compatibility. Prints a note if the node image is for another Kubernetes version."
-        ),
+        typer.Option(help="kind's node image, whose tag selects the Kubernetes version."),
     ] = ""
     wait: WaitOption = ""
     kubeconfig: KubeconfigOption = ""

@@ -75,8 +75,8 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
     from argosy.deploy.spec import cluster, external_etcd, restore_marker
     from argosy.deploy.spec.layout import Layout
 
+    options = _apply_image(options)
     file_settings = _load_file_settings(options)
-    _print_image_note(options)
     options = changes.merge_file_options(
         replace(options, name=options.name or file_settings.name or DEFAULT_NAME), file_settings
     )
@@ -188,13 +188,16 @@ def _print_chosen_ports(options: UpOptions, config: ClusterConfig) -> None:
             )
 
 
-def _print_image_note(options: UpOptions) -> None:
+def _apply_image(options: UpOptions) -> UpOptions:
+    """Return the options with the version that `--image` selects, and print a note if it names another one."""
     if not options.image:
-        return
-    from argosy.deploy.config import kind
+        return options
+    from argosy.deploy.config import node_image
 
-    if note := kind.node_image_warning(options.image):
+    version = node_image.select_version(options.kubernetes_version, options.image)
+    if note := node_image.describe_mismatch(options.image, version):
         print(f"Note: --image {note}.")
+    return replace(options, kubernetes_version=version)
 
 
 def _ensure_storage_class(layout: Layout, config: ClusterConfig, name: str) -> None:
@@ -279,7 +282,9 @@ def _load_file_settings(options: UpOptions) -> FileSettings:
     from argosy.deploy.config import file
 
     with _reading("--config", options.config):
-        return file.load_settings(options.config, options.name, skip=options.skip_unsupported)
+        return file.load_settings(
+            options.config, options.name, skip=options.skip_unsupported, version=options.kubernetes_version
+        )
 
 
 @contextlib.contextmanager

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import tomllib
+from pathlib import Path
 from textwrap import dedent
 
 import pytest
@@ -327,3 +328,23 @@ def test_mistakes_that_aliases_repeat_are_listed_up_to_a_limit() -> None:
     with pytest.raises(ConfigFileError) as raised:
         read(f"nodes: [&a {{{fields}}}{', *a' * 200}]")
     assert str(raised.value).count("unknown field") == 100
+
+
+@pytest.mark.parametrize(
+    ("plane", "worker", "version", "notes"),
+    [("v1.33.1@sha256:00", "v1.33.4", "1.33", 0), ("v1.35.0", "v1.34.0", "1.35", 1), ("v1.3.3", "v1.3.3", "1.36", 1)],
+)
+def test_the_control_planes_image_selects_the_version(plane: str, worker: str, version: str, notes: int) -> None:
+    wanted = read(
+        f"nodes: [{{role: worker, image: 'kindest/node:{worker}'}}, {{image: 'a.io/kindest/node:{plane}'}}]"
+    )
+    assert (wanted.flag_values["kubernetes_version"], len(wanted.notes)) == (version, notes)
+
+
+def test_a_directory_of_static_pod_patches_is_accepted_only_if_empty(tmp_path: Path) -> None:
+    text = f"nodes: [{{extraMounts: [{{hostPath: '{tmp_path}', containerPath: /p}}]}}]\n"
+    text += "kubeadmConfigPatches: ['{kind: InitConfiguration, patches: {directory: /p}}']"
+    assert len(read(text).notes) == 1
+    (tmp_path / "etcd.yaml").touch()
+    with pytest.raises(ConfigFileError, match="patches"):
+        read(text)

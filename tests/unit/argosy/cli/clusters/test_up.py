@@ -311,6 +311,11 @@ def test_kind_flags_are_honoured_or_explained(
     assert (waited, "Note: " in said, note in said) == ([ready_s], bool(note), True)
 
 
+def test_the_node_image_selects_the_version_unless_the_flag_does(up: Up) -> None:
+    assert up("--image kindest/node:v1.34.2").kubernetes_version == "1.34"
+    assert up("--image kindest/node:v1.34.2 --kubernetes-version 1.33").kubernetes_version == "1.33"
+
+
 def test_a_local_registry(up: Up, existing: Callable[[ClusterConfig], None], monkeypatch: pytest.MonkeyPatch) -> None:
     assert (up().local_registry_port, up("--local-registry").local_registry_port) == (0, 5001)
     first, second = free_ports(2)
