@@ -1,10 +1,13 @@
 name: Argosy cluster
-description: Start a Kubernetes cluster for a job, without Docker. The inputs have the names of helm/kind-action's.
+description: Start a Kubernetes cluster for a job, without Docker. It takes the inputs of helm/kind-action.
 branding:
   icon: anchor
   color: blue
 inputs:
   version:
+    description: The release that `kind version` reports, from v0.10.0 on. Any other value is an argosy_version.
+    required: false
+  argosy_version:
     description: A tag, branch or commit of Argosy's repository. Empty is the one that follows the @ in `uses`.
     required: false
   config:
@@ -18,7 +21,10 @@ inputs:
     description: The file that gets the cluster's context. Empty is the job's own kubeconfig.
     required: false
   node_image:
-    description: kind's node image. The log says when its Kubernetes is not Argosy's.
+    description: kind's node image, whose tag selects the Kubernetes version. The log says when it cannot.
+    required: false
+  kubernetes_version:
+    description: The Kubernetes version, such as 1.34. It overrides node images.
     required: false
   kubectl_version:
     description: The kubectl release to install, such as v1.36.0. Empty keeps the runner's if it is 1.32 or newer.
@@ -38,8 +44,23 @@ inputs:
     description: The registry's port.
     required: false
     default: "5000"
+  registry_name:
+    description: The registry's host name besides localhost. Empty is kind-registry.
+    required: false
+  registry_image:
+    description: No effect, because the registry is not a container.
+    required: false
+  registry_enable_delete:
+    description: No effect, because images can always be deleted.
+    required: false
+  cloud_provider:
+    description: No effect, because every cluster has load balancers.
+    required: false
+  verbosity:
+    description: No effect.
+    required: false
   install_only:
-    description: Install argosy and kubectl, and start no cluster.
+    description: Install argosy, kind and kubectl, and start no cluster.
     required: false
     default: "false"
   ignore_failed_clean:

@@ -19,14 +19,17 @@ from pathlib import Path
 
 SOURCE_DIR = Path(__file__).resolve().parents[2]
 PYTHON_CANDIDATES = ("/usr/bin/python3", "python3", "python3.14", "python3.13", "python3.12", "python3.11")
-UNSUPPORTED_INPUTS = {
+INPUTS_WITHOUT_EFFECT = {
     "verbosity": "`flags` of Argosy's configuration file set the log level of each process",
     "cloud_provider": "every cluster has load balancers",
     "registry_image": "the registry is the package docker-registry, not a container",
-    "registry_name": "the registry is localhost, for the job and for nodes",
     "registry_enable_delete": "images can always be deleted from the registry",
 }
-"""The inputs of helm/kind-action that do not apply here. The runner itself warns about unknown inputs."""
+"""The inputs of helm/kind-action that are accepted with a note."""
+KIND_RELEASE = re.compile(r"v?0\.[1-9]\d\.\d+", re.ASCII)
+"""Matches the values of `version` that name kind. Any other is an alias of `argosy_version`."""
+DEFAULT_REGISTRY_NAME = "kind-registry"
+HOSTS_FILE = Path("/etc/hosts")
 KUBECTL_RELEASES_URL = "https://dl.k8s.io/release"
 MAX_KUBECTL_BYTES = 256 << 20
 DOWNLOAD_TIMEOUT_S = 60
@@ -78,19 +81,51 @@ def run(*line: str | Path, problem: str) -> None:
 
 
 def up_flags() -> list[str]:
-    """Convert the inputs to flags of `argosy up`. Raises StepError naming any unsupported inputs."""
-    refused = [f"{name}: {why}" for name, why in UNSUPPORTED_INPUTS.items() if get_input(name)]
-    if refused:
-        raise StepError("\n".join(["Remove these helm/kind-action inputs, which Argosy does not support:", *refused]))
-    valued = {"config": "--config", "node_image": "--image", "wait": "--wait"}
+    """Convert the inputs to flags of `argosy up`. Raises StepError if one is malformed."""
+    valued = {
+        "config": "--config",
+        "node_image": "--image",
+        "wait": "--wait",
+        "kubernetes_version": "--kubernetes-version",
+    }
     flags = [f"{flag}={get_input(name)}" for name, flag in valued.items() if get_input(name)]
     if not get_input("config"):
         flags.append("--like-kind")
     if get_boolean_input("skip_unsupported"):
         flags.append("--skip-unsupported")
     if get_boolean_input("registry"):
-        flags.append(f"--local-registry-port={get_input('registry_port')}")
+        port = get_input("registry_port")
+        flags += [f"--local-registry-port={port}", f"--registry={registry_name()}:{port}=http://localhost:{port}"]
     return flags
+
+
+def registry_name() -> str:
+    """Return the name that the registry has besides localhost. Raises StepError if it is no host name."""
+    name = get_input("registry_name") or DEFAULT_REGISTRY_NAME
+    if not re.fullmatch(r"\w[\w.-]*", name, re.ASCII):
+        raise StepError(f"registry_name: expected a host name, got {name!r}")
+    return name
+
+
+def publish_registry() -> None:
+    """Make the registry's name resolve for the job's own pushes, and set the output."""
+    line = f"127.0.0.1 {registry_name()}"
+    if line not in HOSTS_FILE.read_text(encoding="utf-8", errors="replace").splitlines():
+        tee = [*(["sudo", "-n"] if os.geteuid() else []), "tee", "-a", str(HOSTS_FILE)]
+        if subprocess.run(tee, input=f"\n{line}\n", text=True, check=False).returncode:
+            print(f"::warning::cannot add {registry_name()} to {HOSTS_FILE}; push to localhost instead")
+    host = get_input("registry_name") or "localhost"
+    append_to_runner_file("GITHUB_OUTPUT", f"LOCAL_REGISTRY={host}:{get_input('registry_port')}")
+
+
+def kind_version() -> str:
+    """Return the release of kind that the workflow names, or an empty string."""
+    return get_input("version") if KIND_RELEASE.fullmatch(get_input("version")) else ""
+
+
+def argosy_version() -> str:
+    """Return the tag, branch or commit of Argosy to install, or an empty string for the action's own."""
+    return get_input("argosy_version") or ("" if kind_version() else get_input("version"))
 
 
 def cluster_flags() -> list[str]:
@@ -104,7 +139,7 @@ def install_dir() -> Path:
 
     It is under RUNNER_TEMP, which the GitHub runner empties after each job.
     """
-    version = get_input("version")
+    version = argosy_version()
     if not re.fullmatch(r"(\w[\w./+-]*)?", version, re.ASCII):
         raise StepError(f"version: expected a tag, branch or commit of Argosy, got {version!r}")
     return Path(os.environ["RUNNER_TEMP"], f"argosy@{version.replace('/', '%')}" if version else "argosy")
@@ -113,10 +148,10 @@ def install_dir() -> Path:
 def pip_requirement() -> str:
     """Return the pip requirement for the Argosy version that the GitHub Action should install.
 
-    Without the `version` input, that is the action's own source directory. Raises StepError if `version` is set
+    By default, that is the action's own source directory. Raises StepError if another version is requested
     although the workflow refers to the action by a local path.
     """
-    version, repository = get_input("version"), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
+    version, repository = argosy_version(), os.environ.get("GITHUB_ACTION_REPOSITORY", "")
     if not version:
         return f"argosy[cluster] @ {SOURCE_DIR.as_uri()}"
     if not repository:
@@ -149,9 +184,8 @@ def install() -> Path:
     if not (environment / "bin" / "argosy").exists():
         wanted = pip_requirement()
         run(find_python(), "-m", "venv", environment, problem=f"cannot create a virtual environment in {environment}")
-        hint = "; `version` must be a version of Argosy, not of kind" if get_input("version") else ""
         pip = (environment / "bin" / "pip", "install", "--quiet", "--disable-pip-version-check")
-        run(*pip, wanted, problem=f"{wanted} cannot be installed{hint}")
+        run(*pip, wanted, problem=f"{wanted} cannot be installed")
     wrapper.parent.mkdir(exist_ok=True)
     sudo = "sudo -n " if os.geteuid() else ""
     wrapper.write_text(
@@ -161,6 +195,26 @@ def install() -> Path:
     run(wrapper, "setup", "--yes", problem="system packages cannot be installed; root, or sudo for it, is needed")
     append_to_runner_file("GITHUB_PATH", str(wrapper.parent))
     return wrapper
+
+
+def run_unless_too_old(*line: str | Path, problem: str) -> bool:
+    """Run a command that a pinned, earlier Argosy may lack, and return whether it succeeded. Raises StepError."""
+    try:
+        run(*line, problem=problem)
+    except StepError:
+        if not argosy_version():
+            raise
+        print(f"::warning::{problem} with Argosy {argosy_version()}")
+        return False
+    return True
+
+
+def install_kind(directory: Path) -> bool:
+    """Write the `kind` that runs Argosy, and return whether that worked. Raises StepError."""
+    flags = ["--sudo"] if os.geteuid() else []
+    flags += [f"--kind-version={kind_version()}"] if kind_version() else []
+    argosy = install_dir() / "environment" / "bin" / "argosy"
+    return run_unless_too_old(argosy, "kind-shim", directory, *flags, problem="`kind` cannot be installed")
 
 
 def kubectl_version() -> str:
@@ -198,6 +252,11 @@ def main() -> None:
     flags, name, kubectl = up_flags(), get_input("cluster_name"), kubectl_version()
     get_boolean_input("ignore_failed_clean")
     is_install_only, argosy = get_boolean_input("install_only"), install()
+    has_kind = install_kind(argosy.parent)
+    for each in filter(get_input, INPUTS_WITHOUT_EFFECT):
+        print(f"Note: {each} has no effect: {INPUTS_WITHOUT_EFFECT[each]}.")
+    if kind_version() and not (get_input("node_image") or get_input("kubernetes_version")):
+        print("Note: kind's version does not select the Kubernetes version; a node image or kubernetes_version does.")
     if kubectl:
         install_kubectl(kubectl, argosy.parent)
     if is_install_only:
@@ -207,9 +266,13 @@ def main() -> None:
         raise StepError(f"cluster {name!r} already exists, and this job would remove it: choose another cluster_name")
     append_to_runner_file("GITHUB_STATE", "started=true")
     run(argosy, "up", *cluster_flags(), *flags, problem="the cluster did not start")
-    append_to_runner_file("GITHUB_OUTPUT", f"context={name if name == 'argosy' else f'argosy-{name}'}")
+    context = name if name == "argosy" else f"argosy-{name}"
+    export = (argosy.with_name("kind"), "export", "kubeconfig", "--adopt")
+    if has_kind and run_unless_too_old(*export, *cluster_flags(), problem="kind's context cannot be added"):
+        context = f"kind-{name}"
+    append_to_runner_file("GITHUB_OUTPUT", f"context={context}")
     if get_boolean_input("registry"):
-        append_to_runner_file("GITHUB_OUTPUT", f"LOCAL_REGISTRY=localhost:{get_input('registry_port')}")
+        publish_registry()
 
 
 def post() -> None:

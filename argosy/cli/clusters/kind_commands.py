@@ -19,13 +19,13 @@ FLAGS: Final = {
     "get clusters": (),
     "get nodes": ("--all-clusters",),
     "get kubeconfig": ("--internal",),
-    "export kubeconfig": ("--kubeconfig", "--internal"),
+    "export kubeconfig": ("--kubeconfig", "--internal", "--adopt"),
     "export logs": (),
     "load docker-image": ("--nodes",),
     "load image-archive": ("--nodes",),
 }
-"""The flags of each kind command, in addition to --name, --quiet and --verbosity. --skip-unsupported is ours."""
-_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters", "--quiet", "--skip-unsupported")
+"""The flags of each kind command besides --name, --quiet and --verbosity. --skip-unsupported and --adopt are ours."""
+_SWITCHES: Final = ("--retain", "--internal", "--all", "--all-clusters", "--quiet", "--skip-unsupported", "--adopt")
 _WITH_ARGUMENTS: Final = ("delete clusters", "export logs", "load docker-image", "load image-archive")
 KIND_VERBS: Final = frozenset(command.split()[0] for command in FLAGS) - {"export"}
 """The verbs that only kind has."""
@@ -88,6 +88,17 @@ def parse_arguments(command: str, arguments: Sequence[str]) -> argparse.Namespac
     if command in _WITH_ARGUMENTS:
         parser.add_argument("arguments", nargs="*")
     return parser.parse_intermixed_args(_normalize_switches(arguments))
+
+
+def parse_build_arguments(arguments: Sequence[str]) -> argparse.Namespace:
+    """Parse the arguments with which `kind build node-image` builds a release. Raises ValueError for any others."""
+    parser = _Parser(add_help=False, allow_abbrev=False)
+    parser.add_argument("-v", "--verbosity")
+    parser.add_argument("-q", "--quiet", action="store_true")
+    parser.add_argument("--type", choices=["release"])
+    parser.add_argument("--image", default="")
+    parser.add_argument("source", nargs="?", default="")
+    return parser.parse_intermixed_args(arguments)
 
 
 def takes_value(argument: str) -> bool:

@@ -19,11 +19,12 @@ from collections.abc import Callable, Sequence
 from pathlib import Path
 from typing import Any, Final
 
-from argosy import yaml_io
+from argosy import versions, yaml_io
 from argosy.base import well_known
 from argosy.base.errors import UserError
 from argosy.cli.clusters import kind_commands
 from argosy.cli.options import format_error, use_kubeconfig
+from argosy.deploy.config import node_image
 from argosy.deploy.lifecycle.credentials import kubeconfig, user_kubeconfigs
 from argosy.deploy.spec import cluster
 from argosy.deploy.spec.layout import Layout
@@ -74,7 +75,8 @@ def _create_cluster(given: Namespace) -> None:
             if path == STANDARD_INPUT or not os.path.isfile(path):  # A pipe can be read only once.
                 text, path = read_text(path), f"{scratch}/config.yaml"
                 Path(path).write_text(text, encoding="utf-8")
-            settings = file.load_settings(path, given.name, skip=given.skip_unsupported)
+            version = node_image.select_version("", "".join(given.image[-1:]))
+            settings = file.load_settings(path, given.name, skip=given.skip_unsupported, version=version)
             given.name = given.name or settings.name
             flags = [f"--config={path}", *(["--skip-unsupported"] if given.skip_unsupported else [])]
         given.name = name = given.name or DEFAULT_NAME
@@ -159,6 +161,8 @@ def _export_kubeconfig(given: Namespace) -> None:
     # Argosy's own context is how `argosy down` tells this cluster's kind context from that of a real kind cluster.
     user_kubeconfigs.add_cluster_context(os.environ, Layout(given.name), config["clusters"][0]["cluster"]["server"])
     user_kubeconfigs.merge(os.environ, config)
+    if getattr(given, "adopt", False):
+        _marker(given.name).touch()
     _log(given, f'Set kubectl context to "{config["current-context"]}"')
 
 
@@ -182,6 +186,17 @@ def _load_images(given: Namespace) -> None:
         raise UserError(f'no nodes found for cluster "{given.name}"')
     nodes = [f"--node={node}" for item in given.nodes for node in item.split(",") if node]
     _run_argosy(given, "image", "load", f"--name={given.name}", *nodes, "--", *given.arguments)
+
+
+def _build_node_image(given: Namespace) -> None:
+    """Succeed if the image's name alone selects the release that was to be built. Raises UserError otherwise."""
+    version = node_image.image_version(given.image)
+    if not version or not re.fullmatch(rf"v?{re.escape(version)}\.\d+", given.source):
+        raise UserError(
+            "Argosy cannot build node images; it accepts only `build node-image vX.Y.Z --image kindest/node:vX.Y.Z` "
+            f"for the versions that it emulates: {', '.join(versions.VERSIONS)}"
+        )
+    _log(given, f"No image was built, because Argosy emulates Kubernetes {version} for {given.image} without one.")
 
 
 _HANDLERS: Final[dict[str, Callable[[Namespace], None]]] = {
@@ -215,15 +230,18 @@ def _split_command(arguments: Sequence[str]) -> tuple[str, list[str]]:
 
 def _dispatch(arguments: Sequence[str]) -> None:
     command, rest = _split_command(arguments)
+    version = os.environ.get("ARGOSY_KIND_VERSION") or KIND_VERSION
     if not command and "--version" in rest:
-        print(f"kind version {KIND_VERSION}")
+        print(f"kind version {version}")
     elif command == "version":
         machine = {"x86_64": "amd64", "aarch64": "arm64"}.get(platform.machine(), platform.machine())
-        print(KIND_VERSION if {"-q", "--quiet"} & {*rest} else f"kind v{KIND_VERSION} argosy linux/{machine}")
+        print(version if {"-q", "--quiet"} & {*rest} else f"kind v{version} argosy linux/{machine}")
     elif command.partition(" ")[0] in ("", "help") or {"-h", "--help"} & {*rest}:
         print("This kind runs Argosy. Every command takes --name and --quiet.\n\nUsage:")
         for name in _HANDLERS:
             print(" ".join(["  kind", name, *(f"[{flag}]" for flag in kind_commands.FLAGS[name])]))
+    elif command == "build node-image":
+        _build_node_image(kind_commands.parse_build_arguments(rest))
     elif command not in _HANDLERS:
         raise UserError(
             f'unknown command "{command}" for "kind"; Argosy\'s kind has: {", ".join(_HANDLERS)}, version'

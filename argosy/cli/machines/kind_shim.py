@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import shlex
 import shutil
 import sys
@@ -27,6 +28,7 @@ def kind_shim(
     directory: Annotated[Path, typer.Argument(file_okay=False, help="Directory to write `kind` into.")],
     sudo: Annotated[bool, typer.Option("--sudo", help="Make the executable run Argosy through sudo.")] = False,
     force: Annotated[bool, typer.Option("--force", help="Replace another `kind` in the directory.")] = False,
+    kind_version: Annotated[str, typer.Option(help="Version of kind to report, for scripts that require one.")] = "",
 ) -> None:
     """Write a `kind` executable that runs Argosy.
 
@@ -36,11 +38,14 @@ def kind_shim(
     from argosy.deploy.envtest import assets
 
     optional_dependencies.require_cluster_extra()
+    if not re.fullmatch(r"(v?\d+\.\d+\.\d+)?", kind_version):
+        raise ValueError(f"--kind-version {kind_version}: expected a release such as v0.31.0")
     path = directory.absolute() / "kind"
     if os.path.lexists(path) and not force and not _is_shim(path):
         raise ValueError(f"{path} exists and is not Argosy's; pass --force to replace it, or write elsewhere")
     other = shutil.which("kind")
-    python = shlex.join([sys.executable, "-P", "-m", "argosy.cli.clusters.kind_program"])
+    reported = ["env", f"ARGOSY_KIND_VERSION={kind_version.removeprefix('v')}"] if kind_version else []
+    python = shlex.join([*reported, sys.executable, "-P", "-m", "argosy.cli.clusters.kind_program"])
     directory.mkdir(parents=True, exist_ok=True)
     assets.replace_executable(path, HEADER + os.fsencode(f'exec {SUDO_PREFIX if sudo else ""}{python} "$@"\n'))
     if other and not _is_shim(Path(other)):

@@ -53,12 +53,13 @@ def run_script(job: Job, script: str) -> str:
 @pytest.fixture(scope="module")
 def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
     folder = tmp_path_factory.mktemp("job")
-    made = Job(folder, Path(sys.prefix), cluster_name=NAME, node_image="kindest/node:v1.31.0", wait="5m")
+    made = Job(
+        folder, Path(sys.prefix), cluster_name=NAME, node_image="kindest/node:v1.34.0", version="v0.31.0", wait="5m"
+    )
     made.variables["ARGOSY_CLUSTER"] = NAME
     try:
         done = made.action("main")
         assert done.returncode == 0, done.stdout
-        assert "kindest/node:v1.31.0: this is Kubernetes 1.36" in done.stdout
         yield made
     finally:
         made.run("argosy down")
@@ -67,6 +68,11 @@ def job(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Job]:
 def test_the_cluster_is_as_kind_makes_it(job: Job) -> None:
     assert job.lines("GITHUB_OUTPUT") == [f"context={run_script(job, 'kubectl config current-context').strip()}"]
     assert run_script(job, "argosy node list; kubectl get nodes -o name") == f"{NODE}\nnode/{NODE}\n"
+    assert NAME in run_script(job, "kind get clusters").split()
+    for prefix in ("kind", "argosy"):
+        assert "Server Version: v1.34." in run_script(job, f"kubectl --context {prefix}-{NAME} version")
+    waited_for = "kubectl get pods -A -o name -l 'k8s-app in (kindnet,kube-dns,kube-proxy)'"  # By e2e-framework.
+    assert len(run_script(job, waited_for).split()) == 3
     assert re.findall(r"(\S+) \(default\)", run_script(job, "kubectl get storageclass")) == ["standard"]
     (job.workspace / "writer.yaml").write_text(WRITER)
     run_script(job, "kubectl apply -f writer.yaml")

@@ -17,6 +17,8 @@ NOTING = """#!{python} -IS
 import json, os, sys
 with open({calls!r}, "a") as file:
     print(json.dumps(sys.argv[1:]), file=file)
+if sys.argv[1] == "kind-shim":
+    os.symlink(sys.argv[0], sys.argv[2] + "/kind")
 if sys.argv[1] == "clusters":
     print("theirs")
 sys.exit(sys.argv[1] == os.environ.get("FAILS"))
@@ -28,6 +30,7 @@ def build_job(folder: Path, **inputs: str) -> Job:
     program.parent.mkdir(parents=True)
     program.write_text(NOTING.format(python=sys.executable, calls=str(folder / "calls")))
     program.chmod(0o755)
+    program.with_name("tee").symlink_to(program)
     sudo = program.with_name("sudo")
     sudo.write_text('#!/bin/sh\nshift\nexec "$@"\n')
     sudo.chmod(0o755)
@@ -39,7 +42,7 @@ def build_job(folder: Path, **inputs: str) -> Job:
 
 def recorded_calls(folder: Path) -> list[list[str]]:
     found = map(json.loads, (folder / "calls").read_text().splitlines())
-    return [call for call in found if call[0] not in ("setup", "clusters")]
+    return [call for call in found if call[0] not in ("setup", "clusters", "kind-shim", "-a")]
 
 
 def test_default_inputs_create_a_kind_like_cluster(tmp_path: Path) -> None:
@@ -47,9 +50,10 @@ def test_default_inputs_create_a_kind_like_cluster(tmp_path: Path) -> None:
     assert (job.action("main").returncode, job.action("post").returncode) == (0, 0)
     assert recorded_calls(tmp_path) == [
         ["up", "--name=chart-testing", "--like-kind"],
+        ["export", "kubeconfig", "--adopt", "--name=chart-testing"],
         ["down", "--name=chart-testing"],
     ]
-    assert job.lines("GITHUB_OUTPUT") == ["context=argosy-chart-testing"]
+    assert job.lines("GITHUB_OUTPUT") == ["context=kind-chart-testing"]
 
 
 def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
@@ -58,9 +62,9 @@ def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
     job = build_job(tmp_path, **texts, skip_unsupported="True", registry="true")
     assert job.action("main").returncode == 0
     valued = [f"--{flag}={text}" for flag in ("kubeconfig", "config", "image", "wait")]
-    assert recorded_calls(tmp_path) == [
-        ["up", "--name=chart-testing", *valued, "--skip-unsupported", "--local-registry-port=5000"]
-    ]
+    registry = ["--local-registry-port=5000", "--registry=kind-registry:5000=http://localhost:5000"]
+    assert recorded_calls(tmp_path)[0] == ["up", "--name=chart-testing", *valued, "--skip-unsupported", *registry]
+    assert "LOCAL_REGISTRY=localhost:5000" in job.lines("GITHUB_OUTPUT")
     assert not list(job.workspace.iterdir())
     assert {line.partition("=")[0] for line in job.lines("GITHUB_OUTPUT")} == set(ACTION["outputs"])
 
@@ -68,7 +72,7 @@ def test_inputs_are_not_interpreted_by_a_shell(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("inputs", "code", "said"),
     [
-        ({"verbosity": "2"}, 1, "does not support:%0Averbosity: `flags`"),
+        ({"registry": "true", "registry_name": "a b"}, 1, "::error::registry_name: expected a host name"),
         ({"kubectl_version": "../x"}, 1, "::error::kubectl_version: expected a release such as"),
         ({"ignore_failed_clean": "yes"}, 1, "::error::ignore_failed_clean: expected true or false, got 'yes'"),
         ({"version": "--pre x"}, 1, "::error::version: expected a tag, branch or commit of Argosy"),
@@ -85,6 +89,26 @@ def test_post_step_removes_nothing_if_no_cluster_was_started(
     assert (done.returncode, said in done.stdout) == (code, True), done.stdout
     assert job.action("post", "failure").returncode == 0
     assert recorded_calls(tmp_path) == []
+
+
+def test_the_inputs_of_kind_action_are_accepted(tmp_path: Path) -> None:
+    inputs = {"version": "v0.31.0", "verbosity": "2", "cloud_provider": "true", "registry_image": "registry:3"}
+    inputs |= {"registry": "true", "registry_name": "mine.test", "registry_enable_delete": "true"}
+    assert inputs.keys() <= ACTION["inputs"].keys()
+    job = build_job(tmp_path, **inputs, kubernetes_version="1.34")
+    done = job.action("main")
+    assert (done.returncode, done.stdout.count("has no effect")) == (0, 4), done.stdout
+    for words in ("--kind-version=v0.31.0", "--kubernetes-version=1.34", '["-a", "/etc/hosts"]'):
+        assert words in (tmp_path / "calls").read_text()
+    assert "LOCAL_REGISTRY=mine.test:5000" in job.lines("GITHUB_OUTPUT")
+
+
+def test_a_pinned_argosy_without_the_shim_keeps_its_context(tmp_path: Path) -> None:
+    job = build_job(tmp_path, version="v0.3.0")
+    (job.temp / "argosy").rename(job.temp / "argosy@v0.3.0")
+    job.variables["FAILS"] = "kind-shim"
+    assert job.action("main").returncode == 0
+    assert job.lines("GITHUB_OUTPUT") == ["context=argosy-chart-testing"]
 
 
 def test_a_cluster_that_does_not_start_is_exported_and_removed(tmp_path: Path) -> None:

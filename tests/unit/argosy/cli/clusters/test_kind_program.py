@@ -21,8 +21,8 @@ def test_a_real_kind_is_replaced_only_on_request(tmp_path: Path) -> None:
         kind_shim(tmp_path)
     assert program.read_bytes() == b"\x7fELF"
     kind_shim(tmp_path, force=True)
-    kind_shim(tmp_path)
-    assert subprocess.check_output([program, "version"], text=True).startswith("kind v0.")
+    kind_shim(tmp_path, kind_version="v0.20.1")
+    assert subprocess.check_output([program, "version"], text=True).startswith("kind v0.20.1 ")
 
 
 def test_sudo_gets_the_callers_kubeconfig_and_arguments(tmp_path: Path) -> None:
@@ -54,6 +54,13 @@ def test_messages_go_to_standard_error(
     assert kind_program.main(line.split()) == code
     printed = capsys.readouterr()
     assert (printed.out, printed.err.strip()) == ("", message)
+
+
+@pytest.mark.parametrize(
+    ("source", "code"), [("1.35.4", 0), ("--type release v1.35.4", 0), ("v1.34.0", 1), ("./k8s", 1)]
+)
+def test_only_an_emulated_release_needs_no_build(source: str, code: int) -> None:
+    assert kind_program.main(f"build node-image {source} --image=kindest/node:v1.35.4".split()) == code
 
 
 @pytest.mark.parametrize(("authority", "left"), [("ours", ["other"]), ("theirs", ["kind-a", "other"])])
