@@ -124,6 +124,7 @@ async def main(config: Config) -> None:
         sys.exit(f"--load-balancer-lease-s={config.load_balancer_lease_s} must be more than {FENCING_MARGIN_S}")
     if config.cni not in ("auto", "vxlan", "none"):
         sys.exit(f"--cni={config.cni} is not supported: use auto, vxlan or none")
+    logs.get("node_agent.proxy").info("starting", mode=config.proxy_mode, cni=config.cni)
     host, calls = real_host(), ApiCallMetrics(real_host().clock)
     async with build_client(config, "kube-proxy", calls) as client:
         events = EventRecorder(client, host, "kube-proxy", node=config.node_name)

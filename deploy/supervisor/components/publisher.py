@@ -59,6 +59,12 @@ class ComponentPublisher:
         self._has_changed = asyncio.Event()
         """Set when a watch reports a change to the objects, or the next poll is due."""
         self._syncing = asyncio.Lock()
+        specs = supervisor.process_specs.values()
+        units = [supervisor.units.get(spec.name) for spec in specs if spec.kind == "controllers"]
+        is_adopted = any(unit and unit.running and unit.running.is_adopted for unit in units)
+        self._has_older_controllers = is_adopted and not os.path.exists(supervisor.layout.component_pids_file)
+        """Those of a release without that file would try to run the DaemonSets, which then wait for the next start."""
+        self._save_pids([])
 
     async def run(self) -> None:
         """Publish the processes' health until cancelled."""
@@ -124,6 +130,7 @@ class ComponentPublisher:
         supervisor = self._supervisor
         self._listed_for = supervisor.process_specs
         listed = list_components(supervisor.config, supervisor.topology, supervisor.process_specs.values())
+        listed = [each for each in listed if not (each.node and self._has_older_controllers)]
         old = {name: (listen_address(each.spec), each.node_ip) for name, each in self._components.items()}
         self._components = {each.spec.name: each for each in listed}
         self._trackers = {
@@ -146,6 +153,8 @@ class ComponentPublisher:
 
     def _save_pids(self, wanted: list[tuple[JsonObject, ProcessHealth]]) -> None:
         """Save the PIDs of the pods' processes, from which the metrics server measures their usage."""
+        if self._has_older_controllers:
+            return
         listed = [
             {"pod": meta.name(pod), "container": component_pods.component_name(pod), "pid": health.pid}
             for pod, health in wanted

@@ -42,7 +42,7 @@ def test_kube_proxy_has_pods_with_logs_and_usage_whose_deletion_restarts_it(clus
         return cluster.kubectl_result(*SYSTEM, "top", "pods").stdout
 
     cluster.eventually(lambda: all(name in measured() for name in (pod, "coredns-")))
-    cluster.kubectl(*SYSTEM, "logs", pod)
+    assert "mode=iptables" in cluster.kubectl(*SYSTEM, "logs", pod)
     cluster.wait(f"pod/{pod}", "condition=Ready", *SYSTEM)
     before = restarts()
     assert cluster.kubectl_result(*SYSTEM, "delete", "pod", pod, check=True).stderr == ""
