@@ -29,6 +29,8 @@ MAX_DIRECTORIES: Final = 2000
 _MAY_DIFFER: Final = ("budget_s", "jobs", "results_dir", "checkpoint_dir", "resumes", "min_coverage", "accepted")
 _SOURCES: Final = (".py", ".go", ".mod", ".rs", ".java", ".kt", ".cs", ".js", ".ts", ".rb", ".sh")
 _NOT_SOURCES: Final = ("vendor", "node_modules", "site-packages", "target", "__pycache__")
+_GENERATED: Final = re.compile(rb'"LS0tLS1CRUdJTi[^"]*"|"checksum/[^"]*":"\w+"')
+"""Matches PEM in base64, and checksums of manifests. Many charts issue new certificates at each rendering."""
 
 
 class _Header(Struct):
@@ -82,7 +84,8 @@ def digest_inputs(settings: Settings) -> dict[str, str]:
     values["scenario"] = values.pop("actions")
     values["Argosy's version"] = metadata.version("argosy")
     values["programs and source files"] = list(map(_digest_file, _list_code(settings)))
-    return {name: hashlib.sha256(msgspec.json.encode(value)).hexdigest() for name, value in values.items()}
+    texts = {name: _GENERATED.sub(b"", msgspec.json.encode(value)) for name, value in values.items()}
+    return {name: hashlib.sha256(text).hexdigest() for name, text in texts.items()}
 
 
 def _digest_file(path: str) -> str:

@@ -1,6 +1,7 @@
 """Test how an exploration judges the outcomes of its runs."""
 
 import asyncio
+import base64
 import contextlib
 import json
 import tarfile
@@ -279,6 +280,15 @@ def test_resuming_rejects_the_results_of_other_inputs(resume, tmp_path, name, co
     (tmp_path / name).write_text(content)
     with pytest.raises(SetupError, match=message):
         resume(LearningPool({}), operator="./manager > log", **settings)
+
+
+def test_the_certificates_that_a_chart_generates_are_no_input(tmp_path) -> None:
+    def digest(data: bytes) -> dict[str, str]:
+        webhooks = [("chart", {"caBundle": base64.b64encode(data).decode()})]
+        return checkpoint.digest_inputs(Settings(actions=[], webhooks=webhooks, directory=str(tmp_path)))
+
+    assert digest(b"-----BEGIN CERTIFICATE-----a") == digest(b"-----BEGIN CERTIFICATE-----b")
+    assert digest(b"a") != digest(b"b")
 
 
 def test_a_checkpoint_of_the_first_format_still_opens(tmp_path) -> None:
