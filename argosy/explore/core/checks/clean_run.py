@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterable, Iterator, Mapping
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from argosy.base.verdict import Doubt
@@ -16,7 +16,7 @@ from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks import health
 from argosy.explore.core.checks.inputs import aim
 from argosy.explore.core.points import Point
-from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Trace
+from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Step, Trace
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
@@ -127,6 +127,20 @@ def is_unavoidable(problem: Problem, trace: Trace) -> bool:
     if problem.fault == "stuck-deletion":
         return is_cut_off or any(problem.part in meta.finalizers(edit.content) for edit in trace.edits)
     return problem.fault == "error-status" and (is_cut_off or bool(_MISSING.search(problem.detail)))
+
+
+def are_probes(problems: Sequence[Problem], step: Step, logged_errors: Sequence[str]) -> bool:
+    """Return whether the operator only tested for optional permissions: once each, by reading or while starting."""
+    is_quiet_start = step.is_start and not any("forbidden" in line.lower() for line in logged_errors)
+    are_optional = all(item.fault == "denied" and (item.part in READS or is_quiet_start) for item in problems)
+    return are_optional and len(set(problems)) == len(problems)
+
+
+def list_blocked(baseline: Baseline) -> set[Ref]:
+    """Return the resources whose status reports an error because of something that the cluster lacks."""
+    trace = baseline.traces[0]
+    errors = (item for _, item in _find_suspicions(baseline, trace) if item.fault == "error-status")
+    return {item.target for item in errors if is_unavoidable(item, trace)}
 
 
 def plan_clean_points(baseline: Baseline, *, has_assertions: bool) -> list[Point]:

@@ -9,8 +9,8 @@ from typing import Final
 from msgspec.structs import replace
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import health, history
-from argosy.explore.core.checks.inputs import Sample, aim, find_input, list_samples, merge_steps
+from argosy.explore.core.checks import clean_run, health, history
+from argosy.explore.core.checks.inputs import Sample, aim, find_input, is_target, list_samples, merge_steps
 from argosy.explore.core.checks.spec_changes import Change, is_changeable, list_changes, select_spec, split_update
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import Ref, Trace
@@ -33,8 +33,10 @@ def plan_checks(baseline: Baseline, *, has_upgrade: bool) -> Iterator[Point]:
         yield from (Point("upgrade", step) for step in active)
     if active and trace.leader_leases and merge_steps(trace, active[0], active[0]):
         yield Point("lost-lease", active[0] - 1)
-    yield from plan_updates(baseline)
-    yield from _plan_spec_changes(trace, samples)
+    # A reconciliation that stops halfway may never get to the code that applies a change.
+    blocked = clean_run.list_blocked(baseline)
+    yield from (point for point in plan_updates(baseline) if not any(is_target(point, ref) for ref in blocked))
+    yield from _plan_spec_changes(trace, [sample for sample in samples if sample.ref not in blocked])
     if samples:
         yield Point("restart", samples[0].complete)
         yield from _plan_child_points(baseline, samples[0].complete)

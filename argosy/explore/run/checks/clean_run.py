@@ -4,10 +4,9 @@ from __future__ import annotations
 
 from typing import Final
 
-from argosy.explore.core.checks.clean_run import Problem, find_problems
+from argosy.explore.core.checks.clean_run import Problem, are_probes, find_problems
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import Point, build_api_faults
-from argosy.explore.core.trace import READS
 from argosy.explore.run.checks.branch import Branch
 from argosy.explore.run.world import RunFailed
 from argosy.host import RealClock
@@ -30,9 +29,7 @@ async def check_problem(branch: Branch) -> None:
     try:
         await branch.require(lambda: branch.describe_problems(list_problems()))
     except RunFailed:
-        # A read that is denied once and never repeated only probed for an optional permission.
-        problems = list_problems()
-        if len(set(problems)) < len(problems) or any(problem.part not in READS for problem in problems):
+        if not are_probes(list_problems(), branch.world.trace.steps[point.step], branch.world.list_logged_errors()):
             raise
 
 

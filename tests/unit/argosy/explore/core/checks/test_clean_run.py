@@ -3,7 +3,14 @@
 import pytest
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks.clean_run import describe_work, find_clean_doubts, plan_clean_points
+from argosy.explore.core.checks.clean_run import (
+    Problem,
+    are_probes,
+    describe_work,
+    find_clean_doubts,
+    plan_clean_points,
+)
+from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.trace import Call, Edit, Effect, Ref, Trace
 from tests.unit.argosy.explore.core.traces import make, ref, trace_of
 
@@ -99,3 +106,21 @@ def test_an_unready_pod_is_named_with_its_reason() -> None:
 def test_a_step_is_described_by_what_the_operator_did() -> None:
     trace = trace_of([], calls=[WRITE], effects=[Effect("created", 1, ref("Secret", name)) for name in "ab"])
     assert describe_work(trace, 1) == "creates Secret (2); updates App"
+
+
+def test_a_write_that_is_quietly_given_up_at_startup_only_probed_for_a_permission() -> None:
+    start, later = trace_of([]).steps
+    denied = Problem("denied", SERVICE, DENIAL, "create")
+    assert are_probes([denied], start, [])
+    assert not are_probes([denied], later, [])
+    assert not are_probes([denied, denied], start, [])
+    assert not are_probes([denied], start, ["ERROR services is forbidden"])
+
+
+@pytest.mark.parametrize(("ignored", "is_changed"), [([], False), (["App:status"], True)])
+def test_the_spec_of_a_blocked_resource_is_not_changed(ignored: list[str], is_changed: bool) -> None:
+    app = make("App", "web", spec={"size": 1}, status=condition("Error", "True", 'no matches for kind "Route"'))
+    trace = trace_of([app], calls=[WRITE])
+    trace.edits = [Edit("create", 1, APP, app)]
+    points = plan_checks(Baseline([trace], ignored), has_upgrade=False)
+    assert any(point.check == "spec" for point in points) == is_changed
