@@ -11,6 +11,7 @@ from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
+from argosy.explore.core.checks.health import is_unhealthy
 from argosy.explore.core.findings import Difference
 from argosy.explore.core.names import StableNames
 from argosy.explore.core.points import Point
@@ -20,6 +21,8 @@ from argosy.objects.types import JsonObject
 
 Field = tuple[Ref, str]
 _CONDITION: Final = re.compile(r"(status\..*onditions\[[^\]]*\])\.")
+_CONDITION_TYPE: Final = re.compile(r"status\.conditions\[[^\]]*\]\.type")
+_MESSAGE: Final = re.compile(r"status\.(message|error|reason)s?(\[\])?")
 _RANDOM_TEXT: Final = re.compile(r'"(?=.*[A-Za-z]).{8,}"')
 """Matches a value that two fields are unlikely to share by chance."""
 
@@ -182,6 +185,8 @@ class Baseline:
                 continue
             if not wanted and (_is_cleared_condition(path, expected, actual.fields) or _has_random_keys(path, clean)):
                 continue
+            if _is_history_in_status(path, expected, actual):
+                continue
             if wanted != ("<outdated>",):
                 yield Difference("field", ref, path, _show(ref, path, wanted), _show(ref, path, found))
 
@@ -248,6 +253,13 @@ def _is_cleared_condition(path: str, expected: dict[str, Values], actual: dict[s
     condition = _CONDITION.match(path)
     status = f"{condition[1]}.status" if condition else ""
     return status not in expected and actual.get(status) == ('"False"',)
+
+
+def _is_history_in_status(path: str, expected: dict[str, Values], actual: Objects) -> bool:
+    """Return whether a field only shows which errors came first, in a log of conditions or a failure's message."""
+    if path.startswith("status.conditions["):
+        return any(_CONDITION_TYPE.fullmatch(key) and len(values) > actual.count for key, values in expected.items())
+    return bool(_MESSAGE.fullmatch(path)) and any(is_unhealthy(key, values[0]) for key, values in expected.items())
 
 
 def _has_random_keys(path: str, clean: Sequence[Objects]) -> bool:

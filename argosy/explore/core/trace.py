@@ -14,13 +14,7 @@ LEASES: Final = "leases.coordination.k8s.io"
 DEFINITIONS: Final = ("customresourcedefinitions.apiextensions.k8s.io", "namespaces")
 """The resources that frameworks watch to discover what else to watch."""
 _BOOKKEEPING: Final = ("events", "events.events.k8s.io", LEASES)
-_BOOKKEEPING_GROUPS: Final = (
-    "kopf.dev",
-    "zalando.org",
-    "chaos.argosy.dev",
-    "authentication.k8s.io",
-    "authorization.k8s.io",
-)
+_BOOKKEEPING_GROUPS: Final = ("chaos.argosy.dev", "authentication.k8s.io", "authorization.k8s.io")
 
 
 def is_bookkeeping(resource: str) -> bool:
@@ -28,7 +22,7 @@ def is_bookkeeping(resource: str) -> bool:
     results.
     """
     plural, _, group = resource.partition(".")
-    if group == "zalando.org":
+    if group in ("kopf.dev", "zalando.org"):
         return plural.endswith("kopfpeerings")
     return resource in _BOOKKEEPING or group in _BOOKKEEPING_GROUPS
 

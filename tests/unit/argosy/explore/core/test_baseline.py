@@ -7,7 +7,7 @@ import pytest
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.points import Point
-from argosy.explore.core.trace import Effect
+from argosy.explore.core.trace import Effect, is_bookkeeping
 from tests.unit.argosy.explore.core.traces import make, ref, ref_of, trace_of
 
 
@@ -191,3 +191,23 @@ def test_an_old_view_excuses_only_an_unavoidable_second_creation(fault, is_gener
 
     found = Baseline([creates(usual)] * 3).find_extra_effects(creates(usual + 1), Point(fault, 1))
     assert [each.aspect for each in found] == ["created"] * is_reported
+
+
+@pytest.mark.parametrize(
+    ("clean", "change", "differs"),
+    [
+        ({"state": "Error", "message": "a"}, {"message": "b"}, False),
+        ({"state": "Ready", "message": "a"}, {"message": "b"}, True),
+        ({"conditions": [{"type": "Ready"}] * 2}, {"conditions": [{"type": "Error"}, {"type": "Ready"}]}, False),
+        ({"conditions": [{"type": "Ready"}]}, {"conditions": [{"type": "Ready"}] * 2}, True),
+    ],
+)
+def test_a_status_may_record_which_errors_came_first(clean: dict, change: dict, differs: bool) -> None:
+    baseline = Baseline([trace_of([make("App", "web", status=clean)])])
+    run = trace_of([make("App", "web", status=clean | change)])
+    assert bool(baseline.compare(1, run.steps[1].objects, run)) == differs
+
+
+def test_only_the_peerings_in_kopfs_group_are_bookkeeping() -> None:
+    assert is_bookkeeping("clusterkopfpeerings.kopf.dev")
+    assert not is_bookkeeping("kopfexamples.kopf.dev")
