@@ -42,6 +42,9 @@ RESIZE_IN_PROGRESS = "PodResizeInProgress"
 RESIZE_INFEASIBLE = "Infeasible"
 RESIZE_DEFERRED = "Deferred"
 
+POD_LEVEL = ""
+"""The key for a pod's own `spec.resources` in mappings by container name or ID. No container has it."""
+
 AllocatedRequests = dict[str, tuple[Mapping[str, object], ...]]
 """The actual requests and the allocated requests, by container name."""
 
@@ -73,14 +76,31 @@ def allocated_resources(pod: JsonObject) -> AllocatedRequests:
             actual, allocated = item["resources"].get("requests"), item.get("allocatedResources")
             if any(held != desired.get(item["name"]) for held in (actual, allocated) if held is not None):
                 found[item["name"]] = (actual or {}, allocated or {})
+    if spec.get("resources") and status.get("resources") is not None:
+        held = tuple(
+            pod_level_amounts(spec, "requests", totals)
+            for totals in (status["resources"].get("requests"), status.get("allocatedResources"))
+        )
+        if any(parse_amounts(each) != parse_amounts(spec["resources"].get("requests")) for each in held):
+            found[POD_LEVEL] = held
     return found
+
+
+def pod_level_amounts(spec: JsonObject, field: str, totals: Mapping[str, object] | None) -> dict[str, str]:
+    """Convert totals in a pod's status, which include its overhead, to its pod-level `requests` or `limits`."""
+    own, overhead = (spec.get("resources") or {}).get(field) or {}, spec.get("overhead") or {}
+    return {
+        name: str(quantity.parse(total) - quantity.parse(overhead.get(name, "0")))
+        for name, total in (totals or {}).items()
+        if name in own
+    }
 
 
 def _requests(
     container: JsonObject, defaults: Mapping[str, int], held: AllocatedRequests, infeasible: bool
 ) -> ResourceAmounts:
     found = parse_amounts((container.get("resources") or {}).get("requests"))
-    name = container.get("name", "")
+    name = container.get("name", POD_LEVEL)
     if name in held:
         if infeasible:
             found = {}
@@ -91,9 +111,14 @@ def _requests(
 
 def _pod_requests(pod: JsonObject, defaults: Mapping[str, int], held: AllocatedRequests) -> ResourceAmounts:
     infeasible = bool(held) and is_resize_infeasible(pod)
-    return effective_resources(
+    total = effective_resources(
         pod, "requests", parse_amounts, lambda container: _requests(container, defaults, held, infeasible)
     )
+    if POD_LEVEL in held:
+        overhead = parse_amounts(pod["spec"].get("overhead"))
+        for name, amount in _requests(pod["spec"], {}, held, infeasible).items():
+            total[name] = amount + overhead.get(name, 0)
+    return total
 
 
 def pod_requests(pod: JsonObject) -> ResourceAmounts:

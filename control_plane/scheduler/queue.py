@@ -40,6 +40,7 @@ class ClusterEvent(Enum):
     NODE_ANNOTATIONS_OR_CONDITIONS = (EXTENDER_PLUGIN_NAME,)
     """A node's annotations or conditions changed."""
     NODE_ALLOCATABLE = ("NodeResourcesFit", "DynamicResources")
+    NODE_FEATURES = ("NodeDeclaredFeatures",)
     DEVICES = ("DynamicResources", "NodeResourcesFit")
     NODE_LABELS = (
         "NodeAffinity",

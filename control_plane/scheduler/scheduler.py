@@ -158,6 +158,8 @@ class Scheduler:
         changes = []
         if status.get("allocatable") != old_status.get("allocatable"):
             changes.append(ClusterEvent.NODE_ALLOCATABLE)
+        if status.get("declaredFeatures") != old_status.get("declaredFeatures"):
+            changes.append(ClusterEvent.NODE_FEATURES)
         if meta.labels(new) != meta.labels(old):
             changes.append(ClusterEvent.NODE_LABELS)
         if (before.get("taints"), before.get("unschedulable")) != (after.get("taints"), after.get("unschedulable")):

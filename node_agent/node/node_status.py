@@ -20,13 +20,10 @@ from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
 from argosy.pod_network.condition import BLOCKED_REASON, NETWORK_UNAVAILABLE, RESTORED_REASON, blocked_message
 from argosy.pod_network.third_party_cni import MISSING_FEATURES_ANNOTATION
+from argosy.scheduling.declared_features import KUBELET_FEATURES
 from argosy.scheduling.taints import parse_taint
 
 MAX_REPORTED_IMAGES = 50
-DECLARED_FEATURES = ("RestartAllContainersOnContainerExits",)
-"""The features that the Node declares, sorted. The scheduler keeps pods that need one off nodes without it
-(KEP-5328).
-"""
 
 
 @dataclass(frozen=True)
@@ -250,8 +247,10 @@ def build_node_status(
             for image in sorted(state.images, key=lambda item: (-item.size_bytes, item.id))[:MAX_REPORTED_IMAGES]
         ],
         "conditions": _conditions(old, state),
-        "declaredFeatures": list(DECLARED_FEATURES),
     }
+    declared = [name for name in KUBELET_FEATURES if versions.is_enabled(name)]
+    if declared or old.get("declaredFeatures"):
+        status["declaredFeatures"] = declared or None
     if state.runtime is not None:
         status |= _features(old, state.runtime)
     port = config.listen.rpartition(":")[2]

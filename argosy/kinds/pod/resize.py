@@ -1,13 +1,15 @@
 """Applies and validates in-place pod resizes through the pods/resize subresource (KEP-1287).
 
 The rules and messages follow pkg/registry/core/pod/strategy.go (`dropNonResizeUpdates`) and pkg/apis/core/validation
-(`ValidatePodResize`) as of 1.35, where a memory limit can decrease regardless of the container's resize policy.
+(`ValidatePodResize`).
 """
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.api_types.quantities import align_quantities
-from argosy.objects import meta
+from argosy.objects import meta, quantity
+from argosy.objects.effective_resources import has_pod_level_resources
 from argosy.objects.errors import FieldError, duplicate, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.pod_qos import QOS_RESOURCES, qos_class
 from argosy.objects.types import JsonObject
@@ -16,6 +18,7 @@ CONTAINER_FIELDS = ("containers", "initContainers")
 REQUIREMENT_FIELDS = ("requests", "limits")
 RESIZE_RESTART_POLICIES = ("NotRequired", "RestartContainer")
 ONLY_CPU_MEMORY_MESSAGE = "only cpu and memory resources are mutable"
+INIT_CPU_MEMORY_MESSAGE = "only cpu and memory resources for init or sidecar containers are mutable"
 SIDECAR_CPU_MEMORY_MESSAGE = "only cpu and memory resources for sidecar containers are mutable"
 INIT_IMMUTABLE_MESSAGE = "resources for non-sidecar init containers are immutable"
 
@@ -44,9 +47,13 @@ def validate_resize_policies(policies: list[JsonObject], pod_restart_policy: str
 
 
 def apply_resize(sent: JsonObject, old: JsonObject) -> JsonObject:
-    """Return a copy of the old pod with the container resources and resize policies of `sent`, ignoring the rest."""
+    """Return a copy of the old pod with the resources and resize policies of `sent`, ignoring the rest."""
     new = meta.copy_object(old)
     given, spec = meta.spec(sent), new["spec"]
+    if versions.is_enabled("InPlacePodLevelResourcesVerticalScaling"):
+        spec.pop("resources", None)
+        if given.get("resources") is not None:
+            spec["resources"] = meta.copy(given["resources"])
     for group in CONTAINER_FIELDS:
         before, after = spec.get(group) or [], given.get(group) or []
         if [item.get("name") for item in before] != [item.get("name") for item in after]:
@@ -76,12 +83,12 @@ def _check_order(new: JsonObject, old: JsonObject) -> list[FieldError]:
     return errors
 
 
-def _check_removed(container: JsonObject, before: JsonObject, path: str) -> list[FieldError]:
+def _check_removed(container: JsonObject, before: JsonObject, path: str, noun: str = "resource") -> list[FieldError]:
     errors: list[FieldError] = []
     for side in REQUIREMENT_FIELDS:
         kept = (container.get("resources") or {}).get(side) or {}
         if any(name not in kept for name in (before.get("resources") or {}).get(side) or {}):
-            errors.append(forbidden_field(f"{path}.resources.{side}", f"resource {side} cannot be removed"))
+            errors.append(forbidden_field(f"{path}.resources.{side}", f"{noun} {side} cannot be removed"))
     return errors
 
 
@@ -99,23 +106,43 @@ def _immutable_part(container: JsonObject) -> JsonObject:
     return {key: value for key, value in whole.items() if value not in (None, [], {}, "", False, 0)}
 
 
-def _check_fixed(container: JsonObject, before: JsonObject, group: str) -> list[FieldError]:
-    if _is_sidecar(before) or group == "containers":
-        if _immutable_part(container) != _immutable_part(before):
-            message = ONLY_CPU_MEMORY_MESSAGE if group == "containers" else SIDECAR_CPU_MEMORY_MESSAGE
-            return [forbidden_field("spec", message)]
-    elif container != before:
-        return [forbidden_field("spec", INIT_IMMUTABLE_MESSAGE)]
-    return []
+def _check_fixed(container: JsonObject, before: JsonObject, group: str, index: int) -> list[FieldError]:
+    if not _is_resizable(before, group):
+        return [forbidden_field("spec", INIT_IMMUTABLE_MESSAGE)] if container != before else []
+    if _immutable_part(container) == _immutable_part(before):
+        return []
+    if group == "containers":
+        return [forbidden_field("spec", ONLY_CPU_MEMORY_MESSAGE)]
+    if not versions.is_enabled("InPlacePodVerticalScalingInitContainers"):
+        return [forbidden_field("spec", SIDECAR_CPU_MEMORY_MESSAGE)]
+    return [forbidden_field(f"spec.{group}[{index}]", INIT_CPU_MEMORY_MESSAGE)]
 
 
-def _is_sidecar(container: JsonObject) -> bool:
-    return container.get("restartPolicy") == "Always"
+def _is_resizable(container: JsonObject, group: str) -> bool:
+    is_long_running = group == "containers" or container.get("restartPolicy") == "Always"
+    return is_long_running or versions.is_enabled("InPlacePodVerticalScalingInitContainers")
 
 
-def _has_pod_level_resources(spec: JsonObject) -> bool:
-    own = spec.get("resources") or {}
-    return any(own.get(side) for side in REQUIREMENT_FIELDS)
+def _check_memory_decrease(container: JsonObject, before: JsonObject, path: str) -> list[FieldError]:
+    restart = {"resourceName": "memory", "restartPolicy": "RestartContainer"}
+    if versions.is_enabled("MemoryLimitDecrease") or restart in (container.get("resizePolicy") or ()):
+        return []
+    new, old = (((item.get("resources") or {}).get("limits") or {}).get("memory") for item in (container, before))
+    if new is None or (old is not None and quantity.parse(old) <= quantity.parse(new)):
+        return []
+    detail = (
+        f"memory limits cannot be {'added' if old is None else 'decreased'} unless resizePolicy is RestartContainer"
+    )
+    return [forbidden_field(f"{path}.resources.limits[memory]", detail)]
+
+
+def _check_pod_level(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    if old.get("resources") and new.get("resources") is None:
+        return [forbidden_field("spec.resources", "pod-level resources cannot be removed")]
+    errors = _check_removed(new, old, "spec", "pod-level resource")
+    if _immutable_part(new).get("resources") != _immutable_part(old).get("resources"):
+        errors.append(forbidden_field("spec", f"{ONLY_CPU_MEMORY_MESSAGE} at pod-level"))
+    return errors
 
 
 def _node_supports_resize(pod: JsonObject) -> bool:
@@ -134,7 +161,8 @@ def validate_resize(new: JsonObject, old: JsonObject) -> list[FieldError]:
     """Validate an in-place pod resize, which may change only CPU and memory and must keep the pod's QoS class."""
     before = meta.spec(old)
     after = align_quantities(meta.spec(new), before, "core.PodSpec")
-    if _has_pod_level_resources(before) or _has_pod_level_resources(after):
+    is_pod_level = has_pod_level_resources(old, *REQUIREMENT_FIELDS)
+    if is_pod_level and not versions.is_enabled("InPlacePodLevelResourcesVerticalScaling"):
         return [forbidden_field("", "pods with pod-level resources cannot be resized")]
     if meta.is_mirror(old):
         return [forbidden_field("", "static pods cannot be resized")]
@@ -146,20 +174,22 @@ def validate_resize(new: JsonObject, old: JsonObject) -> list[FieldError]:
         errors.append(invalid_value("spec", qos, "Pod QOS Class may not change as a result of resizing"))
     if not _node_supports_resize(old):
         errors.append(forbidden_field("spec", "Pod running on node without support for resize"))
+    errors += _check_pod_level(after, before)
     disorder = _check_order(after, before)
     if disorder:
         return errors + disorder
     for group in reversed(CONTAINER_FIELDS):
         for index, (now, then) in enumerate(zip(after.get(group) or (), before.get(group) or (), strict=True)):
-            if group == "containers" or _is_sidecar(then):
-                errors += _check_removed(now, then, f"spec.{group}[{index}]")
+            if _is_resizable(then, group):
+                path = f"spec.{group}[{index}]"
+                errors += _check_removed(now, then, path) + _check_memory_decrease(now, then, path)
     for group in CONTAINER_FIELDS:
-        for now, then in zip(after.get(group) or (), before.get(group) or (), strict=True):
-            errors += _check_fixed(now, then, group)
+        for index, (now, then) in enumerate(zip(after.get(group) or (), before.get(group) or (), strict=True)):
+            errors += _check_fixed(now, then, group, index)
     if not errors and _others(after) != _others(before):
         errors.append(forbidden_field("spec", ONLY_CPU_MEMORY_MESSAGE))
     return errors
 
 
 def _others(spec: JsonObject) -> JsonObject:
-    return {key: value for key, value in spec.items() if key not in CONTAINER_FIELDS}
+    return {key: value for key, value in spec.items() if key not in (*CONTAINER_FIELDS, "resources")}

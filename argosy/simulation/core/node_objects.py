@@ -10,6 +10,7 @@ from argosy.control_plane.controllers.node.lifecycle import LEASE_NAMESPACE
 from argosy.objects import conditions, quantity
 from argosy.objects.times import rfc3339, rfc3339_micro
 from argosy.objects.types import JsonObject
+from argosy.scheduling.declared_features import RESTART_ALL_CONTAINERS
 from argosy.simulation.scenario import NodeGroup
 
 GROUP_LABEL: Final = "argosy.dev/node-group"
@@ -53,6 +54,7 @@ def build_node(group: NodeGroup, name: str, number: int, zone: str, now_s: float
         "status": {
             "capacity": amounts,
             "allocatable": amounts,
+            "declaredFeatures": [RESTART_ALL_CONTAINERS],
             "conditions": build_healthy_conditions(now_s),
             "addresses": [
                 {"type": "InternalIP", "address": str(_FIRST_NODE_IP + number)},

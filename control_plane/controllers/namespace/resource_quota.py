@@ -289,7 +289,8 @@ def _resized(old: JsonObject, new: JsonObject) -> bool:
 
     def resource_requests(pod: JsonObject) -> list[object]:
         spec = meta.spec(pod)
-        return [item.get("resources") for group in ("containers", "initContainers") for item in spec.get(group) or ()]
+        holders = (spec, *(spec.get("containers") or ()), *(spec.get("initContainers") or ()))
+        return [item.get("resources") for item in holders]
 
     return resource_requests(old) != resource_requests(new) or resources.allocated_resources(
         old

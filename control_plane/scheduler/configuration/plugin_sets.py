@@ -9,7 +9,7 @@ from typing import Final
 
 from argosy.config_file.documents import FieldPath
 from argosy.config_file.schema import ValidationReport, suggest_name
-from argosy.control_plane.scheduler.configuration.fields import EXTENSION_POINTS, NO_EFFECT_MESSAGE
+from argosy.control_plane.scheduler.configuration.fields import EXTENSION_POINTS
 from argosy.control_plane.scheduler.framework.plugins import PLUGINS
 from argosy.objects.types import JsonObject
 
@@ -18,9 +18,6 @@ _NEEDED: Final = {"queueSort": "PrioritySort", "bind": "DefaultBinder"}
 _DEVICES: Final = "DynamicResources"
 _DEVICE_POINTS: Final = ("preEnqueue", "postFilter", "reserve", "preBind")
 _BEFORE: Final = {"filter": "preFilter", "score": "preScore"}
-_NO_EFFECT_PLUGINS: Final = ("NodeDeclaredFeatures",)
-"""The plugins that have no effect in Argosy. NodeDeclaredFeatures handles kubelet version skew, and rejects no node.
-"""
 
 
 def read_plugin_sets(
@@ -91,8 +88,6 @@ def _check(findings: ValidationReport, path: FieldPath, point: str, listed: Json
             )
         elif name in seen:
             findings.add_error(here, f"duplicate entry {name}")
-        elif name in _NO_EFFECT_PLUGINS:
-            findings.add_note(here, f"{name} {NO_EFFECT_MESSAGE}")
         seen.add(name)
     for at, item in enumerate(listed.get("disabled", ())):
         if item["name"] not in (ALL_PLUGINS, *PLUGINS):

@@ -17,6 +17,7 @@ from argosy.control_plane.scheduler.framework.pod_info import PodInfo
 from argosy.objects import meta
 from argosy.objects.types import JsonObject
 from argosy.scheduling import resources
+from argosy.scheduling.declared_features import RESTART_ALL_CONTAINERS, declared_by
 from argosy.scheduling.pod_affinity import AffinityTerm, PodGroup
 from argosy.scheduling.taints import BLOCKING_EFFECTS, PREFER_NO_SCHEDULE
 
@@ -96,6 +97,11 @@ class Snapshot:
     def unschedulable(self) -> RowMask:
         """A boolean mask of the cordoned nodes."""
         return self.columns.bool_column("unschedulable")
+
+    @property
+    def can_restart_all(self) -> RowMask:
+        """A boolean mask of the nodes that declare support for RestartAllContainers."""
+        return self.columns.bool_column("restart_all")
 
     def allocatable(self, resource: str) -> IntArray:
         """Return an array with each node's allocatable amount of the resource."""
@@ -178,6 +184,8 @@ class Snapshot:
             self.template_nodes[name] = node[TEMPLATE_NODE_KEY]
         self.node_mask[row] = True
         self.unschedulable[row] = bool(meta.spec(node).get("unschedulable"))
+        # A node that the autoscaler would add has no kubelet yet to declare anything.
+        self.can_restart_all[row] = TEMPLATE_NODE_KEY in node or RESTART_ALL_CONTAINERS in declared_by(node)
         amounts = resources.node_allocatable(node)
         for resource in self._known_resources(amounts):
             self.allocatable(resource)[row] = amounts.get(resource, 0)

@@ -9,35 +9,58 @@ from __future__ import annotations
 import json
 from collections.abc import Iterable, Mapping
 
-from argosy.node_agent.pod_spec.containers import is_sidecar
+from argosy.node_agent.pod_spec.containers import init_and_main_containers
 from argosy.node_agent.pod_spec.resources import (
     PodCgroupLimits,
+    effective_limit,
     find_insufficient_resource,
     pod_total_nano,
     resource_quantity,
 )
 from argosy.objects import meta, quantity
+from argosy.objects.effective_resources import effective_resources
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import RESIZE_DEFERRED, RESIZE_INFEASIBLE
+from argosy.scheduling.resources import POD_LEVEL, RESIZE_DEFERRED, RESIZE_INFEASIBLE, pod_level_amounts
 
 Allocation = Mapping[str, JsonObject]
-"""Resources by container name."""
+"""Resources by container name, and the pod's own under `POD_LEVEL`."""
 
 RESIZABLE_RESOURCES = ("cpu", "memory")
 REQUIREMENT_FIELDS = ("requests", "limits")
 RESTART_CONTAINER_POLICY = "RestartContainer"
 
 
-def resizable_containers(pod: JsonObject) -> list[JsonObject]:
-    """Return the sidecars and main containers. Other init containers cannot be resized."""
-    spec = meta.spec(pod)
-    sidecars = [item for item in spec.get("initContainers") or [] if is_sidecar(item)]
-    return [*sidecars, *(spec.get("containers") or [])]
-
-
 def allocation_from_spec(pod: JsonObject) -> dict[str, JsonObject]:
-    """Return the `resources` in the pod's spec for each resizable container, by container name."""
-    return {container["name"]: container.get("resources") or {} for container in resizable_containers(pod)}
+    """Return the `resources` of the pod and its containers, as its spec requests them."""
+    containers = {container["name"]: container.get("resources") or {} for container in init_and_main_containers(pod)}
+    return {**containers, POD_LEVEL: meta.spec(pod).get("resources") or {}}
+
+
+def enforced_containers(pod: JsonObject) -> list[JsonObject]:
+    """Return the init and main containers, each with the pod-level limits that it inherits among its own."""
+    if not meta.spec(pod).get("resources"):
+        return init_and_main_containers(pod)
+    found = []
+    for container in init_and_main_containers(pod):
+        own = container.get("resources") or {}
+        limits = {
+            name: str(limit) for name in RESIZABLE_RESOURCES if (limit := effective_limit(pod, container, name))
+        }
+        found.append({**container, "resources": {**own, "limits": {**(own.get("limits") or {}), **limits}}})
+    return found
+
+
+def total_resources(pod: JsonObject) -> JsonObject:
+    """Return the pod's total requests and limits for its status (upstream `getEffectiveAllocatedResources`)."""
+
+    def read(listed: Mapping[str, object]) -> dict[str, quantity.Quantity]:
+        return {name: quantity.parse(text) for name, text in listed.items()}
+
+    return {
+        side: {name: str(amount) for name, amount in totals.items()}
+        for side in REQUIREMENT_FIELDS
+        if (totals := effective_resources(pod, side, read))
+    }
 
 
 def apply_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
@@ -45,20 +68,19 @@ def apply_allocation(pod: JsonObject, allocation: Allocation) -> JsonObject:
     if all(allocation.get(name, resources) == resources for name, resources in allocation_from_spec(pod).items()):
         return pod
     spec = dict(meta.spec(pod))
+    if own := allocation.get(POD_LEVEL, spec.pop("resources", None)):
+        spec["resources"] = own
     for group in ("containers", "initContainers"):
         if group in spec:
             spec[group] = [
-                {**item, "resources": allocation[item["name"]]}
-                if item["name"] in allocation and (group == "containers" or is_sidecar(item))
-                else item
+                {**item, "resources": allocation[item["name"]]} if item["name"] in allocation else item
                 for item in spec[group] or []
             ]
     return {**pod, "spec": spec}
 
 
 def allocation_from_status(pod: JsonObject) -> dict[str, JsonObject]:
-    """Return the requests and limits allocated to each resizable container, by name, as the pod's status reports
-    them.
+    """Return the requests and limits allocated to the pod and its containers, as its status reports them.
 
     The kubelet uses this when it has no checkpoint of the pod's allocation. A container without resources in its
     status gets those in its spec.
@@ -73,11 +95,21 @@ def allocation_from_status(pod: JsonObject) -> dict[str, JsonObject]:
             found[name] = resources
             continue
         requests = {**(own_status["resources"].get("requests") or {}), **(own_status.get("allocatedResources") or {})}
+        # The status also shows limits that are inherited from the pod.
+        shown = own_status["resources"].get("limits") or {}
+        limits = {key: text for key, text in shown.items() if key in (resources.get("limits") or {})}
         merged: JsonObject = {**resources}
-        for side, values in (("requests", requests), ("limits", own_status["resources"].get("limits") or {})):
+        for side, values in (("requests", requests), ("limits", limits)):
             if values:
                 merged[side] = values
         found[name] = merged
+    if status.get("resources") is not None:
+        totals = {**status["resources"], "requests": status.get("allocatedResources")}
+        found[POD_LEVEL] = {
+            side: own
+            for side in REQUIREMENT_FIELDS
+            if (own := pod_level_amounts(meta.spec(pod), side, totals.get(side)))
+        }
     return found
 
 
@@ -148,6 +180,13 @@ def widest_limits(before: PodCgroupLimits, after: PodCgroupLimits) -> PodCgroupL
         wider(before.memory_limit_bytes, after.memory_limit_bytes),
         after.huge_pages,
     )
+
+
+def widest_resources(before: JsonObject, after: JsonObject) -> JsonObject:
+    """Return the pod-level resources that are in force while a resize from `before` to `after` is unfinished."""
+    old, new = before.get("limits") or {}, after.get("limits") or {}
+    limits = {name: max(text, new.get(name, text), key=quantity.parse) for name, text in old.items()}
+    return {**before, "limits": limits} if limits else before
 
 
 def lowered_memory_limit(resources: JsonObject, actual: JsonObject) -> int:

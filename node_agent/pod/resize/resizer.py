@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.base.errors import describe_error
 from argosy.node_agent.pod.context import PodContext
 from argosy.node_agent.pod.resize import allocation
@@ -21,7 +21,7 @@ from argosy.objects import conditions, meta
 from argosy.objects.pod_qos import qos_class
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
-from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_INFEASIBLE, RESIZE_PENDING
+from argosy.scheduling.resources import POD_LEVEL, RESIZE_IN_PROGRESS, RESIZE_INFEASIBLE, RESIZE_PENDING
 
 log = logs.get("node_agent.pod.resize.resizer")
 
@@ -60,11 +60,16 @@ class PodResizer:
         self._allocated: dict[str, JsonObject] | None = None
         """The allocated resources by container name; None until the pod is admitted."""
         self._actual: dict[str, JsonObject] = {}
-        """The actual resources, by ID, of containers started before the last change of allocation."""
+        """The actual resources, by ID, of containers started before the last change of allocation.
+
+        Until a resize is complete, `POD_LEVEL` holds the pod's own earlier resources.
+        """
         self._seen: tuple[JsonObject, JsonObject] | None = None
         """The pod as requested and as allocated, cached per version because it is read so often."""
         self._limits: tuple[JsonObject, PodCgroupLimits] | None = None
         """An allocated spec and its pod limits, cached because each sync needs them twice."""
+        self._totals: tuple[JsonObject, JsonObject] | None = None
+        """An allocated spec and its total resources, cached because each status needs them."""
         self.pending: ResizeCondition | None = None
         """Why the requested resize has not been allocated."""
         self.in_progress: ResizeCondition | None = None
@@ -75,7 +80,8 @@ class PodResizer:
     def _load(self, pod: JsonObject) -> None:
         kept = self._context.files.load_allocation(self._uid) or {}
         allocated, actual = kept.get("allocated"), kept.get("actual")
-        self._allocated = dict(allocated) if isinstance(allocated, dict) else allocation.allocation_from_status(pod)
+        # Checkpoints of Argosy 0.4 have no entries for init containers or the pod itself.
+        self._allocated = allocation.allocation_from_status(pod) | (allocated if isinstance(allocated, dict) else {})
         self._actual = dict(actual) if isinstance(actual, dict) else {}
 
     def _save_checkpoint(self) -> None:
@@ -83,7 +89,7 @@ class PodResizer:
         self._context.files.save_allocation(self._uid, {"allocated": self._allocated, "actual": self._actual})
 
     def allocated_pod(self, pod: JsonObject) -> JsonObject:
-        """Return `pod` with the container resources that the kubelet has allocated to it in its spec.
+        """Return `pod` with the resources that the kubelet has allocated to it in its spec.
 
         These differ from the requested resources while an in-place resize is pending. `pod` itself is not modified.
         """
@@ -115,16 +121,11 @@ class PodResizer:
         if before is None or before == wanted:
             self.pending = None
             return False
-        running = {item.name: item for item in pod_state.containers if item.state is ContainerState.RUNNING}
-        actual = {
-            item.id: self._actual.get(item.id, before[item.name]) for item in running.values() if item.name in before
-        }
         if all(allocation.has_equal_resources(wanted[name], before.get(name, {})) for name in wanted):
-            # Only the units changed, so respell the actual resources that match.
-            self._actual = {
-                key: next((held for held in wanted.values() if allocation.has_equal_resources(held, has)), has)
-                for key, has in actual.items()
-            }
+            # Only the units changed. Containers that are up to date follow the allocation's spelling.
+            has = self.actual_resources(pod, pod_state)
+            due = {status.id for _, status in self._containers_to_update(self.allocated_pod(pod), pod_state, has)}
+            self._actual = {key: held for key, held in self._actual.items() if key in due or key == POD_LEVEL}
             self._grant(pod, wanted)
             self._save_checkpoint()
             self.pending = None
@@ -134,7 +135,8 @@ class PodResizer:
         if refused is not None:
             self._put_off(pod, ResizeCondition(*refused, generation))
             return False
-        self._actual = actual
+        own = allocation.widest_resources(self._actual.get(POD_LEVEL, before[POD_LEVEL]), before[POD_LEVEL])
+        self._actual = {**self.actual_resources(pod, pod_state), POD_LEVEL: own}
         self._grant(pod, wanted)
         self._save_checkpoint()
         self.pending, self.in_progress = None, ResizeCondition("", "", generation)
@@ -156,13 +158,13 @@ class PodResizer:
     # Actuation
 
     def actual_resources(self, pod: JsonObject, pod_state: PodState) -> dict[str, JsonObject]:
-        """Return the requests and limits currently applied to each running, resizable container, by container ID.
+        """Return the requests and limits currently applied to each running container, by container ID.
 
         During an in-place resize, these may lag behind the resources that the kubelet has allocated.
         """
         current = {
             item["name"]: item.get("resources") or {}
-            for item in allocation.resizable_containers(self.allocated_pod(pod))
+            for item in allocation.enforced_containers(self.allocated_pod(pod))
         }
         return {
             item.id: self._actual.get(item.id, current[item.name])
@@ -178,12 +180,15 @@ class PodResizer:
         """
         if not self._actual:
             return self._granted_limits(pod)
+        return allocation.widest_limits(pod_limits(self._actual_pod(pod, pod_state)), self._granted_limits(pod))
+
+    def _actual_pod(self, pod: JsonObject, pod_state: PodState) -> JsonObject:
+        """Return `pod` with the resources that are currently applied in its spec."""
         has = self.actual_resources(pod, pod_state)
         present = {item.name: has[item.id] for item in reversed(pod_state.containers) if item.id in has}
-        granted = self.allocated_pod(pod)
-        return allocation.widest_limits(
-            pod_limits(allocation.apply_allocation(granted, present)), self._granted_limits(pod)
-        )
+        if POD_LEVEL in self._actual:
+            present[POD_LEVEL] = self._actual[POD_LEVEL]
+        return allocation.apply_allocation(self.allocated_pod(pod), present)
 
     def _granted_limits(self, pod: JsonObject) -> PodCgroupLimits:
         spec = meta.spec(granted := self.allocated_pod(pod))
@@ -196,7 +201,7 @@ class PodResizer:
         if not self._actual:
             return {}
         has, found = self.actual_resources(pod, pod_state), {}
-        for container in allocation.resizable_containers(self.allocated_pod(pod)):
+        for container in allocation.enforced_containers(self.allocated_pod(pod)):
             status = pod_state.latest_container(container["name"])
             if status is not None and status.id in has and allocation.needs_restart(container, has[status.id]):
                 found[status.id] = f"Container {container['name']} resize requires restart"
@@ -218,7 +223,7 @@ class PodResizer:
         has, restarting = self.actual_resources(pod, pod_state), self.containers_to_restart(pod, pod_state)
         granted = self.allocated_pod(pod)
         due = self._containers_to_update(granted, pod_state, has)
-        if restarting or due:
+        if restarting or due or POD_LEVEL in self._actual:
             self.in_progress = self.in_progress or ResizeCondition("", "", meta.generation(pod))
         live = [(container, status) for container, status in due if status.id not in restarting]
         try:
@@ -229,6 +234,8 @@ class PodResizer:
                 return None
             limits = self._context.assignments.adjust_pod_limits(self._uid, self._granted_limits(pod))
             self._context.cgroups.ensure_pod_cgroup(self._uid, qos_class(granted), limits)
+            if self._actual.pop(POD_LEVEL, None) is not None:
+                self._save_checkpoint()
         except (RuntimeFailure, MemoryLimitTooLow, OSError) as error:
             self._failed(pod, describe_error(error))
             return RETRY_DELAY_S
@@ -248,7 +255,7 @@ class PodResizer:
         whose memory limit shrinks come first.
         """
         found = []
-        for container in allocation.resizable_containers(granted):
+        for container in allocation.enforced_containers(granted):
             status = pod_state.latest_container(container["name"])
             resources = container.get("resources") or {}
             if (
@@ -286,7 +293,7 @@ class PodResizer:
         """
         qos, problems = qos_class(granted), []
         after = pod_limits(granted).memory_limit_bytes
-        if due and after and present is not None and after != present.memory_limit_bytes:
+        if after and present is not None and after != present.memory_limit_bytes:
             used = self._context.cgroups.memory_bytes(self._uid, qos)
             if used >= after:
                 problems.append(f"attempting to set pod memory limit ({after}) below current usage ({used})")
@@ -312,6 +319,21 @@ class PodResizer:
         self.in_progress = note
 
     # Reporting
+
+    def pod_level_status(self, pod: JsonObject, pod_state: PodState) -> JsonObject:
+        """Return the `resources` and `allocatedResources` fields of the pod's status."""
+        if not versions.is_enabled("InPlacePodLevelResourcesVerticalScaling"):
+            return {}
+        spec = meta.spec(granted := self.allocated_pod(pod))
+        if self._totals is None or self._totals[0] != spec:
+            self._totals = (spec, allocation.total_resources(granted))
+        allocated = self._totals[1]
+        fields = {"resources": allocated}
+        if POD_LEVEL in self._actual:
+            fields["resources"] = allocation.total_resources(self._actual_pod(pod, pod_state))
+        if "requests" in allocated:
+            fields["allocatedResources"] = allocated["requests"]
+        return fields
 
     def conditions(self) -> list[JsonObject]:
         """Return the pod's PodResizePending and PodResizeInProgress conditions, as far as they apply."""

@@ -89,6 +89,8 @@ class StatusInputs:
     """Allocated resources by container name. Containers not listed have what they request."""
     actual_resources: Mapping[str, JsonObject] = field(default_factory=dict)
     """The actual resources of running containers, by ID."""
+    pod_level: JsonObject = field(default_factory=dict)
+    """The status fields for the resources of the pod as a whole."""
     resize_conditions: Sequence[JsonObject] = ()
     """The conditions of a pending or in-progress resize. If empty, existing resize conditions are removed."""
     device_health: Mapping[str, list[JsonObject]] = field(default_factory=dict)
@@ -242,7 +244,9 @@ def _resources(result: JsonObject, container: JsonObject, latest: ContainerStatu
     allocated = inputs.allocated_resources.get(latest.name, container.get("resources") or {})
     if allocated.get("requests"):
         result["allocatedResources"] = allocated["requests"]
-    result["resources"] = inputs.actual_resources.get(latest.id, allocated)
+    actual = inputs.actual_resources.get(latest.id, allocated)
+    # Limits inherited from the pod are shown only beside a container's own.
+    result["resources"] = {side: held for side, held in actual.items() if held and allocated.get(side)}
     if latest.name in inputs.device_health:
         result["allocatedResourcesStatus"] = inputs.device_health[latest.name]
 
@@ -506,7 +510,7 @@ def build_pod_status(pod: JsonObject, inputs: StatusInputs) -> JsonObject:
         phase_ = "Failed"
     if old.get("phase") in ("Succeeded", "Failed"):
         phase_ = old["phase"]
-    result: JsonObject = {"phase": phase_, "qosClass": old.get("qosClass") or qos_class(pod)}
+    result: JsonObject = {"phase": phase_, "qosClass": old.get("qosClass") or qos_class(pod), **inputs.pod_level}
     result["startTime"] = old.get("startTime") or rfc3339(inputs.now)
     if inputs.host_ips:
         result["hostIP"] = inputs.host_ips[0]

@@ -6,6 +6,7 @@ The kubelet patches rather than updates, because the scheduler and readiness gat
 from __future__ import annotations
 
 from argosy.objects import meta
+from argosy.objects.merge_patch import create_merge_patch
 from argosy.objects.types import JsonObject
 from argosy.scheduling.resources import RESIZE_IN_PROGRESS, RESIZE_PENDING
 
@@ -14,6 +15,7 @@ _MERGED_LISTS = ("podIPs", "hostIPs")
 KUBELET_OWNED_FIELDS = (
     "phase", "qosClass", "startTime", "hostIP", "hostIPs", "podIP", "podIPs", "reason", "message",
     "initContainerStatuses", "containerStatuses", "ephemeralContainerStatuses", "observedGeneration",
+    "resources", "allocatedResources",
 )  # fmt: skip
 STANDARD_CONDITIONS = ("PodReadyToStartContainers", "Initialized", "Ready", "ContainersReady", "PodScheduled")
 KUBELET_OWNED_CONDITIONS = (*STANDARD_CONDITIONS, "DisruptionTarget", "AllContainersRestarting")
@@ -35,6 +37,8 @@ def status_patch(pod: JsonObject, new: JsonObject) -> JsonObject | None:
                 change[field] = None
         elif old.get(field) != new[field]:
             value = new[field]
+            if isinstance(value, dict):
+                value = create_merge_patch(old.get(field) or {}, value)
             change[field] = [{"$patch": "replace"}, *value] if field in _MERGED_LISTS else value
     before = {item.get("type"): item for item in old.get("conditions") or []}
     ours = (*KUBELET_OWNED_CONDITIONS, *RESIZE_CONDITIONS)

@@ -100,6 +100,7 @@ class StatusUpdater:
             sandbox_error=self.sandbox_error,
             allocated_resources=allocation_from_spec(granted),
             actual_resources=self._resizer.actual_resources(self._reporter.pod, pod_state),
+            pod_level=self._resizer.pod_level_status(self._reporter.pod, pod_state),
             resize_conditions=() if terminal else self._resizer.conditions(),
             device_health=self._context.assignments.device_health(uid),
             terminal=terminal,

@@ -175,7 +175,7 @@ def check_oversized_resizes(space: Cluster, node: str) -> None:
         return {"requests": {**SMALL["requests"], "cpu": text}, "limits": {**SMALL["limits"], "cpu": text}}
 
     complaint = resize_by_put(space, "grows", asking(milli + 1), refused=True)
-    said = f"Node didn't have enough allocatable resources: cpu, requested: {milli + 1}, allocatable: {milli}"
+    said = f"node didn't have enough allocatable resources: cpu, requested: {milli + 1}, allocatable: {milli}"
     assert said in complaint
     resize_by_put(space, "grows", asking(milli))
     waits = space.eventually(lambda: condition(space, "grows", "PodResizePending"))

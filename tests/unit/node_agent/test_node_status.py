@@ -40,11 +40,15 @@ def test_stale_node_cache_does_not_revert_status_writes():
     run_on_node(scene, start=False)
 
 
-def test_node_declares_the_restart_all_containers_feature():
+def test_node_declares_its_features():
     """kube-scheduler places pods with such a rule only on nodes that declare the feature."""
 
     async def scene(world):
         declared = meta.status(world.api.one("nodes", NODE))["declaredFeatures"]
-        assert declared == ["RestartAllContainersOnContainerExits"]
+        assert declared == [
+            "InPlacePodLevelResourcesVerticalScaling",
+            "InPlacePodVerticalScalingInitContainers",
+            "RestartAllContainersOnContainerExits",
+        ]
 
     run_on_node(scene)

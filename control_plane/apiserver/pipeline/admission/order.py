@@ -16,6 +16,7 @@ from argosy.control_plane.apiserver.pipeline.admission.plugins.component_warning
 from argosy.control_plane.apiserver.pipeline.admission.plugins.custom_resource_definitions import (
     CrdAdmission,
 )
+from argosy.control_plane.apiserver.pipeline.admission.plugins.declared_features import NodeDeclaredFeatureValidator
 from argosy.control_plane.apiserver.pipeline.admission.plugins.default_ingress_class import DefaultIngressClass
 from argosy.control_plane.apiserver.pipeline.admission.plugins.default_tolerations import DefaultTolerations
 from argosy.control_plane.apiserver.pipeline.admission.plugins.devices import DraAdmission
@@ -95,6 +96,7 @@ def build_admission_plugins(
         StorageObjectInUseProtection(),
         PvcResizeAdmission(resources),
         DefaultIngressClass(resources),
+        NodeDeclaredFeatureValidator(resources),
         PodResizeValidator(resources),
         CsrAdmission(authorization),
         RbacEscalationAdmission(rbac, authorization),

@@ -16,6 +16,7 @@ from argosy.control_plane.scheduler.framework.plugins.dynamic_resources import D
 from argosy.control_plane.scheduler.framework.plugins.image_locality import ImageLocality
 from argosy.control_plane.scheduler.framework.plugins.inter_pod_affinity import InterPodAffinity
 from argosy.control_plane.scheduler.framework.plugins.node_affinity import NodeAffinity, NodeAffinityPreFilter
+from argosy.control_plane.scheduler.framework.plugins.node_declared_features import NodeDeclaredFeatures
 from argosy.control_plane.scheduler.framework.plugins.node_name import NodeName
 from argosy.control_plane.scheduler.framework.plugins.node_ports import NodePorts
 from argosy.control_plane.scheduler.framework.plugins.node_resources_balanced import NodeResourcesBalancedAllocation
@@ -100,7 +101,7 @@ PLUGINS: Final[Mapping[str, PluginRegistration]] = {
     ),
     "ImageLocality": PluginRegistration("score", lambda _: ImageLocality()),
     "DefaultBinder": PluginRegistration("bind"),
-    "NodeDeclaredFeatures": PluginRegistration(_FILTER),
+    "NodeDeclaredFeatures": PluginRegistration(_FILTER, lambda _: NodeDeclaredFeatures()),
 }
 
 

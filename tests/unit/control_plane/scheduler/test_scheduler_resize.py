@@ -34,6 +34,15 @@ def test_requests_while_resizing(asked: str, allocated: str, actual: str, reason
     made = resizing_pod(asked, allocated, actual, reason)
     assert resources.pod_requests(made)["cpu"] == counted
     assert resources.spec_requests(made)["cpu"] == resources.parse_amount("cpu", asked)
+    whole = {
+        "spec": {"resources": {"requests": {"cpu": asked}}, "overhead": {"cpu": "100m"}},
+        "status": {
+            "allocatedResources": {"cpu": f"{allocated}100m"},
+            "resources": {"requests": {"cpu": f"{actual}100m"}},
+            "conditions": made["status"]["conditions"],
+        },
+    }
+    assert resources.pod_requests(whole)["cpu"] == counted + 100
 
 
 def test_container_without_status_resources_counts_by_its_spec() -> None:

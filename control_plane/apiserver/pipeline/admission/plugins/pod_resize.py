@@ -43,15 +43,13 @@ class PodResizeValidator(AdmissionPlugin):
         entry = self._nodes.get(node_name)
         if entry is None:
             raise _forbidden_error(attributes, f'node "{node_name}" not found', "")
-        lack = _describe_shortfall(pod, entry.obj)
-        if lack:
-            raise _forbidden_error(
-                attributes, f"Node didn't have enough allocatable resources: {lack}", NODE_CAPACITY_CAUSE
-            )
-        system = meta.labels(entry.obj).get(OS_LABEL, "")
+        system = meta.labels(entry.obj).get(OS_LABEL, "linux")
         if system != "linux":
             detail = f'pod resize is only supported on linux nodes, node "{node_name}" is "{system}"'
             raise _forbidden_error(attributes, detail, UNSUPPORTED_PLATFORM_CAUSE)
+        if lack := _describe_shortfall(pod, entry.obj):
+            detail = f"node didn't have enough allocatable resources: {lack}"
+            raise _forbidden_error(attributes, detail, NODE_CAPACITY_CAUSE)
 
 
 def _describe_shortfall(pod: JsonObject, node: JsonObject) -> str:

@@ -99,7 +99,7 @@ def test_containers_stay_in_their_order():
     ]
 
 
-def test_sidecars_are_resized_and_other_init_containers_are_not():
+def test_sidecars_and_other_init_containers_are_resized():
     larger = {**SMALL, "limits": {"cpu": "1", "memory": "1Gi"}}
     sidecar = pod(container(), init=[container("s", restartPolicy="Always")])
     assert resize_errors(pod(container(), init=[container("s", larger, restartPolicy="Always")]), sidecar) == []
@@ -108,9 +108,36 @@ def test_sidecars_are_resized_and_other_init_containers_are_not():
         less, sidecar
     )
     plain = pod(container(), init=[container("i")])
-    assert resize_errors(pod(container(), init=[container("i", larger)]), plain) == [
-        "spec: Forbidden: resources for non-sidecar init containers are immutable"
+    assert resize_errors(pod(container(), init=[container("i", larger)]), plain) == []
+    assert resize_errors(pod(container(), init=[container("i", {**SMALL, "limits": {"a.io/b": "1"}})]), plain) == [
+        "spec.initContainers[0].resources.limits: Forbidden: resource limits cannot be removed",
+        "spec.initContainers[0]: Forbidden: only cpu and memory resources for init or sidecar containers are mutable",
     ]
+
+
+@pytest.mark.parametrize(
+    ("before", "after", "expected"),
+    [
+        (SMALL, {**SMALL, "limits": EXACT["limits"]}, ""),
+        (None, SMALL, ""),
+        (SMALL, None, "spec.resources: Forbidden: pod-level resources cannot be removed"),
+        (
+            SMALL,
+            {**SMALL, "limits": {}},
+            "spec.resources.limits: Forbidden: pod-level resource limits cannot be removed",
+        ),
+        (SMALL, EXACT, 'spec: Invalid value: "Burstable": Pod QOS Class may not change as a result of resizing'),
+        (
+            SMALL,
+            {**SMALL, "limits": {**SMALL["limits"], "hugepages-2Mi": "2Mi"}},
+            "spec: Forbidden: only cpu and memory resources are mutable at pod-level",
+        ),
+    ],
+)
+def test_pod_level_resize(before, after, expected):
+    new, old = (pod(container(), **({"resources": own} if own else {})) for own in (after, before))
+    assert "".join(resize_errors(new, old)) == expected
+    assert apply_resize(new, old) == new
 
 
 def test_pods_that_cannot_be_resized_at_all():
@@ -121,8 +148,6 @@ def test_pods_that_cannot_be_resized_at_all():
     ]
     telling = {"containerStatuses": [{"name": "c", "state": {"running": {}}, "resources": {}}]}
     assert resize_errors(new, pod(container(), status=telling)) == []
-    whole = pod(container(), resources={"requests": {"cpu": "1"}})
-    assert "pods with pod-level resources cannot be resized" in resize_errors(new, whole)[0]
     mirror = pod(container())
     mirror["metadata"]["annotations"] = {"kubernetes.io/config.mirror": "x"}
     assert "static pods cannot be resized" in resize_errors(new, mirror)[0]
@@ -166,3 +191,14 @@ def test_only_sidecars_among_init_containers_restart_for_a_resize():
     POD.default(side)
     assert POD.validate(side) == []
     assert meta.spec(side)["initContainers"][0]["resizePolicy"] == policy
+
+
+def test_earlier_versions_resize_less(emulate):
+    lower = container(resources={**SMALL, "limits": {"cpu": "1", "memory": "100Mi"}})
+    emulate("1.35")
+    assert resize_errors(pod(lower), pod(container())) == []
+    assert "cannot be resized" in resize_errors(pod(lower), pod(container(), resources=SMALL))[0]
+    assert "resources" not in apply_resize(pod(lower, resources=SMALL), pod(container()))["spec"]
+    assert "are immutable" in resize_errors(pod(init=[lower]), pod(init=[container()]))[0]
+    emulate("1.33")
+    assert "memory limits cannot be decreased" in resize_errors(pod(lower), pod(container()))[0]

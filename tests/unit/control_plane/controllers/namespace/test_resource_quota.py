@@ -215,3 +215,19 @@ async def test_custom_resources_are_counted_after_their_crd_is_recreated(cluster
     await cluster.delete(WIDGETS, "default/a")
     await cluster.settle(5)
     assert await get_quota_usage(cluster) == {"count/widgets.example.com": "0"}
+
+
+@scene(run)
+async def test_pod_level_downsize_releases_quota(cluster: Cluster) -> None:
+    cluster.start_controllers(NAME)
+    await cluster.settle(2)
+    await cluster.create("resourcequotas", quota(requests_cpu="1"))
+    await cluster.settle(2)
+    whole = pod("p")
+    whole["spec"]["resources"] = {"requests": {"cpu": "900m"}}
+    made = await cluster.create("pods", whole)
+    await cluster.settle(3)
+    made["spec"]["resources"] = {"requests": {"cpu": "600m"}}
+    await cluster.resource("pods").update(made, subresource="resize")
+    await cluster.settle(3)
+    assert await get_quota_usage(cluster) == {"requests.cpu": "600m"}

@@ -389,3 +389,87 @@ async def test_memory_limit_below_current_usage_is_deferred(world: World, *, mon
     used["bytes"] = 99 * MIB
     await world.wait_until(lambda: not in_progress_condition(world), 30)
     assert (await runtime_resources(world)).memory_limit_bytes == 100 * MIB
+
+
+@scene(run_on_node)
+async def test_running_and_waiting_init_containers_are_resized(world: World) -> None:
+    small, large = make_resources("100m", limit_memory="64Mi"), make_resources("500m", limit_memory="96Mi")
+    put(world, container(small), initContainers=[container(small, "first"), container(small, "second")])
+    await world.wait_until(lambda: world.status("default/web").get("initContainerStatuses", [{}])[0].get("resources"))
+    changed = [container(large, "first"), container(large, "second")]
+    world.api.change("pods", "default/web", {"spec": {"initContainers": changed}})
+    await world.wait_until(lambda: world.container("default/web", "first")["resources"] == large)
+    assert (await runtime_resources(world, "first")).memory_limit_bytes == 96 * MIB
+    assert world.status("default/web")["allocatedResources"] == large["requests"]
+    (row,) = await world.runtime.list_containers()
+    world.runtime.kill(row.id, 0)
+    await world.wait_until(lambda: "running" in world.container("default/web", "second")["state"])
+    assert (await runtime_resources(world, "second")).cpu_shares == 512
+
+
+@scene(run_on_node)
+async def test_pod_level_resize_reaches_the_containers_that_inherit_its_limits(world: World) -> None:
+    policy = [{"resourceName": "memory", "restartPolicy": "RestartContainer"}]
+    put(
+        world,
+        container({}),
+        container({"limits": {"cpu": "100m"}}, "restarts", resizePolicy=policy),
+        container({"limits": {"memory": "32Mi"}}, "own", resizePolicy=policy),
+        resources=make_resources("1", limit_memory="128Mi"),
+    )
+    await world.wait_for_ready("default/web")
+    larger = make_resources("2", limit_memory="256Mi")
+    world.api.change("pods", "default/web", {"spec": {"resources": larger}})
+    await world.wait_until(lambda: world.status("default/web")["resources"]["limits"]["memory"] == "256Mi")
+    names = ("main", "restarts", "own")
+    assert [(await runtime_resources(world, name)).memory_limit_bytes // MIB for name in names] == [256, 256, 32]
+    assert [world.container("default/web", name)["restartCount"] for name in names] == [0, 1, 0]
+    assert resources_of(world) == {}
+    assert world.container("default/web", "restarts")["resources"]["limits"] == {"cpu": "100m", "memory": "256Mi"}
+    assert not in_progress_condition(world)
+
+
+@scene(run_on_node)
+async def test_pod_level_resize_waits_for_room_and_for_usage_to_drop_across_restarts(
+    world: World, *, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    first, second = make_resources("1", limit_memory="256Mi"), make_resources("3", limit_memory="96Mi")
+    put(world, container({"limits": {"memory": "64Mi"}}), resources=first)
+    put(world, container(make_resources("2")), name="other")
+    await world.wait_for_ready("default/web")
+    await world.wait_for_ready("default/other")
+    assert world.agent is not None
+    cgroups, limits = type(world.agent.machine.cgroups), set[int]()
+    monkeypatch.setattr(cgroups, "memory_bytes", lambda *_: 100 * MIB)
+    monkeypatch.setattr(cgroups, "ensure_pod_cgroup", lambda *given: limits.add(given[-1].memory_limit_bytes))
+    world.api.change("pods", "default/web", {"spec": {"resources": second}})
+    await world.wait_until(lambda: pending_condition(world).get("reason") == "Deferred")
+    assert world.status("default/web")["allocatedResources"] == first["requests"]
+    await world.delete("other")
+    await world.wait_until(lambda: in_progress_condition(world).get("reason") == "Error")
+    await world.stop()
+    world.start()
+    await asyncio.sleep(30)
+    status = world.status("default/web")
+    assert (status["allocatedResources"], status["resources"]) == (second["requests"], first)
+    assert "attempting to set pod memory limit" in in_progress_condition(world)["message"]
+    assert 96 * MIB not in limits
+    monkeypatch.setattr(cgroups, "memory_bytes", lambda *_: MIB)
+    await world.wait_until(lambda: world.status("default/web")["resources"] == second)
+    assert 96 * MIB in limits
+
+
+@scene(run_on_node)
+async def test_checkpoint_without_pod_level_resources_starts_no_resize(world: World) -> None:
+    own = {"limits": {"cpu": "1"}}
+    put(world, container(own), resources=make_resources("1", limit_memory="128Mi"), overhead={"memory": "8Mi"})
+    await world.wait_for_ready("default/web")
+    assert world.agent is not None
+    files, uid = world.agent.machine.files, (world.pod("default/web") or {})["metadata"]["uid"]
+    for checkpoint in ({"allocated": {"main": own}, "actual": {}}, {}):
+        await world.stop()
+        files.save_allocation(uid, checkpoint)
+        world.start()
+        await asyncio.sleep(30)
+        assert world.events("ResizeStarted") == []
+        assert world.status("default/web")["allocatedResources"] == {"cpu": "1", "memory": "72Mi"}

@@ -149,7 +149,7 @@ async def test_resize_beyond_node_capacity_is_rejected(api) -> None:
         403,
     )
     assert error.message == (
-        'pods "p" is forbidden: Node didn\'t have enough allocatable resources: cpu, requested: 450, allocatable: 400'
+        'pods "p" is forbidden: node didn\'t have enough allocatable resources: cpu, requested: 450, allocatable: 400'
     )
     assert [cause["reason"] for cause in error.status["details"]["causes"]] == ["NodeCapacity"]
     new = await api.pods.patch(
@@ -206,3 +206,24 @@ async def test_quotas_and_limit_ranges_hold_for_resizes(api) -> None:
         403,
     )
     assert "minimum memory usage per Container is 32Mi, but request is 16Mi" in error.message
+
+
+@scene("with_api")
+async def test_resize_needs_the_features_that_the_node_declares(api) -> None:
+    await api.account()
+    await create_node(api)
+    init = {"name": "i", "image": "i:1", "resources": RESOURCES}
+    await api.pods.create(pod(nodeName="n", resources=RESOURCES, initContainers=[init]))
+    more = {"resources": {"requests": {"cpu": "200m"}}}
+    patch = {"spec": {**more, "initContainers": [{"name": "i", **more}]}}
+    options = {"type": PatchType.STRATEGIC, "namespace": "default", "subresource": "resize"}
+    error = await assert_rejected(api.pods.patch("p", patch, **options), 403)
+    features = ["InPlacePodLevelResourcesVerticalScaling", "InPlacePodVerticalScalingInitContainers"]
+    assert f'requires features {", ".join(features)} which are not available on node "n"' in error.message
+    nodes = api.client().resource("", "v1", "nodes")
+    await nodes.patch("n", {"status": {"declaredFeatures": features}}, subresource="status")
+    await nodes.patch("n", {"metadata": {"labels": None}})  # A node without an OS label counts as Linux.
+    await nodes.list()
+    assert (await api.pods.patch("p", patch, **options))["spec"]["resources"]["requests"]["cpu"] == "200m"
+    error = await assert_rejected(api.pods.patch("p", resize_patch(cpu="300m"), **options), 422)
+    assert "aggregate container requests of 300m" in error.message
