@@ -16,7 +16,7 @@ from argosy.client import Client
 from argosy.events import EventRecorder
 from argosy.host import Host
 from argosy.lookup import instance_metadata
-from argosy.node_agent.config import Config
+from argosy.node_agent.config import Config, validate_gated_flags
 from argosy.node_agent.dra.manager import DraManager
 from argosy.node_agent.eviction.eviction_manager import EvictionManager
 from argosy.node_agent.eviction.storage_limits import StorageLimitEnforcer
@@ -88,7 +88,8 @@ class NodeAgent:
         Pass `informers` to share watches within a process. Without an `injector`, the node rejects the PodFaults
         that need one. Raises ValueError for invalid flags.
         """
-        self._stop_periods_s = shutdown.parse_grace_periods(config)
+        validate_gated_flags(config)
+        self._stop_periods_s = shutdown.periods_by_priority(config)
         shutdown.load_shutdown_times(machine.shutdown_store, machine.metrics)
         self.config = config
         self.machine = machine
@@ -195,7 +196,7 @@ class NodeAgent:
 
     async def shut_down(self) -> None:
         """Terminate the pods for a node shutdown while `run` continues. Does nothing if the grace period is zero."""
-        if not any(self._stop_periods_s):
+        if not any(self._stop_periods_s.values()):
             return
         machine, start_s = self.machine, self._host.clock.now()
         shutdown.save_shutdown_times(machine.shutdown_store, machine.metrics, start_s)
@@ -231,6 +232,8 @@ class NodeAgent:
             masked_paths=machine.facts.masked_paths(),
             user_namespaces_handler=config.user_namespaces_handler,
             rootless_id_count=config.rootless_id_count,
+            max_restart_delay_s=config.max_container_restart_period,
+            cpu_period_us=round(config.cpu_cfs_quota_period * 1e6),
         )
         return PodContext(
             host=self._host,

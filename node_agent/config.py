@@ -2,8 +2,11 @@
 
 from __future__ import annotations
 
+import re
+from collections.abc import Callable
 from dataclasses import dataclass
 
+from argosy import versions
 from argosy.daemon.flags import choice_parser, option, parse_seconds
 
 DEFAULT_HARD_EVICTION_THRESHOLDS = (
@@ -21,6 +24,22 @@ def _id_count(text: str) -> int:
     if not text.isdecimal() or not 0 < int(text) < 1 << 31 or int(text) % USER_IDS_PER_POD:
         raise ValueError(f"{text!r}: must be a positive multiple of {USER_IDS_PER_POD} below {1 << 31}")
     return int(text)
+
+
+def _duration_parser(low_s: float, high_s: float) -> Callable[[str], float]:
+    def read(text: str) -> float:
+        if not low_s <= (seconds := parse_seconds(text)) <= high_s:
+            raise ValueError(f"{text!r}: must be from {low_s:g}s to {high_s:g}s")
+        return seconds
+
+    return read
+
+
+def _priority_periods(text: str) -> tuple[str, ...]:
+    items = tuple(filter(None, text.split(",")))
+    if not all(re.fullmatch("-?[0-9]+=[0-9]+", item) for item in items):
+        raise ValueError(f"{text!r}: expected PRIORITY=SECONDS,…")
+    return items
 
 
 @dataclass(frozen=True)
@@ -174,6 +193,9 @@ class Config:
     image_gc_low_threshold: float = option(80.0, "disk usage percentage at which image garbage collection stops")
     image_gc_period_s: float = option(300.0, "seconds between image garbage collection checks")
     minimum_image_ttl_s: float = option(120.0, "minimum age of an image before it may be deleted, in seconds")
+    image_maximum_gc_age: float = option(
+        0.0, "time after which an unused image is deleted, whatever the disk usage; 0: never", read=parse_seconds
+    )
     pinned_images: tuple[str, ...] = option(
         (), "images that are never deleted, and that a starting node waits for; comma-separated"
     )
@@ -183,6 +205,12 @@ class Config:
     pressure_transition_s: float = option(
         300.0, "seconds without pressure before a node pressure condition is cleared"
     )
+    max_container_restart_period: float = option(
+        300.0, "longest CrashLoopBackOff delay, from 1s to 5m", read=_duration_parser(1, 300)
+    )
+    cpu_cfs_quota_period: float = option(
+        0.1, "period over which CPU limits are enforced, from 1ms to 1s", read=_duration_parser(0.001, 1)
+    )
     pod_max_pids: int = option(-1, "maximum number of processes and threads in a pod; 0 or less: no limit")
     container_log_max_bytes: int = option(10 << 20, "a container's log is rotated at this size")
     container_log_max_files: int = option(5, "how many log files a container keeps")
@@ -191,6 +219,9 @@ class Config:
     )
     shutdown_grace_period_critical_pods: str = option(
         "", "part of the shutdown grace period reserved for critical pods, which stop last; empty: a third"
+    )
+    shutdown_grace_period_by_pod_priority: tuple[str, ...] = option(
+        (), "replaces the shutdown grace periods with one per priority: PRIORITY=SECONDS,…", read=_priority_periods
     )
     shutdown_hands_over: bool = option(
         False,
@@ -204,3 +235,13 @@ class Config:
     def node_ips(self) -> tuple[str, ...]:
         """The node's IP addresses, split from the comma-separated `node_ip` setting."""
         return tuple(part for part in self.node_ip.split(",") if part)
+
+
+def validate_gated_flags(config: Config) -> None:
+    """Raise ValueError if a flag is set while its feature gate is off."""
+    for name, gate in (
+        ("max_container_restart_period", "KubeletCrashLoopBackOffMax"),
+        ("cpu_cfs_quota_period", "CustomCPUCFSQuotaPeriod"),
+    ):
+        if getattr(config, name) != getattr(Config, name) and not versions.is_enabled(gate):
+            raise ValueError(f"--{name.replace('_', '-')} requires the feature gate {gate}; enable it")

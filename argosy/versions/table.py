@@ -41,9 +41,11 @@ GATES: Final = {
         "off off off off", fields="PodSpec.volumes.*.projected.sources.*.clusterTrustBundle", is_implemented=False
     ),
     "ComponentFlagz": Gate("off off off on"),
+    "ComponentStatusz": Gate("off off off on"),
     "ConstrainedImpersonation": Gate("- - off on"),
     "ContainerRestartRules": Gate("- off on on", fields="Container.restartPolicyRules"),
     "ContainerStopSignals": Gate("off off off off", fields="Container.lifecycle.stopSignal", is_implemented=False),
+    "CustomCPUCFSQuotaPeriod": Gate("off off off on"),
     "DRAAdminAccess": Gate(
         "off on on ON",
         fields="DeviceClaim.requests.*.exactly.adminAccess DeviceResult.adminAccess",
@@ -122,7 +124,9 @@ GATES: Final = {
     ),
     "InPlacePodVerticalScalingInitContainers": Gate("- - - on", needs="NodeDeclaredFeatures"),
     "JobManagedBy": Gate("on on ON ON", fields="Job.spec.managedBy"),
+    "KubeletCrashLoopBackOffMax": Gate("off off on on"),
     "KubeletEnsureSecretPulledImages": Gate("off off on on"),
+    "KubeletPSI": Gate("off on on ON"),
     "MatchLabelKeysInPodTopologySpread": Gate(
         "on on on on", fields="PodSpec.topologySpreadConstraints.*.matchLabelKeys"
     ),
@@ -235,12 +239,10 @@ FIXED_GATES: Final = {
     "QOSReserved ReduceDefaultCrashLoopBackOffDecay RuntimeClassInImageCriApi SELinuxMount "
     "StorageCapacityScoring StorageVersionAPI StorageVersionMigrator "
     "TopologyManagerPolicyAlphaOptions WindowsCPUAndMemoryAffinity WindowsHostNetwork",
-    "off off off on": "ComponentStatusz CustomCPUCFSQuotaPeriod UnknownVersionInteroperabilityProxy "
-    "WatchCacheInitializationPostStartHook",
-    "off off on on": "InformerResourceVersion KubeletCrashLoopBackOffMax WatchListClient",
+    "off off off on": "UnknownVersionInteroperabilityProxy WatchCacheInitializationPostStartHook",
+    "off off on on": "InformerResourceVersion WatchListClient",
     "off on ON ON": "DisableAllocatorDualWrite",
-    "off on on ON": "ExternalServiceAccountTokenSigner KubeletPSI KubeletPodResourcesDynamicResources "
-    "KubeletPodResourcesGet",
+    "off on on ON": "ExternalServiceAccountTokenSigner KubeletPodResourcesDynamicResources KubeletPodResourcesGet",
     "off on on on": "KubeletServiceAccountTokenForCredentialProviders ListFromCacheSnapshot "
     "WindowsGracefulNodeShutdown",
     "on ON ON ON": "APIServerTracing AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "

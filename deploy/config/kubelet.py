@@ -42,6 +42,10 @@ FLAG_BY_FIELD: Final = {
     "imageGCHighThresholdPercent": "image-gc-high-threshold",
     "shutdownGracePeriod": "shutdown-grace-period",
     "shutdownGracePeriodCriticalPods": "shutdown-grace-period-critical-pods",
+    "shutdownGracePeriodByPodPriority": "shutdown-grace-period-by-pod-priority",
+    "imageMaximumGCAge": "image-maximum-gc-age",
+    "cpuCFSQuotaPeriod": "cpu-cfs-quota-period",
+    "crashLoopBackOff": "max-container-restart-period",
     "allowedUnsafeSysctls": "allowed-unsafe-sysctls",
     "imagePullCredentialsVerificationPolicy": "image-pull-credentials-verification-policy",
     "clusterDomain": "cluster-domain",
@@ -81,7 +85,6 @@ _OWN_VALUES: Final[dict[str, object]] = {
     "registerNode": True,
     "cgroupsPerQOS": True,
     "cpuCFSQuota": True,
-    "cpuCFSQuotaPeriod": "100ms",
     "enforceNodeAllocatable": ["pods"],
     "localStorageCapacityIsolation": True,
     "podsPerCore": 0,
@@ -90,23 +93,34 @@ _OWN_VALUES: Final[dict[str, object]] = {
     "seccompDefault": False,
     "singleProcessOOMKill": False,
     "nodeLeaseDurationSeconds": 40,
-    "imageMaximumGCAge": "0s",
     "memorySwap": {},
 }
 """The fields that cannot be changed, with the value that describes what Argosy's kubelet does."""
-_DURATION_FLAGS: Final = {"evictionPressureTransitionPeriod": "pressure-transition-s"}
+_DURATION_FLAGS: Final = {
+    "evictionPressureTransitionPeriod": "pressure-transition-s",
+    "imageMinimumGCAge": "minimum-image-ttl-s",
+}
 """The duration fields whose flags take seconds. Zero means the default."""
 FLAGS_WITHOUT_FIELD: Final = ("image-credential-provider-config", "image-credential-provider-bin-dir")
 """The supported flags that have no KubeletConfiguration field."""
 _RESERVED_MEMORY: Final = ListType(
     RecordType((Field("numaNode", NumberType(0, 1023), ""), Field("limits", MapType(AnyType()), "", required=True)))
 )
+_ONLY_SUBFIELD: Final = {"userNamespaces": "idsPerPod", "crashLoopBackOff": "maxContainerRestartPeriod"}
+_PRIORITY_PERIODS: Final = ListType(
+    RecordType(
+        (
+            Field("priority", NumberType(-(1 << 31), (1 << 31) - 1), ""),
+            Field("shutdownGracePeriodSeconds", NumberType(0, (1 << 31) - 1), ""),
+        )
+    )
+)
 _TUNING_FIELDS: Final = """
     syncFrequency cgroupDriver cgroupRoot failSwapOn authentication authorization tlsCipherSuites tlsMinVersion
     serializeImagePulls maxParallelImagePulls registryPullQPS registryBurst eventRecordQPS eventBurst kubeAPIQPS
     kubeAPIBurst nodeStatusUpdateFrequency nodeStatusReportFrequency
     rotateCertificates serverTLSBootstrap verbosity logging streamingConnectionIdleTimeout runtimeRequestTimeout
-    cpuManagerReconcilePeriod volumeStatsAggPeriod imageMinimumGCAge readOnlyPort address
+    cpuManagerReconcilePeriod volumeStatsAggPeriod readOnlyPort address
 """
 _TUNING_FLAGS: Final = """
     authorization-mode anonymous-auth authentication-token-webhook cgroup-driver cgroup-root
@@ -172,9 +186,9 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
             report.add_unsupported(
                 here, f"Argosy has no such setting{shown}{suggest_name(str(key), list(FLAG_BY_FIELD))}"
             )
-        elif key == "userNamespaces" and isinstance(value, dict) and set(value) <= {"idsPerPod"}:
-            for count in value.values():
-                apply_flag(report, here, FLAG_BY_FIELD[key], format_scalar(count), node)
+        elif key in _ONLY_SUBFIELD and isinstance(value, dict) and set(value) <= {_ONLY_SUBFIELD[key]}:
+            for inner in value.values():
+                apply_flag(report, here, FLAG_BY_FIELD[key], format_scalar(inner), node)
         elif key == "staticPodURLHeader" and isinstance(value, dict):
             for name, texts in value.items():
                 values = enumerate(texts) if isinstance(texts, list) else [(0, texts)]
@@ -184,8 +198,22 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
             items = validate_value(report, _RESERVED_MEMORY, value, here) or ()
             parts = (f"{item.get('numaNode', 0)}:{_as_flag_value(key, item.get('limits', {}))}" for item in items)
             apply_flag(report, here, FLAG_BY_FIELD[key], ";".join(parts), node)
+        elif key == "shutdownGracePeriodByPodPriority" and value:
+            _apply_priority_periods(report, here, body, node)
         elif value is not None:
             apply_flag(report, here, FLAG_BY_FIELD[key], _as_flag_value(key, value), node)
+
+
+def _apply_priority_periods(
+    report: ValidationReport, path: FieldPath, body: Mapping[str, Any], node: NodePatch
+) -> None:
+    key = str(path[-1])
+    for other in ("shutdownGracePeriod", "shutdownGracePeriodCriticalPods"):
+        if body.get(other) not in (None, "0", "0s"):
+            report.add_error(path, f"cannot be combined with {other}; remove one of them")
+    items = filter(None, validate_value(report, _PRIORITY_PERIODS, body[key], path) or ())
+    pairs = (f"{item.get('priority', 0)}={item.get('shutdownGracePeriodSeconds', 0)}" for item in items)
+    apply_flag(report, path, FLAG_BY_FIELD[key], ",".join(pairs), node)
 
 
 def _as_flag_value(key: str, value: object) -> str:

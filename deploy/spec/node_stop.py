@@ -13,6 +13,7 @@ from argosy.deploy.spec.cluster import ClusterConfig, NodeConfig
 from argosy.objects import durations
 
 GRACE_PERIOD_FLAG: Final = "--shutdown-grace-period"
+BY_PRIORITY_FLAG: Final = "--shutdown-grace-period-by-pod-priority"
 DEFAULT_GRACE_PERIOD: Final = "30s"
 """The kubelet's shutdown grace period, unless the user sets one."""
 POD_KILL_TIMEOUT_S: Final = 10.0
@@ -24,13 +25,14 @@ SERVICES_STOP_TIMEOUT_S: Final = 8.0
 def pod_shutdown_timeout_s(config: ClusterConfig, node: NodeConfig) -> float:
     """Return the seconds allowed for stopping a node's pods, or 0 if graceful shutdown is off."""
     flags = config.kubelet_flags(node)
-    given = [DEFAULT_GRACE_PERIOD]
+    given = {GRACE_PERIOD_FLAG: DEFAULT_GRACE_PERIOD, BY_PRIORITY_FLAG: ""}
     for flag, following in itertools.pairwise([*flags, ""]):
         name, equals, value = flag.partition("=")
-        if name == GRACE_PERIOD_FLAG:
-            given.append(value if equals else following)
+        given[name] = value if equals else following
     with contextlib.suppress(ValueError):  # the kubelet reports an invalid value
-        grace_s = durations.parse_go_duration(given[-1])
+        if periods := [item.partition("=")[2] for item in given[BY_PRIORITY_FLAG].split(",") if item]:
+            return sum(int(seconds) + POD_KILL_TIMEOUT_S for seconds in periods)
+        grace_s = durations.parse_go_duration(given[GRACE_PERIOD_FLAG])
         return grace_s + POD_KILL_TIMEOUT_S if grace_s > 0 else 0.0
     return 0.0
 

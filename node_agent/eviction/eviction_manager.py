@@ -200,8 +200,14 @@ class EvictionManager:
         self._images.record_usage(images, used, now_s)
         pinned = [name for text in self._config.pinned_images for name in image_names(text)]
         found = self._images.find_unused(images, used, pinned, now_s, self._config.minimum_image_ttl_s)
+        if wanted is not None:
+            expired = self._images.find_expired(found, now_s, self._config.image_maximum_gc_age)
+            rest = [image for image in found if image not in expired]
+            found = expired + image_gc.select_images_to_delete(
+                rest, wanted - sum(item.size_bytes for item in expired)
+            )
         freed = 0
-        for image in found if wanted is None else image_gc.select_images_to_delete(found, wanted):
+        for image in found:
             if image_gc.is_used(image, images_in_use(workers)):
                 continue  # A pod that uses it arrived in the meantime.
             log.info("deleting unused image", image=image.id, names=",".join(image.tags), bytes=image.size_bytes)

@@ -20,6 +20,8 @@ from argosy.node_agent.runtime.interface import Image
 class _Record:
     first_s: float
     used_s: float
+    idle_since_s: float
+    """When the image was last used or, if it never was, when this kubelet first saw it."""
 
 
 @dataclass
@@ -40,11 +42,16 @@ class ImageRecords:
         there = {image.id: image for image in images}
         # Images found by the first scan may be of any age.
         first_s = now_s if self.has_scanned else -math.inf
-        self.records = {id_: self.records.get(id_) or _Record(first_s, 0.0) for id_ in there}
+        self.records = {id_: self.records.get(id_) or _Record(first_s, 0.0, now_s) for id_ in there}
         self.has_scanned = True
         for id_, image in there.items():
             if is_used(image, names):
                 self.records[id_].used_s = now_s
+                self.records[id_].idle_since_s = now_s
+
+    def find_expired(self, unused: Iterable[Image], now_s: float, max_age_s: float) -> list[Image]:
+        """Return the images that have been unused for longer than `max_age_s`, or none if that is 0."""
+        return [image for image in unused if 0 < max_age_s < now_s - self.records[image.id].idle_since_s]
 
     def find_unused(
         self, images: Iterable[Image], used: Iterable[str], pinned: Iterable[str], now_s: float, min_age_s: float
@@ -111,6 +118,8 @@ def validate_gc_flags(config: Config) -> None:
     high, low = config.image_gc_high_threshold, config.image_gc_low_threshold
     if config.minimum_image_ttl_s < 0:
         raise ValueError(f"--minimum-image-ttl-s {config.minimum_image_ttl_s:g}: must not be negative")
+    if 0 < config.image_maximum_gc_age <= config.minimum_image_ttl_s:
+        raise ValueError(f"--image-maximum-gc-age must be more than the minimum age, {config.minimum_image_ttl_s:g}s")
     if not 0 <= high <= 100:
         raise ValueError(f"--image-gc-high-threshold {high:g}: must be a percentage from 0 to 100")
     if not 0 <= low <= 100:

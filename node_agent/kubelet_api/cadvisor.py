@@ -12,7 +12,7 @@ from typing import Final
 
 from argosy.daemon.exposition import MetricLines, format_labels, header_lines, render_family
 from argosy.node_agent.kubelet_api.usage import InterfaceStats, UsageSnapshot
-from argosy.node_agent.machine.cgroup_usage import CgroupDetails, CgroupUsage, DiskIoStats
+from argosy.node_agent.machine.cgroup_usage import PRESSURE_RESOURCES, CgroupDetails, CgroupUsage, DiskIoStats
 from argosy.node_agent.node.node_status import SystemInfo
 from argosy.objects import meta
 
@@ -91,6 +91,7 @@ def metric_families(
     limited = [(labels, usage.limits) for labels, usage in groups if usage.limits is not None]
     for short, kind, about, of_limits in _LIMITS:
         yield _lines(short, kind, about, [(labels, of_limits(limits)) for labels, limits in limited], at)
+    yield from _pressure_families(limited, at)
     for short, about, of_disk in _DISKS:
         name = f"container_{short}"
         yield header_lines(name, "counter", about) + [
@@ -106,6 +107,19 @@ def metric_families(
     name = "container_start_time_seconds"
     lines = header_lines(name, "gauge", "Start time since the Unix epoch, seconds")
     yield lines + [f"{name}{{{labels}}} {value} {at}" for labels, value in started]
+
+
+def _pressure_families(groups: list[tuple[str, CgroupDetails]], at: int) -> Iterator[MetricLines]:
+    for resource in PRESSURE_RESOURCES:
+        for extent, word, tasks in (("some", "waiting", "some"), ("full", "stalled", "all")):
+            values = [
+                (labels, stall.total_us / 1e6)
+                for labels, details in groups
+                if (stall := details.pressure.get(resource, {}).get(extent))
+            ]
+            if values:
+                about = f"Time that {tasks} tasks waited for {resource}, seconds"
+                yield _lines(f"pressure_{resource}_{word}_seconds_total", "counter", about, values, at)
 
 
 def _lines(short: str, kind: str, about: str, values: Iterable[tuple[str, SampleValue]], at: int) -> MetricLines:

@@ -61,6 +61,11 @@ def build_configz(config: Config) -> JsonObject:
             "nodeStatusReportFrequency": format_go_duration(config.node_status_report_s),
             "nodeLeaseDurationSeconds": config.node_lease_duration_s,
             "imageMinimumGCAge": format_go_duration(config.minimum_image_ttl_s),
+            "imageMaximumGCAge": format_go_duration(config.image_maximum_gc_age),
+            "cpuCFSQuotaPeriod": format_go_duration(config.cpu_cfs_quota_period),
+            "crashLoopBackOff": {
+                "maxContainerRestartPeriod": format_go_duration(config.max_container_restart_period)
+            },
             "imageGCHighThresholdPercent": round(config.image_gc_high_threshold),
             "imageGCLowThresholdPercent": round(config.image_gc_low_threshold),
             "evictionHard": _signals(config.eviction_hard, "<"),
@@ -89,6 +94,10 @@ def _managers(config: Config) -> JsonObject:
         "topologyManagerPolicy": config.topology_manager_policy,
         "topologyManagerScope": config.topology_manager_scope,
         "topologyManagerPolicyOptions": _signals(config.topology_manager_policy_options, "="),
+        "shutdownGracePeriodByPodPriority": [
+            {"priority": int(priority), "shutdownGracePeriodSeconds": int(seconds)}
+            for priority, seconds in _signals(config.shutdown_grace_period_by_pod_priority, "=").items()
+        ],
     }
     return {name: value for name, value in fields.items() if value}
 

@@ -12,10 +12,13 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 from typing import Final
 
+from argosy import versions
+
 MAX_READ_BYTES: Final = 64 << 10
 TICK_NS: Final = 10**9 // os.sysconf("SC_CLK_TCK")
 UNLIMITED_MEMORY_BYTES: Final = 1 << 62
 """A cgroup v1 memory limit above this value means that there is no limit."""
+PRESSURE_RESOURCES: Final = ("cpu", "memory", "io")
 
 
 @dataclass
@@ -26,6 +29,16 @@ class DiskIoStats:
     writes: int = 0
     read_bytes: int = 0
     written_bytes: int = 0
+
+
+@dataclass(frozen=True)
+class Stall:
+    """One line of the kernel's pressure stall information (PSI). The averages are percentages of time."""
+
+    avg10: float
+    avg60: float
+    avg300: float
+    total_us: int
 
 
 @dataclass(frozen=True)
@@ -47,6 +60,8 @@ class CgroupDetails:
     """The number of OOM kills."""
     disks: Mapping[str, DiskIoStats] = field(default_factory=dict)
     """The I/O counters by device, such as /dev/sda."""
+    pressure: Mapping[str, Mapping[str, Stall]] = field(default_factory=dict)
+    """The stalls by resource, then by `some` or `full`. Only cgroup v2 has them."""
 
 
 @dataclass(frozen=True)
@@ -169,7 +184,17 @@ def _limits_v2(directory: str, cpu: Mapping[str, int]) -> CgroupDetails:
         threads=_optional(f"{directory}/pids.current"),
         oom_kills=events.get("oom_kill"),
         disks=_disks_v2(f"{directory}/io.stat"),
+        pressure=_pressure(directory) if versions.is_enabled("KubeletPSI") else {},
     )
+
+
+def _pressure(directory: str) -> dict[str, dict[str, Stall]]:
+    found: dict[str, dict[str, Stall]] = {}
+    for resource in PRESSURE_RESOURCES:
+        for line in _optional_text(f"{directory}/{resource}.pressure").splitlines():
+            extent, avg10, avg60, avg300, total = (word.rpartition("=")[2] for word in line.split())
+            found.setdefault(resource, {})[extent] = Stall(float(avg10), float(avg60), float(avg300), int(total))
+    return found
 
 
 def _disks_v2(path: str) -> dict[str, DiskIoStats]:

@@ -20,7 +20,7 @@ from dataclasses import dataclass
 
 from argosy import logs
 from argosy.node_agent.machine.cgroup_usage import CgroupReader
-from argosy.node_agent.pod_spec.resources import CFS_PERIOD_US, PodCgroupLimits, cpu_shares
+from argosy.node_agent.pod_spec.resources import PodCgroupLimits, cpu_shares
 from argosy.objects.pod_qos import BEST_EFFORT, BURSTABLE, GUARANTEED
 
 log = logs.get("node_agent.machine.cgroups")
@@ -303,7 +303,7 @@ class NodeCgroups:
             if controller == "cpu":
                 _write(directory, "cpu.shares", limits.cpu_shares)
                 if limits.cpu_quota_us:
-                    _write(directory, "cpu.cfs_period_us", CFS_PERIOD_US)
+                    _write(directory, "cpu.cfs_period_us", limits.cpu_period_us)
                 _write(directory, "cpu.cfs_quota_us", limits.cpu_quota_us or -1)
             elif controller == "memory":
                 _write(directory, "memory.limit_in_bytes", limits.memory_limit_bytes or -1)
@@ -314,7 +314,7 @@ class NodeCgroups:
         os.makedirs(directory, exist_ok=True)
         self._enable(mount, os.path.dirname(path))
         _write(directory, "cpu.weight", _weight(limits.cpu_shares))
-        _write(directory, "cpu.max", f"{limits.cpu_quota_us or 'max'} {CFS_PERIOD_US}")
+        _write(directory, "cpu.max", f"{limits.cpu_quota_us or 'max'} {limits.cpu_period_us}")
         _write(directory, "memory.max", limits.memory_limit_bytes or "max")
 
     def _limit_huge_pages(self, path: str, limits: PodCgroupLimits) -> None:

@@ -82,6 +82,7 @@ class MachineFacts:
             kernel=platform.release(),
             os_image=_pretty_name(_read("/etc/os-release")),
             architecture=architecture(),
+            swap_bytes=read_meminfo().get("SwapTotal", 0),
         )
 
     def capacity(self) -> Capacity:

@@ -65,6 +65,7 @@ class SystemInfo:
     kernel: str = ""
     os_image: str = ""
     architecture: str = "amd64"
+    swap_bytes: int = 0
 
 
 @dataclass(frozen=True)
@@ -241,6 +242,7 @@ def build_node_status(
             "kubeProxyVersion": "",
             "operatingSystem": "linux",
             "architecture": system.architecture,
+            **({"swap": {"capacity": system.swap_bytes}} if system.swap_bytes else {}),
         },
         "images": [
             {"names": [*image.digests, *image.tags], "sizeBytes": image.size_bytes}

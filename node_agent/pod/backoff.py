@@ -9,6 +9,8 @@ from dataclasses import dataclass
 
 INITIAL_DELAY_S = 10.0
 MAX_DELAY_S = 300.0
+CRASH_RESET_S = 600.0
+"""How long a container must run for its backoff to start over, whatever the maximum delay is."""
 
 
 @dataclass(frozen=True)
@@ -20,8 +22,9 @@ class _Entry:
 class Backoff:
     """Tracks an exponential backoff delay for each key, which doubles with every consecutive failure."""
 
-    def __init__(self, initial_s: float = INITIAL_DELAY_S, max_s: float = MAX_DELAY_S) -> None:
-        self._initial_s = initial_s
+    def __init__(self, initial_s: float = INITIAL_DELAY_S, max_s: float = MAX_DELAY_S, reset_s: float = 0.0) -> None:
+        self._initial_s = min(initial_s, max_s)
+        self._reset_s = reset_s or 2 * max_s
         self._max_s = max_s
         self._entries: dict[str, _Entry] = {}
 
@@ -55,4 +58,4 @@ class Backoff:
         self._entries.pop(key, None)
 
     def _expired(self, entry: _Entry, at: float) -> bool:
-        return at - entry.updated_at > 2 * self._max_s
+        return at - entry.updated_at > self._reset_s

@@ -12,6 +12,7 @@ from dataclasses import dataclass, field
 from argosy.client import Resource
 from argosy.events import EventRecorder
 from argosy.host import Host
+from argosy.node_agent.pod import backoff
 from argosy.node_agent.pod.assignments import ResourceAssigner
 from argosy.node_agent.pod.claim_interface import ClaimPreparer
 from argosy.node_agent.pod.fault_hooks import FaultHooks
@@ -19,6 +20,7 @@ from argosy.node_agent.pod.images.image_manager import ImageManager
 from argosy.node_agent.pod.machine_interfaces import PodCgroups, PodFiles, PodVolumeManager
 from argosy.node_agent.pod.probes.probe_manager import ProbeManager
 from argosy.node_agent.pod_spec.environment import ObjectGetter
+from argosy.node_agent.pod_spec.resources import CFS_PERIOD_US
 from argosy.node_agent.pod_spec.sysctls import SAFE_SYSCTLS
 from argosy.node_agent.runtime.agent_metrics import KubeletMetrics
 from argosy.node_agent.runtime.interface import Runtime
@@ -46,6 +48,8 @@ class PodSettings:
     user_namespaces_handler: str = ""
     rootless_id_count: int = 0
     """The number of user and group IDs that a rootless node has, or 0 on any other node."""
+    max_restart_delay_s: float = backoff.MAX_DELAY_S
+    cpu_period_us: int = CFS_PERIOD_US
     runtime_name: str = "containerd"
     max_dead_containers: int = 1
     """How many dead instances to keep per container name, for `logs --previous` and lastState."""

@@ -52,7 +52,9 @@ class PodRunner:
         self._context = local.context
         self._terminator = terminator
         self._starter = ContainerStarter(local.context, local.stopper)
-        self._crashes = backoff.Backoff()
+        self._crashes = backoff.Backoff(
+            max_s=local.context.settings.max_restart_delay_s, reset_s=backoff.CRASH_RESET_S
+        )
         """The crash backoff by container name. A restart for a resize does not count."""
         self._crashed_specs: dict[str, JsonObject] = {}
         """The image and resources that each backoff applies to. A change ends it (upstream `GetBackoffKey`)."""

@@ -75,6 +75,13 @@ def parse_grace_periods(config: Config) -> tuple[float, float]:
     return whole_s - critical_s, critical_s
 
 
+def periods_by_priority(config: Config) -> dict[int, float]:
+    """Return the grace periods in seconds, by the lowest priority that each covers, in ascending order."""
+    pairs = (item.split("=") for item in config.shutdown_grace_period_by_pod_priority)
+    given = sorted((int(priority), float(seconds)) for priority, seconds in pairs)
+    return dict(given or zip((0, SYSTEM_CRITICAL_PRIORITY), parse_grace_periods(config), strict=True))
+
+
 def should_fail_on_shutdown(pod: JsonObject, *, can_reschedule: bool) -> bool:
     """Return whether a pod stopped by node shutdown is marked Failed, rather than restarting with the node.
 
@@ -89,11 +96,11 @@ def should_fail_on_shutdown(pod: JsonObject, *, can_reschedule: bool) -> bool:
 
 
 async def terminate_pods(
-    workers: Mapping[str, PodWorker], periods_s: tuple[float, float], *, can_reschedule: bool
+    workers: Mapping[str, PodWorker], periods_s: Mapping[int, float], *, can_reschedule: bool
 ) -> None:
-    """Terminate regular pods, then critical ones, waiting for each group at most its entry in `periods_s`."""
-    for period_s, is_critical in zip(periods_s, (False, True), strict=True):
-        group = [worker for worker in workers.values() if _is_critical(worker.pod) == is_critical]
+    """Terminate pods in groups of ascending priority, waiting for each group at most its entry in `periods_s`."""
+    for priority, period_s in periods_s.items():
+        group = [worker for worker in workers.values() if _group_of(worker.pod, periods_s) == priority]
         ending = [
             worker.stop_for_node_shutdown(
                 int(min(period_s, meta.spec(worker.pod).get("terminationGracePeriodSeconds", period_s))),
@@ -102,11 +109,12 @@ async def terminate_pods(
             for worker in group
             if not worker.is_removed
         ]
-        log.info("terminating pods for node shutdown", count=len(ending), critical=is_critical, within_s=period_s)
+        log.info("terminating pods for node shutdown", count=len(ending), priority=priority, within_s=period_s)
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(period_s + KILL_TIMEOUT_S):
                 await asyncio.gather(*ending)
 
 
-def _is_critical(pod: JsonObject) -> bool:
-    return int(meta.spec(pod).get("priority") or 0) >= SYSTEM_CRITICAL_PRIORITY
+def _group_of(pod: JsonObject, periods_s: Mapping[int, float]) -> int:
+    own = int(meta.spec(pod).get("priority") or 0)
+    return max((priority for priority in periods_s if priority <= own), default=min(periods_s))

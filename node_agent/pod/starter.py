@@ -296,7 +296,9 @@ class ContainerStarter:
     def _resources(self, pod: JsonObject, container: JsonObject) -> rt.Resources:
         settings = self._context.settings
         pages = huge_pages.container_limits(pod, container, settings.allocatable)
-        return replace(container_resources(pod, container, settings.memory_bytes), huge_pages=pages)
+        return replace(
+            container_resources(pod, container, settings.memory_bytes, settings.cpu_period_us), huge_pages=pages
+        )
 
     async def _post_start(
         self, pod: JsonObject, container: JsonObject, container_id: str, pod_ips: Sequence[str], path: str

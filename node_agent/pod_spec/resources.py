@@ -32,6 +32,7 @@ class PodCgroupLimits:
     memory_limit_bytes: int
     huge_pages: tuple[tuple[str, int], ...] = ()
     """The limits in bytes by kernel page size name, for the sizes that the pod requests."""
+    cpu_period_us: int = CFS_PERIOD_US
 
 
 def resource_quantity(container: JsonObject, which: str, resource: str) -> quantity.Quantity | None:
@@ -86,9 +87,9 @@ def cpu_shares(milli: int) -> int:
     return min(MAX_CPU_SHARES, max(MIN_CPU_SHARES, milli * 1024 // 1000))
 
 
-def cpu_quota_us(milli: int) -> int:
+def cpu_quota_us(milli: int, period_us: int = CFS_PERIOD_US) -> int:
     """Convert millicores to a CFS quota in microseconds, or 0 for no limit."""
-    return max(MIN_QUOTA_US, milli * CFS_PERIOD_US // 1000) if milli > 0 else 0
+    return max(MIN_QUOTA_US, milli * period_us // 1000) if milli > 0 else 0
 
 
 def oom_score(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> int:
@@ -130,21 +131,23 @@ def _unassigned_bytes(pod: JsonObject) -> int:
     return max(0, left_nano) // 10**9 // len(init_and_main_containers(pod))
 
 
-def container_resources(pod: JsonObject, container: JsonObject, node_memory_bytes: int) -> Resources:
+def container_resources(
+    pod: JsonObject, container: JsonObject, node_memory_bytes: int, period_us: int = CFS_PERIOD_US
+) -> Resources:
     """Convert a container's CPU and memory requests and limits to cgroup settings and an OOM score."""
     limit, memory = effective_limit(pod, container, "cpu"), effective_limit(pod, container, "memory")
     request = resource_quantity(container, "requests", "cpu") or limit
-    quota = cpu_quota_us(limit.milli if limit else 0)
+    quota = cpu_quota_us(limit.milli if limit else 0, period_us)
     return Resources(
         cpu_shares=cpu_shares(request.milli if request else 0),
         cpu_quota_us=quota,
-        cpu_period_us=CFS_PERIOD_US if quota else 0,
+        cpu_period_us=period_us if quota else 0,
         memory_limit_bytes=memory.value if memory else 0,
         oom_score_adj=oom_score(pod, container, node_memory_bytes),
     )
 
 
-def pod_limits(pod: JsonObject) -> PodCgroupLimits:
+def pod_limits(pod: JsonObject, period_us: int = CFS_PERIOD_US) -> PodCgroupLimits:
     """Return the pod's cgroup settings. A limit applies only if the pod sets it or every container has one."""
 
     def limited(resource: str) -> bool:
@@ -157,14 +160,14 @@ def pod_limits(pod: JsonObject) -> PodCgroupLimits:
         return -(-nano // unit)
 
     milli = whole(pod_total_nano(pod, "cpu"), 10**6)
-    quota = cpu_quota_us(whole(pod_total_nano(pod, "cpu", "limits"), 10**6)) if limited("cpu") else 0
+    quota = cpu_quota_us(whole(pod_total_nano(pod, "cpu", "limits"), 10**6), period_us) if limited("cpu") else 0
     memory = whole(pod_total_nano(pod, "memory", "limits"), 10**9) if limited("memory") else 0
     pages = tuple(
         (huge_pages.cgroup_size_name(size), whole(pod_total_nano(pod, name, "limits"), 10**9))
         for name in resource_names([pod])
         if (size := huge_pages.page_size_bytes(name))
     )
-    return PodCgroupLimits(cpu_shares(milli), quota, memory, pages)
+    return PodCgroupLimits(cpu_shares(milli), quota, memory, pages, period_us)
 
 
 def is_cluster_wide(resource: str, allocatable: Mapping[str, str]) -> bool:

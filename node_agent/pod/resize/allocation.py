@@ -179,6 +179,7 @@ def widest_limits(before: PodCgroupLimits, after: PodCgroupLimits) -> PodCgroupL
         wider(before.cpu_quota_us, after.cpu_quota_us),
         wider(before.memory_limit_bytes, after.memory_limit_bytes),
         after.huge_pages,
+        after.cpu_period_us,
     )
 
 

@@ -180,7 +180,8 @@ class PodResizer:
         """
         if not self._actual:
             return self._granted_limits(pod)
-        return allocation.widest_limits(pod_limits(self._actual_pod(pod, pod_state)), self._granted_limits(pod))
+        present = pod_limits(self._actual_pod(pod, pod_state), self._context.settings.cpu_period_us)
+        return allocation.widest_limits(present, self._granted_limits(pod))
 
     def _actual_pod(self, pod: JsonObject, pod_state: PodState) -> JsonObject:
         """Return `pod` with the resources that are currently applied in its spec."""
@@ -193,7 +194,7 @@ class PodResizer:
     def _granted_limits(self, pod: JsonObject) -> PodCgroupLimits:
         spec = meta.spec(granted := self.allocated_pod(pod))
         if self._limits is None or self._limits[0] != spec:
-            self._limits = (spec, pod_limits(granted))
+            self._limits = (spec, pod_limits(granted, self._context.settings.cpu_period_us))
         return self._limits[1]
 
     def containers_to_restart(self, pod: JsonObject, pod_state: PodState) -> dict[str, str]:
@@ -270,7 +271,8 @@ class PodResizer:
 
     async def _update(self, granted: JsonObject, container: JsonObject, status: ContainerStatus) -> None:
         """Update a container's resources and checkpoint them. Raises RuntimeFailure or OSError on failure."""
-        resources = container_resources(granted, container, self._context.settings.memory_bytes)
+        settings = self._context.settings
+        resources = container_resources(granted, container, settings.memory_bytes, settings.cpu_period_us)
         resources = self._context.assignments.adjust_resources(self._uid, container["name"], resources)
         await self._context.runtime.update_container(status.id, resources)
         self._actual[status.id] = container.get("resources") or {}

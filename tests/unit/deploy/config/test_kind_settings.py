@@ -8,8 +8,11 @@ from pathlib import Path
 import pytest
 
 from argosy.config_file.documents import ConfigFileError
+from argosy.daemon.flags import parse_partial
 from argosy.deploy.config.file_settings import FileSettings
 from argosy.deploy.lifecycle.host_access.published_ports import resolve_port_mappings
+from argosy.node_agent.config import Config
+from argosy.node_agent.kubelet_api.configz import build_configz
 from argosy.node_agent.machine.cgroups import NodeCgroups
 from argosy.node_agent.pod_spec.resources import PodCgroupLimits
 from tests.unit.deploy.config.test_kind import read
@@ -86,3 +89,18 @@ def test_a_mapping_without_host_port_gets_a_free_one_and_keeps_it() -> None:
     first = resolve_port_mappings(wanted.flag_values["publish"])
     assert len({item.host_port for item in first} - {0}) == 2
     assert resolve_port_mappings(wanted.flag_values["publish"], first) == first
+
+
+def test_kubelet_periods_are_reported_as_they_were_configured() -> None:
+    fields = {
+        "crashLoopBackOff": {"maxContainerRestartPeriod": "2s"},
+        "cpuCFSQuotaPeriod": "20ms",
+        "imageMinimumGCAge": "10s",
+        "imageMaximumGCAge": "1h0m0s",
+        "shutdownGracePeriodByPodPriority": [{"priority": -1, "shutdownGracePeriodSeconds": 5}],
+    }
+    (node,) = read_patch("KubeletConfiguration", **fields).nodes or ()
+    reported = build_configz(Config(**parse_partial(Config, node.kubelet_flags)))["kubeletconfig"]
+    assert {name: reported[name] for name in fields} == fields
+    with pytest.raises(ConfigFileError, match="cannot be combined with shutdownGracePeriod"):
+        read_patch("KubeletConfiguration", **fields, shutdownGracePeriod="5s")

@@ -223,3 +223,14 @@ async def test_dead_containers_are_removed_before_pods_are_evicted(world: World)
     assert world.status("default/web")["phase"] == "Running"
     assert len(await world.runtime.list_containers()) == len(await world.runtime.list_images()) == 1
     assert world.status("default/done") == before
+
+
+@scene(run_on_node)
+async def test_unused_images_are_deleted_at_their_maximum_age(world: World) -> None:
+    await world.stop()
+    world.start(image_maximum_gc_age=200.0, image_gc_period_s=20.0)
+    world.api.put("pods", make_pod())
+    await asyncio.sleep(180)
+    assert len(await world.runtime.list_images()) > 1
+    await asyncio.sleep(100)
+    assert [image.tags[0] for image in await world.runtime.list_images()] == ["busybox:1"]

@@ -6,7 +6,11 @@ from dataclasses import replace
 
 import pytest
 
+from argosy.node_agent.kubelet_api import cadvisor, summary
+from argosy.node_agent.kubelet_api.usage import UsageSnapshot
 from argosy.node_agent.machine.cgroup_usage import CgroupReader, DiskIoStats
+from argosy.node_agent.node.node_status import SystemInfo
+from argosy.node_agent.pod.machine_interfaces import FilesystemStats
 
 V1 = {
     "cpu/g/cpu.stat": "nr_periods 10\nnr_throttled 4\nthrottled_time 5000\n",
@@ -56,3 +60,23 @@ def test_cgroup_v1_and_v2_report_the_same_usage(files, tmp_path):
     assert reader.read("/g") == replace(found, limits=None)
     with pytest.raises(OSError):
         reader.read("/gone")
+
+
+def test_pressure_stalls_reach_the_summary_and_cadvisor_metrics(tmp_path):
+    stalls = "some avg10=1.50 avg60=0.25 avg300=0.00 total=2500000\nfull avg10=0.00 avg60=0.00 avg300=0.00 total=0\n"
+    (tmp_path / "g").mkdir()
+    for name, text in {**V2, "g/io.pressure": stalls}.items():
+        (tmp_path / name).write_text(text)
+    usage = CgroupReader({"unified": str(tmp_path)}, is_v2=True).read("/g", limits=True)
+    snapshot = UsageSnapshot(measured_at=1.0, node_cgroup_path="/", node=usage, interfaces={}, pods=[])
+    disk = FilesystemStats(1, 1, 1, 1, 1, 1)
+    node = summary.build_summary(summary.NodeIdentity("n", 1, 0), snapshot, {}, summary.StorageStats(disk, disk))[
+        "node"
+    ]
+    assert node["io"]["psi"]["some"] == {"total": 2_500_000, "avg10": 1.5, "avg60": 0.25, "avg300": 0}
+    assert "psi" not in node["cpu"]
+    lines = [line for family in cadvisor.metric_families(snapshot, 1, 1, SystemInfo()) for line in family]
+    assert {line.partition("{")[0]: line.split()[-2] for line in lines if line.startswith("container_pressure")} == {
+        "container_pressure_io_waiting_seconds_total": "2.5",
+        "container_pressure_io_stalled_seconds_total": "0.0",
+    }

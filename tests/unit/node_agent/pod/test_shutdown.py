@@ -174,3 +174,17 @@ def test_impossible_periods_are_refused() -> None:
     assert parse_grace_periods(Config(**names, shutdown_grace_period="6s")) == (4, 2)
     with pytest.raises(ValueError, match="--shutdown-grace-period 5s is less than"):
         parse_grace_periods(Config(**names, shutdown_grace_period="5s", shutdown_grace_period_critical_pods="10s"))
+
+
+@scene(run_on_node)
+async def test_each_priority_has_its_own_grace_period(world: World) -> None:
+    await world.stop()
+    world.start(shutdown_grace_period_by_pod_priority=("1000=7", "0=4", "5000=60"))
+    priorities = {"below": -5, "low": 999, "high": 1000}
+    for name, priority in priorities.items():
+        world.api.put("pods", slow_stopping_pod(name, 1000, priority=priority))
+        await world.wait_for_ready(f"default/{name}")
+    task = asyncio.ensure_future(shut_down(world))
+    await asyncio.sleep(6)
+    assert [name for name in priorities if "running" in world.container(f"default/{name}")["state"]] == ["high"]
+    assert await task == pytest.approx(11, abs=1)
