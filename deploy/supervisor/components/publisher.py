@@ -63,7 +63,7 @@ class ComponentPublisher:
         units = [supervisor.units.get(spec.name) for spec in specs if spec.kind == "controllers"]
         is_adopted = any(unit and unit.running and unit.running.is_adopted for unit in units)
         self._has_older_controllers = is_adopted and not os.path.exists(supervisor.layout.component_pids_file)
-        """Those of a release without that file would try to run the DaemonSets, which then wait for the next start."""
+        """Those of a release without that file would try to run the DaemonSets, so none are written."""
         self._save_pids([])
 
     async def run(self) -> None:
