@@ -27,9 +27,7 @@ KUBECONFIG_ENV_VAR: Final = "ARGOSY_KUBECONFIG"
 sudo that file is written as the invoking user.
 """
 KUBERNETES_VERSION: Final = (1, 36)
-"""The Kubernetes version that is served. It sets /version, the nodes' version and the schemas, even if newer schemas
-are installed.
-"""
+"""The Kubernetes version that is implemented, whose schemas must be installed. `argosy.versions` emulates others."""
 ROOTLESS_ID_COUNT: Final = 65536
 """The number of user and group IDs in a rootless cluster, which is as many as `useradd` assigns."""
 ROOTLESS_MARKER_FILE: Final = "/run/argosy-rootless"

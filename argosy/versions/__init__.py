@@ -6,7 +6,14 @@ from `argosy.versions.table` and never compares versions. It must not do so at i
 
 from __future__ import annotations
 
-from argosy.versions.feature_set import DEFAULT_VERSION, FeatureSet, gate_problem, parse_gates, parse_version
+from argosy.versions.feature_set import (
+    DEFAULT_VERSION,
+    FeatureSet,
+    gate_problem,
+    is_known_gate,
+    parse_gates,
+    parse_version,
+)
 from argosy.versions.table import VERSIONS
 
 __all__ = (
@@ -17,6 +24,7 @@ __all__ = (
     "current",
     "gate_problem",
     "is_enabled",
+    "is_known_gate",
     "parse_gates",
     "parse_version",
 )

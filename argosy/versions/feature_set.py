@@ -72,7 +72,7 @@ def gate_problem(name: str, is_on: bool, version: str = DEFAULT_VERSION) -> str:
     state = _state(name, version)
     gate = GATES.get(name)
     if not state:
-        return f"Argosy does not implement the feature {name}, which is not a feature gate of Kubernetes {version}"
+        return f"Argosy does not implement the feature {name}{_suggest_gate(name)}"
     if is_on == _is_on_by_default(name, version):
         return ""
     if state == "-":
@@ -89,6 +89,18 @@ def gate_problem(name: str, is_on: bool, version: str = DEFAULT_VERSION) -> str:
             f"serve; use Kubernetes {RESOURCES[gate.resource]}"
         )
     return ""
+
+
+def is_known_gate(name: str) -> bool:
+    """Return whether the table has a gate of this name."""
+    return bool(_state(name, DEFAULT_VERSION))
+
+
+def _suggest_gate(name: str) -> str:
+    import difflib
+
+    close = difflib.get_close_matches(name, [*GATES, *" ".join(FIXED_GATES.values()).split()], 1, 0.7)
+    return f"; did you mean {close[0]}?" if close else ""
 
 
 def _state(name: str, version: str) -> str:

@@ -227,7 +227,8 @@ FIXED_GATES: Final = {
     "off off OFF OFF": "AllowOverwriteTerminationGracePeriodSeconds UserNamespacesPodSecurityStandards",
     "off off off OFF": "GitRepoVolumeDriver InTreePluginPortworxUnregister SeparateCacheWatchRPC",
     "off off off ON": "InPlacePodVerticalScalingAllocatedStatus",
-    "off off off off": "APIServingWithRoutine AllAlpha AllowDNSOnlyNodeCSR "
+    "off off off off": "APIServingWithRoutine AllAlpha AllBeta "
+    "AllowDNSOnlyNodeCSR "
     "AllowInsecureKubeletCertificateSigningRequests AllowUnsafeMalformedObjectDeletion "
     "CBORServingAndStorage CPUManagerPolicyAlphaOptions CSIVolumeHealth ClientsAllowCBOR "
     "ClientsPreferCBOR CloudControllerManagerWebhook ClusterTrustBundle "

@@ -1,36 +1,18 @@
 """Checks requested feature gates, API groups and admission plugins against what Argosy implements.
 
-Argosy's features cannot be toggled, so a gate is accepted only if it matches what Argosy does anyway. The names are
-upstream's (pkg/features/kube_features.go, pkg/kubeapiserver/options/plugins.go).
+Gates and APIs depend on the Kubernetes version (`argosy.versions`). The plugins' names are upstream's
+(pkg/kubeapiserver/options/plugins.go).
 """
 
 from __future__ import annotations
 
-from typing import Final
+from collections.abc import Iterable
+from typing import Final, NamedTuple
 
-_GATES: Final = """
-CPUManager CPUManagerPolicyBetaOptions CPUManagerPolicyOptions DevicePluginCDIDevices DevicePlugins
-DisableCPUQuotaWithExclusiveCPUs KubeletPodResourcesDynamicResources KubeletPodResourcesGet
-KubeletPodResourcesListUseActivePods MemoryManager ResourceHealthStatus TopologyManager
-TopologyManagerPolicyBetaOptions TopologyManagerPolicyOptions
-DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints DRAExtendedResource
-DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus DRAResourceClaimGranularStatusAuthorization
-DRASchedulerFilterTimeout DynamicResourceAllocation ResourceHealthStatusMessage
-AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors AuthorizeWithSelectors CRDValidationRatcheting
-ContainerRestartRules ContainerStopSignals CustomResourceFieldSelectors ElasticIndexedJob EphemeralContainers
-HPAContainerMetrics ImageVolume InPlacePodVerticalScaling InPlacePodVerticalScalingAllocatedStatus
-JobBackoffLimitPerIndex JobManagedBy JobPodFailurePolicy JobPodReplacementPolicy JobSuccessPolicy
-MatchLabelKeysInPodAffinity MatchLabelKeysInPodTopologySpread MaxUnavailableStatefulSet MultiCIDRServiceAllocator
-MutatingAdmissionPolicy NFTablesProxyMode NodeInclusionPolicyInPodTopologySpread PodDisruptionConditions PodHostIPs
-PodIndexLabel PodLevelResources PodLifecycleSleepAction PodObservedGenerationTracking
-PodReadyToStartContainersCondition PodSchedulingReadiness PodTopologyLabelsAdmission RecursiveReadOnlyMounts
-ServerSideApply ServiceTrafficDistribution SidecarContainers StatefulSetAutoDeletePVC StatefulSetStartOrdinal
-SupplementalGroupsPolicy ValidatingAdmissionPolicy WatchList
-KubeletEnsureSecretPulledImages KubeletServiceAccountTokenForCredentialProviders PreventStaticPodAPIReferences
-ProcMountType ServiceAccountNodeAudienceRestriction UserNamespacesSupport
-"""
-SUPPORTED_GATES: Final = frozenset(_GATES.split())
-"""The feature gates that Argosy implements."""
+from argosy import versions
+from argosy.config_file.documents import FieldPath
+from argosy.config_file.schema import ValidationReport
+
 CATCH_ALL_GATES: Final = ("AllAlpha", "AllBeta")
 _PLUGINS: Final = """
 CertificateApproval CertificateSigning CertificateSubjectRestriction DefaultIngressClass DefaultStorageClass
@@ -47,25 +29,55 @@ AUTHORIZATION_MODES: Final = frozenset({"AlwaysAllow", "AlwaysDeny", "Node", "RB
 """The supported values of `--authorization-mode`."""
 
 
-def feature_gate_problem(name: str, is_on: bool) -> str:
-    """Return why a feature gate cannot be set this way, or an empty string if it can."""
-    if name in CATCH_ALL_GATES:
-        return ""
-    if name in SUPPORTED_GATES:
-        return "" if is_on else f"{name} is always enabled in Argosy and cannot be disabled"
-    return f"Argosy does not implement the feature {name}" if is_on else ""
+class SettingList(NamedTuple):
+    """The value of a `feature-gates` or `runtime-config` flag, and where a file sets it."""
+
+    path: FieldPath
+    value: str
 
 
-def flag_list_problem(flag: str, value: str) -> str:
-    """Return why a `feature-gates` or `runtime-config` list is unsupported, or an empty string."""
-    reasons = []
-    for item in filter(None, value.split(",")):
-        key, _, wanted = item.strip().partition("=")
-        is_on = wanted.strip().lower() == "true"
-        reasons.append(
-            feature_gate_problem(key, is_on) if flag == "feature-gates" else runtime_config_problem(key, wanted)
-        )
-    return "; ".join(filter(None, reasons))
+def merge_gates(report: ValidationReport, lists: Iterable[SettingList], version: str) -> list[str]:
+    """Return the supported gate settings of a file as one list, and add the others to `report`.
+
+    A cluster has one set of gates, so those that the file sets for one component apply to all.
+    """
+    merged: dict[str, bool] = {}
+    for path, value in lists:
+        try:
+            settings = versions.parse_gates([value])
+        except ValueError as error:
+            report.add_error(path, str(error))
+            continue
+        for name, is_on in settings.items():
+            if name in CATCH_ALL_GATES and is_on:
+                report.add_note(path, f"{name} has no effect in Argosy; name each gate instead")
+            elif not is_on and not versions.is_known_gate(name):
+                report.add_note(path, f"{name} has no effect, because Kubernetes {version} has no such gate")
+            elif why := versions.gate_problem(name, is_on, version):
+                report.add_unsupported(path, why)
+            elif merged.setdefault(name, is_on) != is_on:
+                report.add_unsupported(path, f"{name} must have the same value for all components")
+    return [f"{name}={str(is_on).lower()}" for name, is_on in merged.items()]
+
+
+def check_kubelet_gates(report: ValidationReport, lists: Iterable[SettingList]) -> None:
+    """Report the gates of a KubeletConfiguration that is read on its own, and so cannot switch the cluster's."""
+    advice = "kubelets use the cluster's feature gates, which --feature-gates sets"
+    for item in lists:
+        settings = versions.parse_gates(merge_gates(report, [item], versions.DEFAULT_VERSION))
+        defaults = versions.FeatureSet().enabled
+        if switched := [name for name, is_on in settings.items() if defaults.get(name, is_on) != is_on]:
+            report.add_unsupported(item.path, f"{', '.join(switched)} cannot be switched here: {advice}")
+        elif settings:
+            report.add_note(item.path, f"has no effect: {advice}")
+
+
+def check_runtime_config(report: ValidationReport, lists: Iterable[SettingList], version: str) -> None:
+    """Report the entries that would change which APIs a Kubernetes version serves."""
+    for path, value in lists:
+        entries = (item.strip().partition("=") for item in value.split(",") if item.strip())
+        if reasons := [why for name, _, wanted in entries if (why := runtime_config_problem(name, wanted, version))]:
+            report.add_unsupported(path, "; ".join(reasons))
 
 
 def admission_plugin_problem(name: str) -> str:
@@ -77,7 +89,7 @@ def admission_plugin_problem(name: str) -> str:
     )
 
 
-def runtime_config_problem(name: str, value: str) -> str:
+def runtime_config_problem(name: str, value: str, kubernetes_version: str) -> str:
     """Return why the `--runtime-config` entry `name=value` is unsupported, or an empty string if it is accepted.
 
     An entry is unsupported if it enables an API that Argosy does not serve, or disables one that Argosy serves.
@@ -86,18 +98,21 @@ def runtime_config_problem(name: str, value: str) -> str:
     if name.startswith("api/"):
         return ""
     group, _, version = name.partition("/")
-    served = name in served_apis() if version else any(item.split("/")[0] == group for item in served_apis())
+    apis = served_apis(kubernetes_version)
+    served = name in apis if version else any(item.split("/")[0] == group for item in apis)
     if is_on and not served:
         return f"{name} is not served by Argosy"
     return "" if is_on or not served else f"{name} is served by Argosy and cannot be disabled"
 
 
-def served_apis() -> frozenset[str]:
+def served_apis(kubernetes_version: str) -> frozenset[str]:
     """Return the served group versions, such as `apps/v1` and `v1`."""
     from argosy.kinds import KINDS
 
+    features = versions.FeatureSet(kubernetes_version)
     return frozenset(
         f"{kind.group}/{version}".strip("/")
         for kind in KINDS.all
+        if features.serves(kind.group, kind.plural)
         for version in (kind.version, *(each.version for each in kind.other_versions))
     )

@@ -116,7 +116,7 @@ CLUSTER_SCHEMA: Final = RecordType(
         Field("name", StringType(check=check_cluster_name), "", DEFAULT_CLUSTER_NAME, flag="--name"),
         Field("nodes", ListType(NODE_SCHEMA), "", "one control-plane node"),
         Field("networking", NETWORKING_SCHEMA, ""),
-        Field("featureGates", MapType(BooleanType()), "Must match Argosy's fixed features."),
+        Field("featureGates", MapType(BooleanType()), "[Feature gates](../guides/testing/versions.md)."),
         Field("runtimeConfig", MapType(StringType()), "Must match the served APIs."),
         Field("kubeadmConfigPatches", ListType(StringType()), "Patches for all nodes."),
         Field("kubeadmConfigPatchesJSON6902", json_patches.SCHEMA, "JSON patches."),
@@ -182,7 +182,12 @@ class _Reader:
             self._node(number, patches, [*everywhere, *own[number]], is_first=number == first)
             for number in range(len(self._nodes))
         ]
-        self._features(patches)
+        features.check_runtime_config(
+            report, self._lists("runtimeConfig") + patches.cluster.runtime_config, self._version
+        )
+        gates = features.merge_gates(
+            report, self._lists("featureGates") + patches.cluster.feature_gates, self._version
+        )
         registries: dict[str, Any] = {}
         texts = enumerate(data.get("containerdConfigPatches", []))
         toml = [
@@ -197,6 +202,7 @@ class _Reader:
             "flag": [f"{process}:{flag}" for process, given in patches.cluster.flags.items() for flag in given]
             or None,
             "publish": self._ports([node.name for node in nodes]) or None,
+            "feature_gates": gates,
             "audit_policy": patches.cluster.audit_policy,
             "scheduler_config": patches.cluster.scheduler_config,
         }
@@ -242,6 +248,7 @@ class _Reader:
         patch = NodePatch()
         for path, text in texts:
             patches.apply(path, text, patch, is_first=is_first)
+        patches.cluster.feature_gates += patch.feature_gates
         if "image" in node:
             self._image(("nodes", number, "image"), node["image"])
         labels, taints = {**node.get("labels", {}), **patch.labels}, patch.taints
@@ -302,10 +309,7 @@ class _Reader:
                 )
         return result
 
-    def _features(self, patches: KubeadmPatchReader) -> None:
-        for name, is_on in self._data.get("featureGates", {}).items():
-            if why := features.feature_gate_problem(name, is_on):
-                self._found.add_unsupported(("featureGates", name), why)
-        for name, value in self._data.get("runtimeConfig", {}).items():
-            if why := features.runtime_config_problem(name, value):
-                self._found.add_unsupported(("runtimeConfig", name), why)
+    def _lists(self, key: str) -> list[features.SettingList]:
+        return [
+            features.SettingList((key, name), f"{name}={value}") for name, value in self._data.get(key, {}).items()
+        ]

@@ -71,6 +71,8 @@ class ClusterPatch:
     api_names: list[str] = field(default_factory=list)
     audit_policy: str = ""
     scheduler_config: str = ""
+    feature_gates: list[features.SettingList] = field(default_factory=list)
+    runtime_config: list[features.SettingList] = field(default_factory=list)
 
 
 class KubeadmPatchReader:
@@ -196,7 +198,8 @@ class KubeadmPatchReader:
         if name == "v":
             self._verbosity(process, value)
         elif name in ("feature-gates", "runtime-config"):
-            self.check_feature_list(path, name, value)
+            lists = self.cluster.feature_gates if name == "feature-gates" else self.cluster.runtime_config
+            lists.append(features.SettingList(path, value))
         elif name in ("enable-admission-plugins", "admission-control"):
             wanted = [item.strip() for item in value.split(",") if item.strip()]
             if reasons := [why for item in wanted if (why := features.admission_plugin_problem(item))]:
@@ -269,11 +272,6 @@ class KubeadmPatchReader:
                 self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
                 self._report_unsupported((*path, key), value)
-
-    def check_feature_list(self, path: FieldPath, name: str, value: str) -> None:
-        """Report unsupported entries of `--feature-gates` or `--runtime-config`."""
-        if why := features.flag_list_problem(name, value):
-            self._found.add_unsupported(path, why)
 
     # ---- nodes
 

@@ -139,6 +139,7 @@ class NodePatch:
     taints: list[str] | None = None
     """The node's taints, or None to keep the defaults."""
     flags: list[str] = field(default_factory=list)
+    feature_gates: list[features.SettingList] = field(default_factory=list)
 
 
 def flags_from_document(document: Document) -> tuple[tuple[str, ...], tuple[str, ...]]:
@@ -163,6 +164,7 @@ def flags_from_fields(report: ValidationReport, path: FieldPath, body: object) -
             return ()
     node = NodePatch()
     apply_fields(report, path, {key: value for key, value in body.items() if key not in ("kind", "apiVersion")}, node)
+    features.check_kubelet_gates(report, node.feature_gates)
     return tuple(node.flags)
 
 
@@ -238,8 +240,7 @@ def apply_flag(report: ValidationReport, path: FieldPath, name: str, value: str,
             if value.isdigit() and int(value) >= MIN_DEBUG_VERBOSITY:
                 node.flags.append("--log-level=debug")
         elif name == "feature-gates":
-            if why := features.flag_list_problem(name, value):
-                report.add_unsupported(path, why)
+            node.feature_gates.append(features.SettingList(path, value))
         elif name == "container-log-max-size":
             node.flags.append(f"--container-log-max-bytes={_parse_log_size(value)}")
         elif name in _DURATION_FLAGS.values():

@@ -39,6 +39,7 @@ FIRST_SESSION_FILES = (
 UNPRIVILEGED_TESTS = (
     "api/test_grpc_page.py",
     "cluster/test_api_only.py",
+    "cluster/test_versions.py",
     "cluster/test_backup.py::test_api_only_",
     "cluster/test_macos.py",
     "cluster/test_wheel.py",

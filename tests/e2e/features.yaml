@@ -82,4 +82,5 @@ argosy why: workloads/test_why.py::test_cause_evidence_and_next_command
 Recordings and dashboard: faults/test_page.py::test_web_ui_shows_a_rollout_and_node_crash_live_and_recorded
 API-only clusters, envtest: cluster/test_api_only.py::test_api_only_cluster_lifecycle_without_root
 Rootless clusters: cluster/test_rootless.py::test_a_pod_serves_and_down_removes_the_files_of_its_user
+Kubernetes versions: cluster/test_versions.py::test_components_work_without_the_apis_that_1_33_lacks
 Hollow nodes: cluster/test_scale.py::test_hollow_nodes_are_as_documented

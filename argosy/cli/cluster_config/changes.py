@@ -253,5 +253,8 @@ def _config_file_name(file_settings: FileSettings) -> str:
 
 def merge_file_options(options: UpOptions, file_settings: FileSettings) -> UpOptions:
     """Return the options with the configuration file's values filled in where no flag was given."""
+    if options.feature_gates:  # Each gate is a setting of its own.
+        gates = [*file_settings.flag_values.get("feature_gates", ()), *options.feature_gates]
+        options = replace(options, feature_gates=gates)
     unset = {item.name for item in fields(options) if getattr(options, item.name) == item.default}
     return replace(options, **{key: value for key, value in file_settings.flag_values.items() if key in unset})

@@ -41,7 +41,7 @@ def test_disabling_a_gate_disables_those_that_need_it() -> None:
 @pytest.mark.parametrize(
     ("version", "setting", "reason"),
     [
-        ("1.36", "Warp=false", "Warp, which is not a feature gate"),
+        ("1.36", "imagevolume=false", "feature imagevolume; did you mean ImageVolume"),
         ("1.36", "EnvFiles", "'EnvFiles' is not NAME=true or NAME=false"),
         ("1.36", "ImageVolume=false", "ImageVolume is locked to true"),
         ("1.36", "GenericWorkload=true", "does not implement the feature GenericWorkload"),

@@ -178,6 +178,19 @@ def test_registries_of_containerd() -> None:
     assert tomllib.loads(patch) == {"plugins": {"io.containerd.grpc.v1.cri": {"enable_cdi": True}}}
 
 
+def test_gates_of_the_file_and_its_patches_apply_to_the_whole_cluster() -> None:
+    text = """
+        featureGates: {MaxUnavailableStatefulSet: false}
+        kubeadmConfigPatches:
+        - "{kind: ClusterConfiguration, apiServer: {extraArgs: {feature-gates: EnvFiles=false}}}"
+        - "{kind: KubeletConfiguration, featureGates: {WatchList: true}}"
+        """
+    gates = read(text).flag_values["feature_gates"]
+    assert gates == ["MaxUnavailableStatefulSet=false", "EnvFiles=false", "WatchList=true"]
+    with pytest.raises(ConfigFileError, match="EnvFiles must have the same value for all components"):
+        read(text.replace("WatchList", "EnvFiles"))
+
+
 def test_supported_feature_gates_are_accepted() -> None:
     wanted = read(
         """
@@ -208,7 +221,8 @@ def test_other_kubernetes_version_warns_once() -> None:
         ("networking: {kubeProxyMode: ipvs}", "iptables or nftables; pass --skip-unsupported to start without it"),
         ("networking: {podSubnet: here}", "'here': expected a CIDR such as"),
         ("featureGates: {DRADeviceTaintRules: true}", "does not implement the feature DRADeviceTaintRules"),
-        ("featureGates: {DRAPartitionableDevices: false}", "DRAPartitionableDevices is always enabled"),
+        ("featureGates: {SidecarContainers: false}", "SidecarContainers is locked to true"),
+        ("featureGates: {EnvFiles: true}\nnodes: [{image: 'kindest/node:v1.33.1'}]", "does not exist yet"),
         ("runtimeConfig: {nope.io/v1: 'true'}", "nope.io/v1 is not served by Argosy"),
         ("kubeadmConfigPatches: ['kind: Nonsense']", "unknown kubeadm kind Nonsense"),
         ("kubeadmConfigPatchesJSON6902: [{kind: x}]", "patch is missing"),
