@@ -66,10 +66,7 @@ def restarts_when_deleted(pod: Mapping[str, Any]) -> bool:
 
 def describe_process(pod: Mapping[str, Any]) -> str:
     """Return the end of a sentence about a component pod, which says how to act on its process instead."""
-    process = process_name(pod)
-    return (
-        f"only stands for the process {process}; use `argosy chaos kill {process}` or `argosy chaos pause {process}`"
-    )
+    return f"only stands for the process {process_name(pod)}, which `argosy chaos` can kill or pause"
 
 
 def is_component_workload(kind: str, workload: Mapping[str, Any]) -> bool:

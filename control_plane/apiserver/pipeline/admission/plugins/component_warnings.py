@@ -38,7 +38,7 @@ def describe_no_effect(kind: str, old: JsonObject, new: JsonObject | None) -> st
     if component_pods.is_component_workload(kind, old) and (new is None or _settings(new) != _settings(old)):
         return (
             f"this has no effect on the built-in {meta.name(old)}, which is a process of Argosy and keeps running as "
-            "it is; `argosy chaos kill --hold` stops a process"
+            "it is; `argosy chaos` can kill or pause it"
         )
     return ""
 

@@ -169,7 +169,7 @@ async def test_pods_of_argosys_own_processes_can_be_peers_or_killed_and_say_what
         ("kill", {"names": ["coredns"], "namespaces": ["*"]}, {}, "NoPods", ""),
         ("partition", WEB, {"network": {"peers": [dns]}}, "Active", "DNS shares one with the API server"),
         ("pause", dns, {}, "Failed", "pause has no effect"),
-        ("kill", {"names": ["kube-system/etcd"]}, {}, "Failed", "use `argosy chaos kill etcd-1`"),
+        ("kill", {"names": ["kube-system/etcd"]}, {}, "Failed", "only stands for the process etcd-1"),
         ("kill", dns, {}, "Finished", ""),
     ):
         status = await world.inject({effect: {}}, target, **more)
