@@ -7,12 +7,15 @@ import in a child process. The working tree never changes, and programs that a t
 import argparse
 import contextlib
 import difflib
+import importlib
+import itertools
 import multiprocessing
 import os
 import signal
 import sys
 import tempfile
 import time
+from collections import Counter
 from collections.abc import Callable
 from importlib.machinery import SourceFileLoader
 from pathlib import Path
@@ -24,6 +27,8 @@ from tests.mutation.mutants import Mutant, draw_sample
 
 SPARE_S = 30.0
 """A mutant hangs if its tests take this much longer than all tests did in the first run."""
+LIBRARIES = ("aiohttp.web", "cryptography.x509", "grpc", "hypothesis.strategies", "msgspec", "pydantic.main", "yaml")
+"""These are imported once, before the children are forked."""
 
 
 def run_with_coverage(paths: list[Path], tests: list[str], data_file: str) -> None:
@@ -48,9 +53,22 @@ def run_with_mutant(path: Path, source: str, tests: list[str]) -> None:
         )
 
     SourceFileLoader.get_code = get_code
+    output = os.dup(sys.stdout.fileno())
+
+    class Plugin:
+        def pytest_exception_interact(self, report: pytest.TestReport) -> None:
+            os.write(output, f"(failed: {report.nodeid.partition('[')[0]})\n".encode())
+
     for stream in (sys.stdout, sys.stderr):
         os.dup2(os.open(os.devnull, os.O_WRONLY), stream.fileno())
-    sys.exit(pytest.main(["-x", "--tb=no", *tests]))
+    # Most mutants fail the first file, and then the others need not be imported.
+    for _, group in itertools.groupby(tests, file_of):
+        if code := pytest.main(["-x", "--tb=no", *group], [Plugin()]):
+            sys.exit(code)
+
+
+def file_of(test: str) -> str:
+    return test.partition("::")[0]
 
 
 def run_in_child(work: Callable[..., None], *arguments: object, timeout_s: float | None = None) -> int | None:
@@ -67,11 +85,14 @@ def run_in_child(work: Callable[..., None], *arguments: object, timeout_s: float
         child.join()
 
 
-def select_tests(mutant: Mutant, data: coverage.CoverageData, all_tests: list[str]) -> list[str]:
-    """Return the tests that execute the mutant's lines. Any test may depend on a line that runs on import."""
+def select_tests(mutant: Mutant, data: coverage.CoverageData) -> list[str]:
+    """Return the tests that execute the mutant's lines, beginning with the file that runs most of its module."""
     by_line = data.contexts_by_lineno(str(mutant.path))
+    line_counts = Counter(file for tests in by_line.values() for file in set(map(file_of, tests)))
     tests = {test for line in mutant.lines for test in by_line.get(line, ())}
-    return all_tests if "" in tests else sorted(tests, key=lambda test: (mutant.path.stem not in test, test))
+    if mutant.runs_on_import or "" in tests:  # Any test may depend on it, not only the first to import the module.
+        tests = set(map(file_of, data.measured_contexts())) - {""}
+    return sorted(tests, key=lambda test: (-line_counts[file_of(test)], test))
 
 
 def main() -> None:
@@ -87,6 +108,8 @@ def main() -> None:
     files = (path for source in options.sources for path in (source.rglob("*.py") if source.is_dir() else [source]))
     paths = sorted({path.resolve() for path in files})
     sample = dict(enumerate(draw_sample(paths, options.count, options.seed), start=1))
+    for name in LIBRARIES:
+        importlib.import_module(name)
     outcomes = []
     with tempfile.TemporaryDirectory() as directory:
         data = coverage.CoverageData(f"{directory}/coverage")
@@ -100,7 +123,7 @@ def main() -> None:
                 continue
             source = mutant.build_source()
             outcome = "not covered"
-            if tests := select_tests(mutant, data, options.tests):
+            if tests := select_tests(mutant, data):
                 code = run_in_child(run_with_mutant, mutant.path, source, tests, timeout_s=timeout_s)
                 outcome = {0: "survived", None: "timed out"}.get(code, "caught")
             outcomes.append(outcome)
