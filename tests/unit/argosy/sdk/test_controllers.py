@@ -4,6 +4,7 @@ import asyncio
 import itertools
 from dataclasses import replace
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -189,3 +190,17 @@ async def test_races_and_reported_errors_are_retried_quietly(
     assert (queue.failures("a"), queue.failures("b"), "WARNING" in caplog.text) == (8, 0, is_logged)
     assert [queue.add_failed("a") for _ in range(1100)][-1] == 1000
     await background.cancel_and_wait(workers)
+
+
+@scene(virtual_time)
+async def test_an_informer_lists_again_after_a_bug_and_lets_others_run_during_a_long_list() -> None:
+    world = World()
+    page = ObjectList([pod(str(number)) for number in range(1100)], "1")
+    source = Mock(plural="pods", client=None, list=AsyncMock(side_effect=[KeyError, page]), pause=asyncio.sleep)
+    informer = Informer(source, world.host)
+    running = asyncio.create_task(informer.run())
+    for size in (500, 1000):
+        await asyncio.sleep(0)
+        assert (len(informer), informer.has_synced) == (size, False)
+    assert [call.kwargs["resource_version"] for call in source.list.call_args_list] == ["0", ""]
+    await background.cancel_and_wait(running)

@@ -175,3 +175,34 @@ def test_an_outage_and_a_relist_are_remembered_for_ten_seconds() -> None:
     for age_s, delay_s in [(1, 0), (1, 0.8), (9.5, 1.6), (10, 0), (101, 0)]:
         relists.record_list(100)
         assert relists.next_delay_s(100 + age_s) == delay_s
+
+
+@scene(virtual_time)
+async def test_a_candidate_gives_each_attempt_that_hangs_twice_the_time() -> None:
+    async def hang(*_: object, **_options: object) -> None:
+        world.runs.append(world.host.clock.monotonic())
+        await asyncio.Event().wait()
+
+    world = World()
+    client = await world.connect()
+    client.call = hang
+    elector = LeaderElector(client, steady_host(world), LeaseConfig("lock", "me"))
+    await background.wait_first(elector.run(asyncio.Event().wait), asyncio.sleep(700))
+    assert gaps_s(world) == pytest.approx([limit_s + 2.3 for limit_s in (5, 10, 20, 40, 80, 160, 300)])
+
+
+@pytest.mark.parametrize(("kind", "sizes"), [("Normal", [16, 16, 16, 16, 6]), ("Warning", [64, 6])])
+@scene(virtual_time)
+async def test_warnings_are_written_in_larger_batches(*, kind: str, sizes: list) -> None:
+    async def write(*_: object, **_options: object) -> dict:
+        world.runs.append(world.host.clock.monotonic())
+        return await asyncio.sleep(1, {})
+
+    world = World()
+    client = await world.connect()
+    client.call = write
+    recorder = events.EventRecorder(client, world.host, "test")
+    for number in range(70):
+        recorder.event({"name": str(number)}, kind, "Seen", "")
+    await background.wait_first(recorder.run(), asyncio.sleep(9))
+    assert [len(list(batch)) for _, batch in itertools.groupby(world.runs)] == sizes

@@ -1,7 +1,9 @@
 """An operator that runs outside the cluster borrows the deployed webhooks and gives them back."""
 
 import asyncio
+import contextlib
 from types import SimpleNamespace
+from unittest.mock import AsyncMock, Mock
 
 import pytest
 
@@ -135,3 +137,20 @@ async def test_another_version_is_neither_reviewed_nor_converted() -> None:
             {"objects": [note], "desiredAPIVersion": f"operators.test/{version}"}
         )
         assert "there is no conversion for Note" in response["result"]["message"]
+
+
+@pytest.mark.parametrize("data", [{}, {"ca.crt": "YQ=="}])
+@scene(virtual_time)
+async def test_a_ca_that_may_only_be_applied_never_replaces_another_replicas(*, data: dict) -> None:
+    secrets = Mock(
+        plural="secrets",
+        client=None,
+        create=AsyncMock(side_effect=errors.status_error(403, "", "")),
+        apply=AsyncMock(return_value={"data": data}),
+        update=AsyncMock(return_value={}),
+    )
+    server = Mock(endpoint=Endpoint("hooks", "ns"))
+    with pytest.raises(ApiError, check=lambda error: error.code == 409) if data else contextlib.nullcontext():
+        await ServingCertificate(Mock(secrets=secrets), World().host, "op", "ns", server).keep()
+    assert "data" not in secrets.apply.call_args.args[0]
+    assert secrets.update.called == server.use_certificate.called == (not data)
