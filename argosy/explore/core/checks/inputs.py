@@ -87,17 +87,24 @@ def merge_steps(trace: Trace, first: int, last: int) -> list[Edit] | None:
             return None
         if earlier is None:
             merged[edit.target] = edit
+        elif edit.verb == "update" and earlier.verb == "create":
+            merged[edit.target] = replace(earlier, content=apply_merge_patch(earlier.content, edit.content))
         elif edit.verb == "update":
-            combine = apply_merge_patch if earlier.verb == "create" else _compose_patches
-            merged[edit.target] = replace(earlier, content=combine(earlier.content, edit.content))
+            patch = _compose_patches(existing[edit.target], earlier.content, edit.content)
+            merged[edit.target] = replace(earlier, content=patch)
         elif merged.pop(edit.target).verb != "create":
             merged[edit.target] = edit
     return list(merged.values())
 
 
-def _compose_patches(first: JsonObject, second: JsonObject) -> JsonObject:
-    nested = (key for key in second if isinstance(first.get(key), dict) and isinstance(second[key], dict))
-    return first | second | {key: _compose_patches(first[key], second[key]) for key in nested}
+def _compose_patches(stored: JsonObject, first: JsonObject, second: JsonObject) -> JsonObject:
+    composed = first | second
+    for key in (key for key in second if key in first and isinstance(second[key], dict)):
+        old = stored[key] if isinstance(stored.get(key), dict) else {}
+        # A map that is removed and then set again loses its old keys.
+        earlier = first[key] if isinstance(first[key], dict) else dict.fromkeys(old)
+        composed[key] = _compose_patches(old, earlier, second[key])
+    return composed
 
 
 def hides_request(trace: Trace, first: int, last: int) -> bool:

@@ -27,3 +27,9 @@ def test_a_replaced_object_cannot_be_merged_because_its_uid_tells_the_operator()
 
 def test_a_change_that_is_undone_is_hidden() -> None:
     assert hides_request(TRACE, 2, 3) and not hides_request(TRACE, 2, 2)
+
+
+def test_a_map_that_is_removed_and_set_again_loses_its_old_keys() -> None:
+    trace = trace_of([make("App", "web", spec={"a": 1, "b": 2})], [], [])
+    trace.edits = [Edit("update", 2, APP, {"spec": None}), Edit("update", 3, APP, {"spec": {"a": 1}})]
+    assert merge_steps(trace, 2, 3) == [Edit("update", 2, APP, {"spec": {"a": 1, "b": None}})]
