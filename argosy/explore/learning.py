@@ -90,6 +90,8 @@ class Learning:
         """Return the selected points, the most promising first."""
         settings = self.job.settings
         checks = plan_clean_points(self.baseline, has_assertions=self._has_assertions)
+        if checks and find_scenario_doubts(self.baseline.traces, is_test=not settings.operator):
+            return checks  # They say why the operator does nothing, and every other point would pass.
         checks += plan_checks(self.baseline, has_upgrade=bool(settings.upgrade_from))
         points = plan_points(self.baseline, checks, has_scripts=any(action.command for action in settings.actions))
         return [point for point in points if point.is_selected(settings.faults)]

@@ -104,9 +104,10 @@ class World:
         self.programs.append(program)
         return program
 
-    def list_logged_errors(self) -> list[str]:
+    def list_logged_errors(self, since_s: float = 0.0) -> list[str]:
         """Return the operator's latest output lines that look like errors, with credentials redacted."""
-        lines = (text for program in self.operators for _, text in program.lines if _ERROR_LINE.search(text))
+        output = (text for program in self.operators for at_s, text in program.lines if at_s >= since_s)
+        lines = filter(_ERROR_LINE.search, output)
         errors = list(dict.fromkeys(text for text in lines if not _ROUTINE_ERROR.search(text)))
         return [redact_text(text)[:MAX_ERROR_CHARS] for text in errors[-MAX_LOGGED_ERRORS:]]
 

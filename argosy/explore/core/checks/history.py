@@ -150,5 +150,11 @@ def is_workable(ref: Ref, changed: Expected, usual: Expected) -> bool:
     return not (has_new_errors and has_less) and bool(objects[ref].get("status") or not before[ref].get("status"))
 
 
+def is_cut_off(logged_errors: Sequence[str], usual: Expected) -> bool:
+    """Return whether a change needs a server that does not run, such as a database that must drain a member."""
+    known = {_words(line) for trace in usual.runs.traces for line in trace.logged_errors}
+    return any(health.UNREACHABLE.search(line) and _words(line) not in known for line in logged_errors)
+
+
 def _words(line: str) -> tuple[str, ...]:
     return tuple(re.findall(r"\b[A-Za-z]{6,}\b", line))

@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
+
 from msgspec.structs import replace
 
 from argosy.explore.core.baseline import Baseline
@@ -13,6 +15,8 @@ from argosy.explore.core.findings import Failure
 from argosy.explore.core.trace import Ref, Step
 from argosy.explore.run.checks.branch import Branch, NotApplicable
 from argosy.explore.run.job import read_traces
+from argosy.explore.run.world import RunFailed
+from argosy.host import RealClock
 from argosy.objects import meta
 from argosy.objects.errors import ApiError
 from argosy.objects.merge_patch import create_merge_patch
@@ -65,7 +69,7 @@ async def check_change(branch: Branch) -> None:
         found = history.find_unapplied(branch.objects, branch.world.trace, usual, alone)
         return branch.describe_differences(found, "the clean runs", "undoing that does not restore the state: {}")
 
-    await branch.require(find_failure)
+    await _require(branch, find_failure, usual)
 
 
 def change_object(branch: Branch, obj: JsonObject) -> JsonObject:
@@ -101,5 +105,16 @@ async def _require_applied(branch: Branch, ref: Ref, earlier: Expected) -> Expec
         found = history.find_unapplied(branch.objects, branch.world.trace, alone, earlier)
         return branch.describe_differences(found, f"creating {ref} with the new spec", "the update is wrong: {}")
 
-    await branch.require(find_failure)
+    await _require(branch, find_failure, earlier)
     return alone
+
+
+async def _require(branch: Branch, find_failure: Callable[[], Failure | None], usual: Expected) -> None:
+    """Wait as `Branch.require` does, but raise NotApplicable if the operator keeps failing to reach a server."""
+    began_s = RealClock.now()
+    try:
+        await branch.require(find_failure)
+    except RunFailed:
+        if history.is_cut_off(branch.world.list_logged_errors(since_s=began_s), usual):
+            raise NotApplicable from None
+        raise

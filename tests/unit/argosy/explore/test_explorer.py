@@ -167,6 +167,15 @@ def test_an_exploration_passes_after_trying_every_selected_fault(explore) -> Non
     assert (report.verdict.exit_code, report.is_replay) == (0, False)
 
 
+def test_an_operator_that_rbac_keeps_from_working_gets_no_faults(explore) -> None:
+    class DeniedPool(LearningPool):
+        async def run(self, *_: object) -> Outcome:
+            denied = Call(1, "list", ref("Pod", ""), code=403, message='User "op" cannot list pods')
+            return Outcome(trace=trace_of([], calls=[denied]))
+
+    assert [point.fault for point in explore(DeniedPool({}), plan_only=True).points] == ["denied"]
+
+
 def test_listing_the_plan_judges_nothing(explore) -> None:
     report = explore(LearningPool({}), plan_only=True)
     assert report.points and (report.results, report.verdict, report.doubts) == ({}, None, [])

@@ -4,7 +4,7 @@ import pytest
 
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks.harm import find_harm
-from argosy.explore.core.checks.history import Expected, find_unapplied, is_refused, is_workable
+from argosy.explore.core.checks.history import Expected, find_unapplied, is_cut_off, is_refused, is_workable
 from tests.unit.argosy.explore.core.traces import make, ref, ref_of, trace_of
 
 
@@ -95,3 +95,10 @@ def test_an_upgrade_must_keep_volumes_passwords_and_running_pods() -> None:
         "the generated value in data.a of Secret default/web is replaced",
         "the running Pod default/web is replaced or deleted",
     ]
+
+
+def test_only_a_new_connection_error_excuses_a_change() -> None:
+    usual = expect([])
+    usual.runs.traces[0].logged_errors = ["12:00 ERROR sending telemetry: no such host"]
+    assert not is_cut_off(["12:05 ERROR sending telemetry: no such host", "ERROR invalid size"], usual)
+    assert is_cut_off(["12:05 ERROR retiring workers: no such host"], usual)
