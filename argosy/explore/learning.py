@@ -65,10 +65,11 @@ class Learning:
             await self.learn()
             return
         if self._pool.max_runs > 1 and not _all_agree(first, outcomes, self.job):
-            reason = f"listens on port {min(first.ports)}" if first.ports else "behaves differently in parallel runs"
+            ports = () if self.job.settings.is_offline else first.ports  # Such runs never share a network.
+            reason = f"listens on port {min(ports)}" if ports else "behaves differently in parallel runs"
             self.job = replace(self.job, is_isolated=False)
             serial = [await self._run(), await self._run()]
-            if first.ports or _all_agree(first, serial, self.job):
+            if ports or _all_agree(first, serial, self.job):
                 self._note(f"The operator {reason}, so only one run takes place at a time.")
                 self._pool.max_runs = 1
             outcomes = (serial[0], serial[1])
@@ -99,6 +100,9 @@ class Learning:
     def find_doubts(self) -> list[Doubt]:
         """Return the reasons why the clean runs do not exercise the operator."""
         doubts = find_scenario_doubts(self.baseline.traces, is_test=not self.job.settings.operator)
+        if problem := _find_disagreement(self.baseline):
+            remedy = "The operator may have a race. Use other samples, or exclude the kind with --ignore."
+            doubts.append(Doubt(f"The clean runs disagree: {problem}.", remedy))
         return doubts if self._has_assertions else doubts + find_clean_doubts(self.baseline)
 
     async def run(
@@ -184,7 +188,9 @@ class Learning:
 
     def _adopt(self, traces: Sequence[Trace]) -> None:
         self.baseline = Baseline(traces, self.job.settings.ignored)
-        if problem := _find_disagreement(self.baseline):
+        # A project's samples were not written to be repeatable, and their other objects can still reveal bugs.
+        is_usable = self.job.settings.directory and self.baseline.shared_steps >= 2
+        if (problem := _find_disagreement(self.baseline)) and not is_usable:
             raise SetupError(
                 f"the clean runs disagree: {problem}. Make the scenario repeatable, raise --settle if the operator "
                 "was not finished, or exclude a kind with --ignore"

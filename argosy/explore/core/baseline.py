@@ -70,7 +70,10 @@ class Baseline:
         """Return the objects that exist at the end of some clean runs but not of others."""
         states = self._states[-1]
         refs = {ref for state in states for ref in state if not self.is_ignored(ref)}
-        return sorted(str(ref) for ref in refs if len({_count_of(state, ref) for state in states}) > 1)
+        return sorted(str(ref) for ref in refs if self._is_unstable(ref))
+
+    def _is_unstable(self, ref: Ref) -> bool:
+        return len({_count_of(state, ref) for state in self._states[-1]}) > 1
 
     def list_varying_fields(self) -> list[str]:
         """Return the fields that are not compared because they differ between the clean runs."""
@@ -104,7 +107,7 @@ class Baseline:
         found: list[Difference] = []
         for ref in sorted({*actual, *states[0]}):
             counts = {_count_of(state, ref) for state in states}
-            if self.is_ignored(ref):
+            if self.is_ignored(ref) or self._is_unstable(ref):
                 continue
             if not min(counts) <= _count_of(actual, ref) <= max(counts):
                 found.append(Difference("count", ref, "", str(min(counts)), str(_count_of(actual, ref))))
@@ -128,7 +131,7 @@ class Baseline:
         found = []
         for (action, ref), count in sorted(counts.items()):
             most = usual[action, ref]
-            if count <= most or self.is_ignored(ref):
+            if count <= most or self.is_ignored(ref) or self._is_unstable(ref):
                 continue
             if point is not None and point.shows_old_view:
                 if action == "rolled out":

@@ -23,6 +23,7 @@ _EXAMPLES: Final = re.compile("sample|example|demo|quickstart", re.IGNORECASE)
 _TESTS: Final = re.compile(r"(?<![a-z])(tests?|testdata|e2e|hack)(?![a-z])")
 _SIMPLE: Final = re.compile(r"simple|basic|minimal|hello|quick|(sample|example|\bcr)\.ya?ml")
 _NOT_A_SAMPLE: Final = re.compile(r"assert|(?<![a-z])(errors?|invalid|bad|fail|patch)|chainsaw-test")
+_ONE_OFF: Final = re.compile(r"^kind: \w+(Job|Backup|Restore|Snapshot)\b", re.MULTILINE)
 _COUNT: Final = re.compile("replicas|size|count|instances|members|workers", re.IGNORECASE)
 _PATCHED: Final = re.compile(r"^(patches|namespace|name(Pre|Suf)fix|\w+Generator)", re.MULTILINE)
 
@@ -39,6 +40,8 @@ def find_samples(repository: Repository, crds: Sequence[JsonObject]) -> list[str
         if "openAPIV3Schema" in repository.read_text(path):
             continue
         own = [item.obj for item in repository.read_objects(path) if _find_version(item.obj, crds)]
+        if chosen and _is_one_off_fixture(repository, path):
+            continue
         if own and {obj["kind"] for obj in own}.isdisjoint(obj["kind"] for obj in objects):
             chosen.append(path)
             objects += own
@@ -61,6 +64,7 @@ def _rank(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> tup
     ]
     return (
         bool(_TESTS.search(str(path.parent))),
+        _is_one_off_fixture(repository, path),
         "Add fields here" in text,  # kubebuilder's placeholder
         "config/samples" not in str(path),
         not _EXAMPLES.search(str(path)),
@@ -69,6 +73,11 @@ def _rank(repository: Repository, path: Path, crds: Sequence[JsonObject]) -> tup
         len(path.parts),
         len(path.name),
     )
+
+
+def _is_one_off_fixture(repository: Repository, path: Path) -> bool:
+    """Return whether a test's file starts work, such as a restore, that would race with the other samples."""
+    return bool(_TESTS.search(str(path.parent)) and _ONE_OFF.search(repository.read_text(path)))
 
 
 def _find_version(obj: JsonObject, crds: Sequence[JsonObject]) -> JsonObject:
@@ -106,6 +115,8 @@ def build_scenario(
     # A repository may have the same sample in several API versions.
     samples = {(item.obj["kind"], meta.key(item.obj)): (item.where, item.obj) for item in own}
     objects = list(samples.values())
+    if unused := {crd["spec"]["names"]["kind"] for crd in crds} - {*PEERINGS, *(obj["kind"] for _, obj in objects)}:
+        notes.append(f"The scenario has no sample of {', '.join(sorted(unused))}.")
     for _, obj in objects:
         if meta.spec(obj).get("nodeName") and not str(obj["spec"]["nodeName"]).startswith("hollow-"):
             notes.append(

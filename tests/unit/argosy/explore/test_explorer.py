@@ -176,6 +176,24 @@ def test_an_operator_that_rbac_keeps_from_working_gets_no_faults(explore) -> Non
     assert [point.fault for point in explore(DeniedPool({}), plan_only=True).points] == ["denied"]
 
 
+def test_a_project_with_a_race_is_explored_in_parallel_but_cannot_pass(explore) -> None:
+    class RacingPool(LearningPool):
+        async def run(self, build_job: Callable[[], Job | None], *_: object, **__: object) -> Outcome | None:
+            job = build_job()
+            outcome = await super().run(lambda: job)
+            if outcome.trace:
+                outcome.trace.ports = {8080}
+                del outcome.trace.steps[-1].objects[job.revision_offset % 2 :]
+            return outcome
+
+    pool = RacingPool({})
+    pool.max_runs = 2
+    report = explore(pool, directory="project", is_offline=True)
+    assert (set(report.results.values()), report.verdict, pool.max_runs) == ({"passed"}, "inconclusive", 2)
+    with pytest.raises(SetupError, match="only some of them end with Secret"):
+        explore(pool)
+
+
 def test_listing_the_plan_judges_nothing(explore) -> None:
     report = explore(LearningPool({}), plan_only=True)
     assert report.points and (report.results, report.verdict, report.doubts) == ({}, None, [])

@@ -121,3 +121,12 @@ def test_a_command_gets_the_arguments_that_it_lacks(
     tmp_path: Path, container: dict, command: str, added: str
 ) -> None:
     assert select_arguments(command, read_invocation(Repository(tmp_path), container).arguments) == added.split()
+
+
+def test_a_restore_among_the_fixtures_of_tests_is_left_out_and_named(root: Path) -> None:
+    (root / "examples").rename(root / ".hidden")
+    (root / "deploy/crds/restore.yaml").write_text(CRD.replace("App", "AppRestore").replace("apps", "restores"))
+    (root / "tests/a.yaml").write_text(APP.replace("App", "AppRestore"))
+    project = inference.infer(root, Configuration())
+    assert project.config.samples == ["tests/app.yaml"]
+    assert "The scenario has no sample of AppRestore." in project.notes
