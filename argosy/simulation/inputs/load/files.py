@@ -29,7 +29,7 @@ _CSV_LAYOUTS: Final[dict[tuple[str, ...], Callable[[str, str, Header, LoadFormat
         ("timestamp", "unit", statistic): cloudwatch.read_statistics_csv
         for statistic in ("sum", "samplecount", "average", "maximum", "minimum")
     },
-    ("full label",): cloudwatch.read_labeled_csv,
+    ("full label",): cloudwatch.read_console_csv,
     ("datapoints", "count"): cloudwatch.read_labeled_csv,
     ("distributionid", "timebucket", "requests"): cloudwatch.read_cloudfront_csv,
     ("query", "group", "time", "value"): datadog.read_csv,
@@ -87,6 +87,8 @@ def _read_layout(file: str, text: str, options: LoadFormat) -> list[Series]:
             return read(file, text, header, options)
         if problem := next((what for names, what in _SUMMARIES.items() if cells.issuperset(names)), None):
             raise ScenarioError(f"{file} has no times, because it is {problem}")
+    if jtl_header := load_testers.find_jtl_header(headers):
+        return load_testers.read_jmeter(file, text, jtl_header, options)
     if options.values == "requests":
         return request_logs.read_csv_log(file, text, headers, options)
     return CsvSeries(file, read_table(file, text), options).split()

@@ -30,6 +30,7 @@ _RULE: Final = re.compile(r"[-=+|:\s]*")
 _TIME_WORDS: Final = frozenset(
     "t ts time timestamp stamp date datetime offset elapsed epoch unix utc local zeit datum uhrzeit".split()  # noqa: SIM905
 )
+_OTHER_UNIT: Final = re.compile(r'[,;\t]"?[0-9.]+ ?([mµn]s|%|(?:[kKMG]i?)?B/s|[kKMG]i?B|(?<= )s)"?$')
 _EXAMPLE: Final = "Each row needs a time and a number, such as `2026-03-14 09:00,120` or `5m,120`"
 
 
@@ -75,6 +76,10 @@ def read_table(file: str, text: str) -> Table:
     rows = list(_split_rows(file, lines, separator))
     first = next((index for index, row in enumerate(rows[: 10 * SAMPLE_ROWS]) if _is_data(row.cells)), None)
     if first is None:
+        if len(rows) > 1 and (unit := _OTHER_UNIT.search(lines[rows[1].line - 1])):
+            raise ScenarioError(
+                f"{file} line {rows[1].line}: {unit[1]} is not a unit of load; export requests per second. {LOG_HINT}"
+            )
         place = (
             f"{file} line {rows[:2][-1].line}: cannot read {quote(written[rows[:2][-1].line - 1])}" if rows else file
         )

@@ -16,7 +16,7 @@ from argosy.simulation.inputs.load.csv_series import CsvSeries
 from argosy.simulation.inputs.load.exports.records import Header, read_json_lines
 from argosy.simulation.inputs.load.exports.request_logs import Request, count_requests
 from argosy.simulation.inputs.load.series import LoadFormat, Samples, Series
-from argosy.simulation.inputs.load.table import read_table
+from argosy.simulation.inputs.load.table import is_time_name, read_table
 from argosy.simulation.inputs.objects import dig
 from argosy.simulation.inputs.values import list_names, quote
 from argosy.simulation.scenario import ScenarioError
@@ -30,6 +30,12 @@ _LOCUST_TOTALS: Final = ("aggregated", "total")
 _LOCUST_WINDOW_S: Final = 6
 """A shorter window would invent spikes, because Locust truncates times to seconds and its workers report every 3s."""
 _TRANSACTION: Final = re.compile(r"Number of samples in transaction : ([0-9]{1,9})")
+_JTL_ROW: Final = re.compile(r"[0-9]{13} [0-9]+ (true|false)")
+_JTL_COLUMNS: Final = (
+    *("timestamp", "elapsed", "label", "responsecode", "responsemessage", "threadname", "datatype", "success"),
+    *("failuremessage", "bytes", "sentbytes", "grpthreads", "allthreads", "url", "latency", "idletime", "connect"),
+)
+"""JMeter's default columns. Those after `success` depend on its version."""
 _ACHIEVED: Final = "This is the rate that the load test achieved, which falls when the tested system is slow."
 
 
@@ -85,6 +91,17 @@ def _count_k6(file: str, samples: Iterable[tuple[str, Request]], options: LoadFo
     if counts["http_req_duration"] > counts["http_reqs"] > 0 or (misspelled and not counts["http_req_duration"]):
         raise ScenarioError(f"{file} {unpaired or misspelled}; correct it, or remove the line")
     return count_requests(file, "http_reqs", requests, options, sorted(notes))
+
+
+def find_jtl_header(headers: Sequence[Header]) -> Header | None:
+    """Return the default header if the lines are samples of JMeter, which writes none into an existing file."""
+    for row in headers:
+        if _JTL_ROW.fullmatch(" ".join(row.names[:2] + row.names[7:8])):
+            names = _JTL_COLUMNS if len(row.names) == len(_JTL_COLUMNS) else _JTL_COLUMNS[:8]
+            return Header(0, row.separator, list(names))
+        if any(map(is_time_name, row.names)):
+            break
+    return None
 
 
 def read_jmeter(file: str, text: str, header: Header, options: LoadFormat) -> list[Series]:

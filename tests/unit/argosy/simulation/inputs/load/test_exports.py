@@ -140,7 +140,7 @@ def test_the_total_of_locust_is_not_added_to_its_parts(columns: list[str], rate:
         (statistics("Sum", "RequestCountPerTarget"), "the load of one target"),
         (metric_data("RequestCount", "PartialData"), "only a part"),
         (metric_data("RequestCountPerTarget"), "the load of one target"),
-        ('"Time","web"\n2026-03-14 09:00:00,30 ms', "line 2: cannot read"),
+        ('"Time","web"\n2026-03-14 09:00:00,30 ms', "line 2: ms is not a unit of load"),
         (table("Time,sum(rate(hits[1m])) * 60", "{},{}"), "multiplies or divides a rate"),
         ("time,n\n" + "".join(f"{START_S + at / 7},5\n" for at in range(30)), "--values requests"),
     ],
@@ -234,3 +234,45 @@ def test_a_gauge_of_something_else_is_not_a_load(name: str) -> None:
 def test_a_native_histogram_is_rejected_with_the_query_to_use() -> None:
     with pytest.raises(ScenarioError, match="histogram_count"):
         build(load='[{"metric": {}, "histograms": []}]')
+
+
+def console(metric: str, status: str = "Complete") -> str:
+    """Return the CloudWatch console's download of a graph that also shows errors."""
+    labels = f"Full label,eu-west-1:Shop Errors Sum 30,eu-west-1:Shop service:api {metric}\nLabel,bad,mine"
+    return table(f"Id,m1,m2\nStatusCode,Complete,{status}\nMessages,,\n{labels}", "{},7,{}")
+
+
+def test_the_consoles_full_label_states_the_statistic_and_the_period() -> None:
+    assert rates_at(build(load=console("Requests Sum 30")), 1, 31, 61) == {"web": [20, 0, 40]}
+
+
+@pytest.mark.parametrize(
+    ("load", "problem"),
+    [
+        (console("Requests Sum 30", "PartialData"), "only a part"),
+        (console("Requests Average 30"), "is the Average of Requests.*--values"),
+        (console("RequestLatency Sum 30"), "is the Sum of RequestLatency.*--values"),
+        (console("RequestCountPerTarget Sum 30"), "one target"),
+    ],
+)
+def test_other_columns_of_the_console_are_rejected(load: str, problem: str) -> None:
+    with pytest.raises(ScenarioError, match=problem):
+        build(load=load, model="workloads: {web: {load: mine}}")
+
+
+@pytest.mark.parametrize("metric", ["HTTPCode_ELB_5XX_Count", "HealthyHostCount"])
+def test_a_count_of_something_else_is_not_a_load(metric: str) -> None:
+    with pytest.raises(ScenarioError, match=f"is the Sum of {metric}"):
+        build(load=statistics("Sum", metric))
+
+
+@pytest.mark.parametrize("unit", ["%", "kB/s"])
+def test_a_panel_with_another_unit_is_named(unit: str) -> None:
+    with pytest.raises(ScenarioError, match=f"line 2: {unit} is not a unit of load"):
+        build(load=table('"Time","web"', f"{{}},{{}} {unit}"))
+
+
+def test_a_jtl_file_needs_no_header() -> None:
+    row = "UNIX000,9,{},200,OK,Users 1-1,text,true,,420,288,1,1,{},9,0,1"
+    load = log("", f"{row.format('home', 'http://web/')}\n{row.format('script', 'null')}")
+    assert rates_at(build(load=load), 0.5, 1.5, 2.5) == {"web": [3, 0, 2]}
