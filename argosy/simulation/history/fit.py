@@ -17,6 +17,7 @@ from argosy.simulation.history.measurements import Measurements
 from argosy.simulation.history.queries import HistoryFlags, read_history
 from argosy.simulation.inputs.build import build_scenarios, read_base
 from argosy.simulation.inputs.catalog import Catalog
+from argosy.simulation.inputs.cluster.rollouts import convert_rollouts
 from argosy.simulation.inputs.flags import InputFlags
 from argosy.simulation.inputs.model_file import Model, read_flag
 from argosy.simulation.inputs.objects import Key, dig, pod_template
@@ -63,7 +64,9 @@ class _Fit:
         self._flags = flags
         self._base = base
         self._run = run
-        self._catalog = Catalog(base.objects)
+        objects = copy.deepcopy(base.objects)
+        convert_rollouts(objects)
+        self._catalog = Catalog(objects)
         self.key = _choose_workload(self._catalog, name)
         self._fields: dict[str, str] = {}
         self._settings: dict[str, str] = {}

@@ -16,7 +16,7 @@ from markupsafe import Markup
 
 from argosy.simulation.report import tables
 from argosy.simulation.report.answer import PHASES, describe_scope, label_of, summarize, write_answer
-from argosy.simulation.report.backtest import describe_backtest, trace_steps
+from argosy.simulation.report.backtest import describe_backtest, list_ticks, trace_steps
 from argosy.simulation.report.charts import MAX_POINTS, collect_node_lines, collect_workload_lines
 from argosy.simulation.report.notes import OMISSIONS, describe_variations, group_notes, list_events
 from argosy.simulation.report.series import Steps, shorten
@@ -53,6 +53,7 @@ def render_html(study: Study) -> str:
         format_time=format_time,
         history=study.history,
         describe_backtest=describe_backtest,
+        list_ticks=list_ticks,
         trace_steps=trace_steps,
         phases=PHASES,
         spikes=spikes,

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import json
+import re
 import subprocess
 import sys
 from dataclasses import replace
@@ -76,6 +77,21 @@ def test_the_first_half_is_fitted_and_a_poor_second_half_is_a_doubt(tmp_path: Pa
     study, output = Study((Variant("base", (Result(seed=1, duration_s=1),)),), test), io.StringIO()
     print_report(study, Console(file=output))
     assert "Simulated ▄▄▄" in output.getvalue() and 'd="M0 -6H0V-6H285"' in render_html(study)
+    html = render_html(study)
+    assert all(text in html for text in ("<code>startup: 28s</code>", ">4m</text>", ">4</text>"))
+    # A line in a color that the style sheet lacks is invisible.
+    assert {f"{name}:" in html for name in re.findall(r'stroke="var\((.*?)\)"', html)} == {True}
+
+
+def test_a_history_can_be_that_of_a_rollout(tmp_path: Path) -> None:
+    rollout = build_deployment() | {"apiVersion": "argoproj.io/v1alpha1", "kind": "Rollout"}
+    (tmp_path / "web.yaml").write_text(yaml.safe_dump(rollout))
+    (tmp_path / "model.yaml").write_text("settings: {warmUp: 1m}")
+    flags = InputFlags(files=[str(tmp_path / "web.yaml")], model=str(tmp_path / "model.yaml"))
+    _, test = build_fitted_scenarios(
+        flags, save(HISTORY, tmp_path), lambda scenarios: [run_scenario(each, 1) for each in scenarios], 0
+    )
+    assert (test.workload, test.fitted["cpuPerRequest"]) == ("web", "10ms")
 
 
 def test_the_default_queries_select_one_workload() -> None:
