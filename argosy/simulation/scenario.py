@@ -20,6 +20,11 @@ from argosy.simulation.result import Note
 DEFAULT_START_UNIX_S: Final = 1_767_571_200.0
 """Monday, 5 January 2026, 00:00 UTC. The simulated clock starts here if the load has no dates."""
 DEFAULT_ZONES: Final = ("zone-a", "zone-b", "zone-c")
+PROVISIONER: Final = "argosy.dev/simulated"
+TESTED_PODS: Final = 2000
+UNTESTED_SIZE: Final = Note(
+    "run", f"It has more than {TESTED_PODS:,} pods, which is the tested limit, and may need much time and memory."
+)
 
 
 class ScenarioError(UserError, ValueError):
@@ -262,6 +267,8 @@ class Scenario(Struct, frozen=True, kw_only=True):
     """The settings of the model file that were not given, and whose defaults are guesses."""
     assumptions: tuple[Note, ...] = ()
     """Each default that was used, and how to override it."""
+    warnings: tuple[Note, ...] = ()
+    """What to check in the input. Unlike doubts, these do not keep assertions from passing."""
     ignored: tuple[Note, ...] = ()
     """The objects that are not simulated, each with the reason."""
     doubts: tuple[Doubt, ...] = ()

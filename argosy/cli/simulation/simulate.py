@@ -211,6 +211,7 @@ def _print_loads(scenario: Scenario) -> None:
 
     loads = {f"Service {each.pool}" if each.pool else each.label: each.load for each in scenario.workloads}
     lines = [f"The load of {name} has {describe_load(load)}." for name, load in loads.items() if load]
+    lines += [f"Warning: {note.subject}: {note.text}" for note in scenario.warnings]
     for line in (*lines, *(f"Note: {doubt.reason} {doubt.remedy}" for doubt in scenario.doubts)):
         print(sanitize_line(line, sys.maxsize), file=sys.stderr)
 

@@ -14,9 +14,9 @@ from argosy.lookup.resource_names import NODES, PERSISTENT_VOLUME_CLAIMS, PERSIS
 from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.simulation.core.kubelet import ignoring_deleted
+from argosy.simulation.scenario import PROVISIONER
 
 DEFAULT_CLASS: Final = "simulated"
-PROVISIONER: Final = "argosy.dev/simulated"
 
 
 def build_storage_class(name: str) -> JsonObject:

@@ -18,13 +18,14 @@ from argosy.simulation.inputs import workloads
 from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.cluster.live import Snapshot, read_cluster
 from argosy.simulation.inputs.cluster.nodes import find_provider
+from argosy.simulation.inputs.cluster.pinned import unpin
 from argosy.simulation.inputs.cluster.rollouts import convert_rollouts
 from argosy.simulation.inputs.containers import put_application_first
 from argosy.simulation.inputs.documents import read_documents
 from argosy.simulation.inputs.events import build_events
 from argosy.simulation.inputs.flags import InputFlags
 from argosy.simulation.inputs.load.files import read_series
-from argosy.simulation.inputs.load.rates import Rates
+from argosy.simulation.inputs.load.rates import Rates, describe_missed_peak
 from argosy.simulation.inputs.load.series import LoadFormat
 from argosy.simulation.inputs.load.targets import LoadFile
 from argosy.simulation.inputs.load.timeline import Timeline, build_timeline
@@ -55,6 +56,7 @@ class _Draft:
     loads: WorkloadLoads
     rollouts: list[Key]
     """The Deployments that stand for Argo Rollouts."""
+    warnings: list[Note]
 
 
 def build_scenarios(flags: InputFlags, base: Setup | None = None) -> list[Scenario]:
@@ -132,9 +134,10 @@ def _build_draft(setup: Setup, files: Sequence[LoadFile], options: LoadFormat, b
             f"{'the manifests have' if base is None else f'the variant {setup.name} has'} no Deployment, "
             f"Job or other workload to simulate; add one{f' (ignored: {ignored})' if ignored else ''}"
         )
-    workloads.check_pod_count(catalog)
+    warnings = workloads.check_pod_count(catalog)
     fields = workloads.merge_workload_fields(setup.models, catalog)
-    return _Draft(setup, catalog, fields, build_loads(files, setup.models, catalog, objects, options), rollouts)
+    loads = build_loads(files, setup.models, catalog, objects, options)
+    return _Draft(setup, catalog, fields, loads, rollouts, [*warnings, *loads.warnings])
 
 
 def _choose_duration_s(
@@ -174,17 +177,30 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
     groups = build_node_groups(models, objects, catalog, about_nodes)
     objects.doubts += _doubt_rollouts(draft)
     manifests = {key: manifest.obj for key, manifest in objects.manifests.items()}
+    warnings = list(draft.warnings)
+    all_doubts = [*objects.doubts, *(each.doubt for each in draft.loads.misdirected)]
     for key, label in catalog.labels.items():
         fields, load = {**defaults, **draft.fields[key]}, None
         if key in draft.loads.rates:
             scale = draft.loads.find_scale(key, draft.fields)
             load = timeline.fit(label, draft.loads.rates[key], duration_s, scale, assumptions)
+            if missed := describe_missed_peak(draft.loads.rates[key], load, scale):
+                warnings.append(Note(label, missed))
         elif draft.loads.rates:
             assumptions.append(Note(label, "It gets no load. Add some with `--load WORKLOAD=FILE`."))
         doubts = tuple(dict.fromkeys(each.doubt for each in draft.loads.misdirected if key in each.receivers))
         workload = workloads.build_workload(key, catalog, fields, load, assumptions)
+        obj = put_application_first(key, catalog, fields.get("container", ""), assumptions)
+        manifests[key], nodes = unpin(obj, groups)
+        if nodes:
+            text = f"require the node {list_names(nodes)}, which is not simulated, so they run on any node."
+            if load is None:
+                warnings.append(Note(label, f"Its pods {text}"))
+            else:
+                doubt = Doubt(f"The pods of {label} {text}", "Select a node group of that size by a label instead.")
+                doubts += (doubt,)
+                all_doubts.append(doubt)
         built.append(replace(workload, doubts=(*doubts, *objects.doubts), pool=draft.loads.pools.get(key, "")))
-        manifests[key] = put_application_first(key, catalog, fields.get("container", ""), assumptions)
     assumptions += about_nodes
     events = build_events(models, catalog, groups, duration_s, assumptions)
     ordered = _sort_for_creation(objects)
@@ -203,7 +219,8 @@ def _build_scenario(draft: _Draft, timeline: Timeline, duration_s: float, shared
         warm_up_s=settings.get("warmUp", _DEFAULTS.warm_up_s),
         assumptions=tuple(dict.fromkeys([*objects.assumptions, *assumptions])),
         ignored=tuple(dict.fromkeys(objects.ignored)),
-        doubts=tuple(dict.fromkeys([*objects.doubts, *(each.doubt for each in draft.loads.misdirected)])),
+        warnings=tuple(dict.fromkeys(warnings)),
+        doubts=tuple(dict.fromkeys(all_doubts)),
     )
     return apply_metric_delays(scenario, settings, _list_metric_types(manifests.values()))
 

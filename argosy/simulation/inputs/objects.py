@@ -11,10 +11,10 @@ from argosy.config_file.documents import Document
 from argosy.config_file.schema import suggest_name
 from argosy.deploy.lifecycle.manifests import Manifest, extract_objects
 from argosy.kinds import BUILTIN_KINDS, KINDS
-from argosy.objects import meta
+from argosy.objects import meta, storage
 from argosy.objects.types import JsonObject
 from argosy.simulation.result import Note
-from argosy.simulation.scenario import ScenarioError
+from argosy.simulation.scenario import PROVISIONER, ScenarioError
 
 MAX_OBJECTS: Final = 20_000
 WORKLOAD_KINDS: Final = (
@@ -179,6 +179,7 @@ def _add_object(found: ObjectSet, manifest: Manifest, namespace: str) -> None:
         if obj["apiVersion"].rpartition("/")[2] not in versions:
             raise _wrong_version(manifest)
     _remove_server_fields(key, obj)
+    _provision_static_volumes(obj)
     if key in found.manifests and found.manifests[key].obj != obj:
         found.ignored.append(Note(str(key), "It is defined twice, and only the later definition counts."))
     found.manifests[key] = Manifest(manifest.where, obj)
@@ -246,6 +247,16 @@ def _has_finished(obj: JsonObject) -> bool:
         *(dig(each, "type") for each in conditions if dig(each, "status") == "True"),
     ]
     return any(state in ("Succeeded", "Complete", "Failed") for state in states)
+
+
+def _provision_static_volumes(obj: JsonObject) -> None:
+    """Let claims get new volumes if they would wait for an existing one, because those are not simulated."""
+    if obj["kind"] == "StorageClass" and obj.get("provisioner") == storage.NO_PROVISIONER:
+        obj["provisioner"] = PROVISIONER
+    is_claim = obj["kind"] == "PersistentVolumeClaim"
+    for claim in [obj] if is_claim else dig(obj, "spec", "volumeClaimTemplates", default=[]):
+        if dig(claim, "spec", "storageClassName") == "":
+            claim["spec"]["storageClassName"] = "simulated-static"
 
 
 def _remove_server_fields(key: Key, obj: JsonObject) -> None:

@@ -19,7 +19,7 @@ from argosy.simulation.inputs.model_file import MAX_PODS, Model
 from argosy.simulation.inputs.objects import Key, dig, list_triggers, pod_template
 from argosy.simulation.inputs.values import format_duration, list_names
 from argosy.simulation.result import Note
-from argosy.simulation.scenario import Load, ScenarioError, Sidecar, Workload
+from argosy.simulation.scenario import TESTED_PODS, UNTESTED_SIZE, Load, ScenarioError, Sidecar, Workload
 
 DEFAULTS: Final = Workload(name="")
 DEFAULT_RUN_TIME_S: Final = 60.0
@@ -46,8 +46,8 @@ def merge_workload_fields(models: Sequence[Model], catalog: Catalog) -> Workload
     return merged
 
 
-def check_pod_count(catalog: Catalog) -> None:
-    """Raise ScenarioError if the manifests ask for more pods than can be simulated."""
+def check_pod_count(catalog: Catalog) -> list[Note]:
+    """Return a warning if the manifests ask for more pods than were tested. Raises ScenarioError for far more."""
     total = 0
     for key, obj in catalog.objects.items():
         counts = [dig(obj, "spec", name, default=1) for name in ("replicas", "parallelism")]
@@ -57,8 +57,10 @@ def check_pod_count(catalog: Catalog) -> None:
         total += max(counts)
     if total > MAX_PODS:
         raise ScenarioError(
-            f"the manifests ask for {total:,} pods, but the limit is {MAX_PODS:,}; lower the replicas"
+            f"the manifests ask for {total:,} pods, but the limit is {MAX_PODS:,}, and only {TESTED_PODS:,} are "
+            "tested; lower the replicas"
         )
+    return [UNTESTED_SIZE] if total > TESTED_PODS else []
 
 
 def build_workload(

@@ -12,7 +12,7 @@ from argosy.simulation.model.scaling import ScalingTracker
 from argosy.simulation.model.traffic import BUSY
 from argosy.simulation.model.workload import PodState, WorkloadState
 from argosy.simulation.result import WorkloadResult
-from argosy.simulation.scenario import Scenario
+from argosy.simulation.scenario import TESTED_PODS, UNTESTED_SIZE, Scenario
 
 NOT_READY_AFTER_S: Final = 300.0
 """How long a pod may take to become ready, beyond its startup time, before that is a problem."""
@@ -33,6 +33,8 @@ class ProblemFinder:
 
     def check(self, now_s: float) -> None:
         """Warn about the problems that exist now. Each is reported only the first time."""
+        if sum(workload.supply.created for workload in self._workloads) > TESTED_PODS:
+            self._journal.warn(UNTESTED_SIZE.subject, "size", UNTESTED_SIZE.text)
         for scaler in self._scaling.autoscalers.values():
             if scaler.problem and scaler.is_failing(now_s):
                 self._journal.warn(scaler.title, "failing", f"It cannot scale: {_as_clause(scaler.problem)}.")

@@ -141,7 +141,7 @@ def _build_result(model: Model, events: EventRunner, seed: int) -> Result:
         node_groups=model.nodes.finish(scenario.duration_s),
         events=markers,
         timeline=journal.timeline(),
-        warnings=journal.warnings(),
+        warnings=tuple(dict.fromkeys((*scenario.warnings, *journal.warnings()))),
         assumptions=(*scenario.assumptions, *journal.assumptions()),
         ignored=scenario.ignored,
     )

@@ -15,7 +15,8 @@ from argosy.simulation.inputs.catalog import Catalog
 from argosy.simulation.inputs.objects import dig, pod_template
 
 ZONE_LABEL: Final = "topology.kubernetes.io/zone"
-PER_NODE_LABELS: Final = (ZONE_LABEL, "kubernetes.io/hostname")
+HOSTNAME_LABEL: Final = "kubernetes.io/hostname"
+PER_NODE_LABELS: Final = (ZONE_LABEL, HOSTNAME_LABEL)
 DEFAULT_LABELS: Final = {"kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64"}
 GroupFields = dict[str, Any]
 """A node group as the model file describes it, after validation. One of Nodes also has `initialZones`."""

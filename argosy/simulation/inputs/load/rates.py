@@ -36,6 +36,7 @@ _LARGE_COUNT: Final = 50_000
 _GAP_STEPS: Final = 5
 _FILLED_IN: Final = "are filled in from their neighbors. Write 0 for no load."
 _BRIDGED: Final = "are bridged. Add rows with 0 for no load."
+_PER_SECOND: Final = "The values are per second. Change this with --values."
 _LOG_ROWS: Final = 20
 """From this many rows on, dates that follow no fixed step suggest a log of requests."""
 
@@ -48,6 +49,7 @@ class Rates:
     rates_per_s: Sequence[float]
     time_base: TimeBase = "offset"
     assumptions: Sequence[str] = ()
+    warnings: Sequence[str] = ()
     empty_times_s: Sequence[float] = ()
     """The times at which the file has no value."""
     source: Literal["rates", "counter", "counts", "model"] = "rates"
@@ -57,6 +59,11 @@ class Rates:
     def is_open_ended(self) -> bool:
         """Whether the last rate is meant to continue, as when a load in the model file ends with a rise."""
         return self.source == "model" and self.rates_per_s[-1] > self.rates_per_s[-2:][0]
+
+    @property
+    def is_unit_assumed(self) -> bool:
+        """Whether neither the file nor `--values` says that the values are per second."""
+        return _PER_SECOND in self.assumptions
 
     def is_stepped(self, options: LoadFormat) -> bool:
         """Return whether each rate is held until the next point."""
@@ -143,6 +150,7 @@ def _convert_counts(samples: Samples, times_s: Sequence[float], counts: Sequence
         rates_per_s=list(rates.values()),
         time_base=samples.time_base,
         assumptions=assumptions,
+        warnings=samples.warnings,
         source="counts",
     )
 
@@ -237,7 +245,7 @@ def _find_meaning(
             f"{samples.locate(last)}: {quote(series.name)} is a count, but not over a known time. Pass "
             "`--values per-row` if each row counts its own interval, or else `--values per-second`"
         )
-    assumptions.append("The values are per second. Change this with --values.")
+    assumptions.append(_PER_SECOND)
     return ""
 
 
@@ -297,8 +305,19 @@ def describe_load(load: Load) -> str:
     """Return the peak and the mean of a load that `build_load` built, which show a wrong unit at a glance."""
     rates = np.asarray(load.rates_per_s)
     mean = np.average((rates[1:] + rates[:-1]) / 2, weights=np.diff(load.times_s))
-    peak_text, mean_text = (f"{rate:,.0f}" if rate >= 100 else f"{rate:.3g}" for rate in (rates.max(), mean))
-    return f"a peak of {peak_text}/s and a mean of {mean_text}/s"
+    return f"a peak of {_format_rate(rates.max())} and a mean of {_format_rate(mean)}"
+
+
+def describe_missed_peak(rates: Rates, load: Load, scale: float) -> str:
+    """Return a warning if the simulated part of a series stays well below its peak, or else an empty string."""
+    peak = max(rates.rates_per_s) * scale
+    if peak <= 1.1 * max(load.rates_per_s):
+        return ""
+    return f"The load's peak of {_format_rate(peak)} is outside the simulated time. Change --hours or --start."
+
+
+def _format_rate(rate_per_s: float) -> str:
+    return f"{rate_per_s:,.0f}/s" if rate_per_s >= 100 else f"{rate_per_s:.3g}/s"
 
 
 def build_load(rates: Rates, origin_s: float, duration_s: float, scale: float, *, is_stepped: bool) -> Load:

@@ -61,6 +61,7 @@ class Samples:
     duplicates: str = ""
     """The layout's default for `--duplicates`."""
     assumptions: Sequence[str] = ()
+    warnings: Sequence[str] = ()
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)

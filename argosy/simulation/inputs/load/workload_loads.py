@@ -17,6 +17,10 @@ from argosy.simulation.result import Note
 from argosy.simulation.scenario import ScenarioError
 
 MAX_LOAD_POINTS: Final = 2_000_000
+_NO_UNIT: Final = (
+    "Its values have no unit, and are read as per second. Pass `--values per-row` if each counts its own interval, "
+    "`--values per-minute`, or `--values per-second` to confirm."
+)
 
 
 @dataclass
@@ -27,6 +31,7 @@ class WorkloadLoads:
     rates: dict[Key, Rates] = field(default_factory=dict)
     pools: dict[Key, str] = field(default_factory=dict)
     """The Service, as NAMESPACE/NAME, of the workloads that share one load. Each has the whole load in `rates`."""
+    warnings: list[Note] = field(default_factory=list)
 
     def find_scale(self, key: Key, fields: Mapping[Key, dict[str, Any]]) -> float:
         """Return a workload's `loadScale`. Raises ScenarioError if those that share its load have another."""
@@ -68,6 +73,11 @@ def build_loads(
             f"the load has {points:,} points, but the limit is {MAX_LOAD_POINTS:,}; use a longer step"
         )
     loads = WorkloadLoads(list(find_misdirected_load(files, assignment, catalog, objects.ignored_workloads)))
+    for series, read in parsed.items():
+        loads.warnings += [Note(series.file, text) for text in read.warnings]
+        # A column with a workload's name is Argosy's own format, which is per second by definition.
+        if read.is_unit_assumed and not catalog.match_targets(series.name):
+            loads.warnings.append(Note(series.file, _NO_UNIT))
     for target in sorted(rates, key=lambda key: key.kind == "Service"):
         receivers = _find_receivers(target, loads, catalog)
         loads.rates |= dict.fromkeys(receivers, rates[target])

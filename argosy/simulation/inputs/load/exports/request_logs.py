@@ -25,6 +25,8 @@ from argosy.simulation.scenario import ScenarioError
 MAX_REQUESTS: Final = 2_000_000
 ACCESS_LOG_TIME: Final = re.compile(r'\[([0-9]{2}/[A-Za-z]{3}/[0-9]{4}):([0-9:]{8} [-+][0-9]{4})\] "')
 _LONGEST_BIN_S: Final = 10
+_BURST_REQUESTS: Final = 50
+"""Fewer requests in a second can be twice the mean by chance."""
 _TARGET_FIELDS: Final = ("workload", "deployment", "service", "app")
 
 
@@ -68,6 +70,12 @@ def count_requests(
     def read(indexes: Sequence[int]) -> Samples:
         counts = np.bincount(bins[indexes], weights[indexes], bins.max() + 1)
         counted = f"The log's requests ({counts.sum():,.0f}) are counted in intervals of {format_duration(bin_s)}."
+        busiest = np.bincount(offsets_s[indexes].astype(int), weights[indexes]).max()
+        is_flattened = not is_by_minute and busiest > max(_BURST_REQUESTS, 2 * counts.max() / bin_s)
+        flattened = (
+            f"Its busiest second has {busiest:,.0f} requests, which intervals of {format_duration(bin_s)} flatten. "
+            "Pass at most an hour of the log to keep such bursts."
+        )
         return Samples(
             times_s=(seconds.min() + bin_s * np.arange(len(counts))).tolist(),
             values=counts.tolist(),
@@ -76,6 +84,7 @@ def count_requests(
             period_s=bin_s,
             meaning="requests",
             assumptions=[counted, *notes, *times.assumptions],
+            warnings=[flattened] if is_flattened else [],
         )
 
     parts = defaultdict(list)
