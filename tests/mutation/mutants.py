@@ -1,5 +1,6 @@
 """Draws a random sample of mutants, using Cosmic Ray's operators."""
 
+import itertools
 import random
 import re
 from collections.abc import Iterator
@@ -37,7 +38,17 @@ def draw_sample(paths: list[Path], count: int, seed: int) -> list[Mutant]:
     """Choose places, and then one mutant of each, so that the many crashing variants of a `+` do not dominate."""
     rng = random.Random(seed)
     places = [mutants for path in paths for mutants in _find_places(path)]
-    return [rng.choice(mutants) for mutants in rng.sample(places, min(count, len(places)))]
+    rng.shuffle(places)
+    return list(itertools.islice(filter(_compiles, map(rng.choice, places)), count))
+
+
+def _compiles(mutant: Mutant) -> bool:
+    """Return whether a mutant is valid Python. Cosmic Ray also replaces the `*` in a list of parameters."""
+    try:
+        compile(mutant.build_source(), mutant.path, "exec")
+    except SyntaxError:
+        return False
+    return True
 
 
 def _find_places(path: Path) -> Iterator[list[Mutant]]:
