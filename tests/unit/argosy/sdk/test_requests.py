@@ -2,10 +2,11 @@
 
 import asyncio
 import contextlib
+import os
 from collections import deque
 from collections.abc import AsyncIterator
 from types import SimpleNamespace
-from unittest.mock import Mock
+from unittest.mock import Mock, patch
 
 import orjson
 import pytest
@@ -304,3 +305,14 @@ async def test_a_wait_lasts_a_minute_and_notices_a_deletion() -> None:
         servers.queued = deque([pb.ObjectList(resource_version="1"), events("ADDED", "DELETED"), *[[]] * 99])
         with pytest.raises(ApiError, match="after 60 s: it does not exist"):
             await handle.wait("a", until=lambda _: False)
+
+
+@pytest.mark.parametrize("offset", [-1, 1])
+def test_a_forked_process_can_neither_use_nor_close_a_sync_client(offset: int) -> None:
+    with SyncClient(Servers().connect) as client:
+        with patch("argosy.sdk.loop_thread.os", getpid=lambda: os.getpid() + offset):
+            with pytest.raises(RuntimeError, match="after a fork"):
+                client.pods.get("a")
+            client.close()
+        assert client.pods.get("a") == OBJECT
+    assert client.is_closed()

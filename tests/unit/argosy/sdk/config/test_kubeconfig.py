@@ -1,5 +1,6 @@
 """Tests the less common settings of a kubeconfig, and that credentials stay out of logs."""
 
+import json
 import sys
 from pathlib import Path
 
@@ -154,3 +155,43 @@ def test_only_remote_responses_are_compressed() -> None:
         resolve({"disable-compression": True}),
     ]
     assert [dict(common_headers(each, ""))["Accept-Encoding"] for each in configs] == ["gzip", "identity", "identity"]
+
+
+@pytest.mark.parametrize("users", [1, ["ann"]])
+def test_a_section_must_be_a_list_of_entries(users: object) -> None:
+    with pytest.raises(ValueError, match="users must be a list of named entries"):
+        resolve_source(kubeconfig() | {"users": users}, "", {})
+
+
+@pytest.mark.parametrize(
+    ("printed", "message"),
+    [
+        ({"status": {"clientCertificateData": "a"}}, "together with its key"),
+        ({"status": {"token": "a", "clientKeyData": "a"}}, "together with its key"),
+        ({"status": {}, "apiVersion": EXEC_VERSIONS[1]}, "printed apiVersion"),
+        ({}, "with a status"),
+    ],
+)
+@scene(real_time)
+async def test_an_incomplete_credential_is_rejected(*, printed: dict, message: str) -> None:
+    plugin = PLUGIN | {"command": "echo", "args": [json.dumps({"apiVersion": EXEC_VERSIONS[0]} | printed)]}
+    with pytest.raises(ApiError, match=message):
+        await exec_plugin.run(resolve({}, {"exec": plugin}).user.exec)
+
+
+@pytest.mark.parametrize(
+    ("host", "no_proxy", "is_proxied"),
+    [
+        ("a.test", "a.test", False),
+        ("a.test:8443", "a.test:443", True),
+        ("10.96.0.1", "10.96.0.9/12", False),
+        ("[fd00::1]", "[fd00::1]", False),
+        ("b.a.test", "a.test", False),
+    ],
+)
+def test_the_environments_proxy_applies_to_a_kubeconfig_in_memory(host: str, no_proxy: str, is_proxied: bool) -> None:
+    source = json.dumps(kubeconfig({"server": f"https://{host}"}))
+    assert (
+        bool(resolve_source(source, "", {"HTTPS_PROXY": "proxy.test:1", "no_proxy": no_proxy}).proxy_url)
+        == is_proxied
+    )

@@ -196,3 +196,23 @@ async def test_a_refused_connection_names_the_server(server: ScriptedServer, *, 
         for request in (client.pods.get("a"), client.websocket("/", ["a"]).__aenter__()):
             with pytest.raises(ApiError, match=f"cannot connect to {url}: .*refused"):
                 await request
+
+
+@scene("server.run")
+async def test_a_probe_that_is_rejected_with_the_only_credential_is_the_last_request(server: ScriptedServer) -> None:
+    server.queued += [web.Response(status=401), web.Response(status=403)]
+    client = server.connect(transport="auto")
+    with pytest.raises(ApiError, match="Unauthorized"):
+        await client.pods.get("a")
+    assert (await client.pods.get("a"), client.transport, len(server.seen)) == ({}, "rest", 3)
+
+
+@scene("server.run")
+async def test_a_scope_is_kept_after_errors_that_do_not_mean_a_removed_resource(server: ScriptedServer) -> None:
+    zones = server.connect().resource("a.io", "v1", "zones")
+    server.queued.append(web.json_response({"resources": [{"name": "zones", "namespaced": False}]}))
+    for status in ({"code": 403}, {"code": 409}, {"code": 404, "details": {"name": "a"}}, {"code": 404}):
+        server.queued.append(web.json_response({"kind": "Status"} | status, status=status["code"]))
+        with pytest.raises(ApiError):
+            await zones.get("a")
+    assert [each.path for each in server.seen] == ["/apis/a.io/v1", *["/apis/a.io/v1/zones/a"] * 4]
