@@ -33,10 +33,10 @@ def test_runs_that_diverge_are_compared_until_then_and_at_their_end() -> None:
     assert baseline.list_unstable_objects() == []
 
 
-def test_a_count_may_be_anything_that_the_clean_runs_span() -> None:
+def test_a_count_before_the_end_may_be_anything_that_the_clean_runs_span() -> None:
     def pods(count: int) -> Trace:
         return trace_of(
-            [make("Pod", f"web-{number}", {"generateName": "web-"}, spec={"a": 1}) for number in range(count)]
+            [make("Pod", f"web-{number}", {"generateName": "web-"}, spec={"a": 1}) for number in range(count)], []
         )
 
     baseline = Baseline([pods(1), pods(3)])
