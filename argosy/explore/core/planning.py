@@ -185,6 +185,10 @@ def _stale_points(baseline: Baseline) -> Iterator[Point]:
             for until in recreated[:2]:
                 for name in resources:
                     yield Point("stale-restart", index, until, verb="delete", resource=name, nth=nth)
+        if index and _finalized_resources(steps[index - 1], steps[index]):
+            # A finalizer that runs again may harm the successor without deleting anything, as by scaling it down.
+            successors = [until for until in later if set(steps[until].written) & set(steps[index].written)]
+            yield from (Point("stale-restart", index, until, resource=resources[-1]) for until in successors[:1])
         for until in dict.fromkeys((*later[:2], *later[-1:], index)):
             others += [Point("stale-restart", index, until, resource=name) for name in resources]
     yield from others

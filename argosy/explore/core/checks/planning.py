@@ -41,7 +41,8 @@ def plan_checks(baseline: Baseline, *, has_upgrade: bool) -> Iterator[Point]:
         yield Point("restart", samples[0].complete)
         yield from _plan_child_points(baseline, samples[0].complete)
         yield from _plan_pod_failures(baseline, samples[0].complete)
-        yield from _plan_deletions(trace, samples)
+        stuck = {problem.target for problem in clean_run.find_stuck_deletions(dict(trace.steps[-1].objects))}
+        yield from _plan_deletions(trace, [sample for sample in samples if sample.ref not in stuck])
 
 
 def plan_updates(baseline: Baseline) -> Iterator[Point]:

@@ -129,3 +129,10 @@ def test_a_crash_between_two_objects_of_one_resource_comes_first_and_repeated_wr
 def test_an_id_keeps_the_commas_and_percent_signs_of_a_value() -> None:
     point = Point("spec-change", 1, field="spec/a", value='{"b":"5%2C","c":"d=e"}')
     assert parse_point(str(point)) == point
+
+
+def test_the_first_stale_restart_shows_a_terminating_object_after_its_successor_exists() -> None:
+    app = make("App", "web", {"finalizers": ["example.com/a"]})
+    trace = trace_of([app], [], [app], calls=[Call(0, "list", ref("App", ""), can_be_stale=True)])
+    stale = [point for point in plan_points(Baseline([trace])) if point.fault == "stale-restart"]
+    assert (stale[0].step, stale[0].until) == (2, 3)

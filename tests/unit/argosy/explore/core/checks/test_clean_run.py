@@ -124,3 +124,13 @@ def test_the_spec_of_a_blocked_resource_is_not_changed(ignored: list[str], is_ch
     trace.edits = [Edit("create", 1, APP, app)]
     points = plan_checks(Baseline([trace], ignored), has_upgrade=False)
     assert any(point.check == "spec" for point in points) == is_changed
+
+
+@pytest.mark.parametrize("is_stuck", [False, True])
+def test_a_deletion_that_is_stuck_anyway_is_not_blamed_on_another_actor(is_stuck: bool) -> None:
+    app = make("App", "web", {"finalizers": ["example.com/a"]})
+    terminating = make("App", "web", app["metadata"] | {"deletionTimestamp": "2026-01-01T00:00:00Z"})
+    trace = trace_of([app], [terminating] * is_stuck, calls=[WRITE])
+    trace.edits = [Edit("create", 1, APP, app)]
+    faults = [point.fault for point in plan_checks(Baseline([trace]), has_upgrade=False)]
+    assert ("foreign-finalizer" in faults) != is_stuck
