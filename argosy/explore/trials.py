@@ -65,6 +65,12 @@ class Trials:
             outcome = await self._learning.run(build_job, replay_early, is_urgent=False)
             if outcome is not None and outcome.error:
                 outcome = await self._learning.run(lambda: self._build_job(point))
+            if outcome is not None and outcome.failure and not outcome.has_fired:
+                # A race has kept the run from getting to its fault, which is still untested.
+                again = await self._learning.run(build_job)
+                if again is not None and not again.error:
+                    self._note_failure_without_fault(outcome.failure)
+                    outcome = again
             if outcome is not None:
                 self._store(point, await self._judge(point, outcome, early_replays))
         finally:

@@ -77,8 +77,13 @@ def test_a_failure_before_its_fault_is_not_blamed_on_it_and_marks_the_finding_as
     report = judge({EARLY: Outcome(RACE), LATE: Outcome(RACE, is_tested=False, has_fired=False)})
     assert report.results == {EARLY: "failed", LATE: "not confirmed"}
     assert [finding.similar for finding in report.findings] == [[]]
-    assert "probably a race that needs no fault: it also happened in 1 run" in format_report(report, str)
-    assert build_json(report, str)["findings"][0]["runs_without_fault"] == 1
+    assert "probably a race that needs no fault: it also happened in 2 runs" in format_report(report, str)
+    assert build_json(report, str)["findings"][0]["runs_without_fault"] == 2
+
+
+def test_a_point_whose_run_fails_before_its_fault_gets_another_run() -> None:
+    report = judge({LATE: [Outcome(RACE, is_tested=False, has_fired=False), Outcome(EXIT), Outcome(EXIT)]})
+    assert [finding.failure for finding in report.findings] == [EXIT]
 
 
 def test_another_failure_without_a_fault_gets_a_note_of_its_own() -> None:
