@@ -63,6 +63,7 @@ class Tracer:
         self.awaits_retry = False
         """Whether the operator's latest request failed in a way that calls for a retry."""
         self.leases: set[tuple[str, str]] = set()
+        """The Leases that a restarted operator may have to wait for. Its locks on other things are not included."""
         self.refusals: dict[str, None] = {}
         """The first messages with which RBAC denied the operator's requests."""
         self.deletion_revisions: dict[int, list[int]] = {}
@@ -134,8 +135,10 @@ class Tracer:
             raise
         if resource_name(request.resource) == LEASES and request.verb not in READS:
             for lease in _objects_of(result):
-                self.leases.add((request.namespace, meta.name(lease)))
-                if self.step == 0 and 0 < (meta.spec(lease).get("leaseDurationSeconds") or 0) <= MAX_LEADER_TERM_S:
+                term_s = meta.spec(lease).get("leaseDurationSeconds") or 0
+                if term_s <= MAX_LEADER_TERM_S or self.step == 0:
+                    self.leases.add((request.namespace, meta.name(lease)))
+                if self.step == 0 and 0 < term_s <= MAX_LEADER_TERM_S:
                     self._trace.leader_leases.add(meta.key(lease))
         return result
 

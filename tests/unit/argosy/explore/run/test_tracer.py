@@ -3,6 +3,7 @@
 import asyncio
 from unittest import mock
 
+from argosy.control_plane.apiserver.state.request import ObjectResult
 from argosy.explore.core.trace import Trace
 from argosy.explore.run.tracer import Tracer
 
@@ -14,3 +15,15 @@ def test_kopf_is_recognized_among_the_operators_other_clients() -> None:
         request = mock.Mock(user_agent=user_agent, resource=mock.Mock(plural="events", group=""))
         asyncio.run(tracer.handle_operator(request))
     assert trace.user_agent == "kopf/1.37"
+
+
+def test_a_long_lock_is_not_among_the_leases_that_a_crash_deletes() -> None:
+    pipeline = mock.AsyncMock()
+    tracer = Tracer(pipeline, Trace(), mock.Mock())
+    tracer.step = 1
+    leases = mock.Mock(plural="leases", group="coordination.k8s.io")
+    for name, term_s in (("leader", 15), ("node-1", 3600)):
+        lease = {"metadata": {"name": name}, "spec": {"leaseDurationSeconds": term_s}}
+        pipeline.handle.return_value = mock.Mock(ObjectResult, obj=lease)
+        asyncio.run(tracer.handle_operator(mock.Mock(user_agent="", namespace="a", verb="update", resource=leases)))
+    assert tracer.leases == {("a", "leader")}
