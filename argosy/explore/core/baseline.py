@@ -11,8 +11,8 @@ from collections.abc import Iterable, Iterator, Sequence
 from fnmatch import fnmatchcase
 from typing import Final
 
-from argosy.explore.core.checks.health import is_unhealthy
 from argosy.explore.core.findings import Difference
+from argosy.explore.core.health import is_unhealthy
 from argosy.explore.core.names import StableNames
 from argosy.explore.core.points import Point
 from argosy.explore.core.states import Objects, State, Values, normalize

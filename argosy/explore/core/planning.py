@@ -10,7 +10,7 @@ from itertools import pairwise
 from typing import Final, NamedTuple
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks.health import is_custom
+from argosy.explore.core.health import is_custom
 from argosy.explore.core.ordering import Promise, order_points
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import DEFINITIONS, READS, Call, Step, Trace

@@ -12,8 +12,8 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from typing import Final, NamedTuple
 
 from argosy.base.verdict import Doubt
+from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import health
 from argosy.explore.core.checks.inputs import aim
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Step, Trace

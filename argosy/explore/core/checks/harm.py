@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import health, history
+from argosy.explore.core.checks import history
 from argosy.explore.core.checks.clean_run import Problem, Snapshot
 from argosy.explore.core.trace import Trace
 from argosy.objects import meta

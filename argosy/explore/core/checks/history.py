@@ -9,8 +9,8 @@ import re
 from collections.abc import Sequence
 from typing import Final, NamedTuple
 
+from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import health
 from argosy.explore.core.checks.clean_run import Snapshot, list_rejections
 from argosy.explore.core.findings import Difference
 from argosy.explore.core.trace import Ref, Trace

@@ -11,7 +11,7 @@ from typing import NamedTuple
 from msgspec.structs import replace
 
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks.health import is_custom
+from argosy.explore.core.health import is_custom
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import Edit, Ref, Trace
 from argosy.objects.merge_patch import apply_merge_patch

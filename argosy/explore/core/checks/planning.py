@@ -8,8 +8,9 @@ from typing import Final
 
 from msgspec.structs import replace
 
+from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
-from argosy.explore.core.checks import clean_run, health, history
+from argosy.explore.core.checks import clean_run, history
 from argosy.explore.core.checks.inputs import Sample, aim, find_input, is_target, list_samples, merge_steps
 from argosy.explore.core.checks.spec_changes import Change, is_changeable, list_changes, select_spec, split_update
 from argosy.explore.core.points import Point

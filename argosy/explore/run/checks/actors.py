@@ -10,7 +10,8 @@ from typing import Final
 
 from msgspec.structs import replace
 
-from argosy.explore.core.checks import clean_run, health
+from argosy.explore.core import health
+from argosy.explore.core.checks import clean_run
 from argosy.explore.core.checks.clean_run import Problem
 from argosy.explore.core.checks.inputs import merge_steps
 from argosy.explore.core.checks.planning import list_children

@@ -2,7 +2,7 @@
 
 import pytest
 
-from argosy.explore.core.checks import health
+from argosy.explore.core import health
 from tests.unit.argosy.explore.core.traces import make, ref_of
 
 
