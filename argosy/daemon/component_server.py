@@ -17,7 +17,8 @@ from argosy.daemon import health_metrics
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.exposition import CONTENT_TYPE, MetricLines, process_metrics, render_body
 from argosy.daemon.reviews import ANONYMOUS_USER, AccessReviewer, TokenReviewer, bearer_token, user_from_certificate
-from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
+from argosy.daemon.status_server import StatusRequest, StatusResponse, StatusServer
+from argosy.daemon.zpages import ZPages
 from argosy.host import Clock
 from argosy.objects import errors
 from argosy.objects.errors import ApiError
@@ -55,6 +56,7 @@ class ComponentServer:
 
     def __init__(
         self,
+        name: str,
         flags: ServingFlags,
         clock: Clock,
         client: Client,
@@ -63,6 +65,7 @@ class ComponentServer:
     ) -> None:
         """Set up the server. `families` is a callback that returns the process's own metric families."""
         self._flags = flags
+        self._pages = ZPages(name, flags, clock, (*HEALTH_PATHS, "/metrics"))
         self._calls = calls
         self._families = families
         self._tokens = TokenReviewer(client, clock)
@@ -78,9 +81,7 @@ class ComponentServer:
         return optional_client_auth_context(self._flags.server_certificate, self._flags.server_key, self._flags.ca)
 
     async def handle_request(self, request: StatusRequest) -> StatusResponse:
-        """Answer a health check from any client, or a request for `/metrics` or `/metrics/slis` from an authorized
-        one.
-        """
+        """Answer a health check from any client, or any other request from an authorized one."""
         if request.path in HEALTH_PATHS:
             self._health.observe("ping", request.path[1:], is_healthy=True)
             return StatusResponse(200, b"ok")
@@ -96,7 +97,7 @@ class ComponentServer:
             )
         if request.path == health_metrics.SLI_METRICS_PATH:
             return StatusResponse(200, self._health.render(), CONTENT_TYPE)
-        return NOT_FOUND
+        return self._pages.serve(request.path, request.headers.get("accept", ""))
 
     async def _authorize(self, request: StatusRequest) -> None:
         """Authenticate and authorize a request. Raises ApiError: 401, 403, or another code if the review fails."""

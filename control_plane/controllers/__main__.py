@@ -42,7 +42,9 @@ async def _run(options: Config, host: Host) -> None:
     calls = ApiCallMetrics(host.clock)
     async with build_client(options, "kube-controller-manager", calls) as client:
         manager = ControllerManager(options, host, client)
-        server = ComponentServer(options, host.clock, client, calls, lambda: list(collect_metrics(manager)))
+        server = ComponentServer(
+            "kube-controller-manager", options, host.clock, client, calls, lambda: list(collect_metrics(manager))
+        )
         await run_until_signal(run_together(manager, *([server] if options.listen else [])))
 
 

@@ -27,7 +27,9 @@ async def serve(config: Config) -> None:
     calls = ApiCallMetrics(host.clock)
     async with build_client(config, "kube-scheduler", calls) as client:
         scheduler = Scheduler(config, host, client)
-        server = ComponentServer(config, host.clock, client, calls, lambda: list(scheduler.metrics.metric_families()))
+        server = ComponentServer(
+            "kube-scheduler", config, host.clock, client, calls, lambda: list(scheduler.metrics.metric_families())
+        )
         await run_until_signal(run_together(scheduler, *([server] if config.listen else [])))
     log.info("stopped")
 

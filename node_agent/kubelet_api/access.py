@@ -39,6 +39,9 @@ _SUBRESOURCES: Final = {
     "pods": ("pods", "proxy"),
     "runningpods": ("pods", "proxy"),
     "healthz": ("healthz", "proxy"),
+    "checkpoint": ("checkpoint",),
+    "statusz": ("statusz",),
+    "flagz": ("configz",),
     "configz": ("configz", "proxy"),
 }
 """The subresources for each first path segment. Permission for any one of them is enough."""

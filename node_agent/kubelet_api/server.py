@@ -20,6 +20,7 @@ from argosy.base.errors import describe_error
 from argosy.client import Client
 from argosy.daemon.exposition import CONTENT_TYPE
 from argosy.daemon.status_server import wait_readable
+from argosy.daemon.zpages import ZPages
 from argosy.host import Host
 from argosy.node_agent.kubelet_api import host_logs
 from argosy.node_agent.kubelet_api.access import AccessChecker
@@ -105,6 +106,7 @@ class KubeletServer:
         self._streams = streams
         self._node_name = node_name
         self._access = AccessChecker(node_name, host.clock, client)
+        self._pages = ZPages("kubelet", config, host.clock, ("/configz", "/healthz", "/metrics"))
         self._stats = statistics
         self._health = health
         self._shims = shims or ShimManager()
@@ -168,6 +170,8 @@ class KubeletServer:
         }.get(parts[0])
         if handler is not None:
             return await handler(request, parts[1:])
+        if parts[0] == "checkpoint":
+            return _text(501, "container checkpoints (ContainerCheckpoint) are not supported")
         if request.method != "GET":
             return _text(405, "method not allowed")
         match parts:
@@ -179,6 +183,8 @@ class KubeletServer:
                 return _pods(await self._lookup.running_pods())
             case ["configz"] if self._stats is not None:
                 return _json(self._stats.configz())
+            case ["flagz" | "statusz" as name]:
+                return self._page(f"/{name}", request.headers.get("Accept", ""))
             case ["logs", *rest]:
                 return await self._host_logs(request, "/".join(rest))
             case ["metrics", "slis"] if self._health is not None:
@@ -186,6 +192,12 @@ class KubeletServer:
             case ["stats" | "metrics", *_]:
                 return await self._statistics(parts)
         return _text(404, "404 page not found")
+
+    def _page(self, path: str, accept: str) -> web.StreamResponse:
+        from aiohttp import web
+
+        page = self._pages.serve(path, accept)
+        return web.Response(status=page.code, body=page.body, headers={"Content-Type": page.content_type})
 
     async def _statistics(self, parts: list[str]) -> web.StreamResponse:
         found = self._stats

@@ -140,7 +140,7 @@ async def main(config: Config) -> None:
             )
             proxy.metrics.rule_counts = [mode.rule_counts for mode in used if isinstance(mode, IptablesApplier)]
             status = ProxyStatusEndpoints(
-                config.proxy_mode, config.health_timeout_s, host.clock, proxy.metrics, proxy.node, calls
+                config.proxy_mode, config.health_timeout_s, host.clock, proxy.metrics, proxy.node, calls, config
             )
             jobs += [proxy, *status.build_servers(config.healthz_bind_address, config.metrics_bind_address)]
             watch.subscribe(functools.partial(removed_rules.report_rule_loss, config.proxy_mode, proxy.rule_loss))

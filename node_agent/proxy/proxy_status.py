@@ -14,6 +14,7 @@ import orjson
 from argosy.daemon.api_calls import ApiCallMetrics
 from argosy.daemon.exposition import CONTENT_TYPE, process_metrics, render_body
 from argosy.daemon.status_server import NOT_FOUND, StatusRequest, StatusResponse, StatusServer
+from argosy.daemon.zpages import ZPages
 from argosy.host import Clock
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.objects import meta
@@ -34,6 +35,7 @@ class ProxyStatusEndpoints:
         metrics: ProxyMetrics,
         node: Callable[[], JsonObject | None],
         calls: ApiCallMetrics,
+        config: object,
     ) -> None:
         """Create the endpoints. The proxy is unhealthy if a change waits longer than `health_timeout_s`."""
         self._mode = mode
@@ -42,6 +44,7 @@ class ProxyStatusEndpoints:
         self._metrics = metrics
         self._node = node
         self._calls = calls
+        self._pages = ZPages("kube-proxy", config, clock, ("/healthz", "/metrics", "/proxyMode"))
 
     def build_servers(self, healthz: str, metrics: str) -> list[StatusServer]:
         """Return the proxy's health and metrics HTTP servers for these addresses, leaving out a server whose address
@@ -64,7 +67,7 @@ class ProxyStatusEndpoints:
         return StatusResponse(200 if is_healthy else 503, orjson.dumps(body), "application/json")
 
     async def serve_metrics(self, request: StatusRequest) -> StatusResponse:
-        """Answer a request on the proxy's metrics port, which serves `/metrics`, `/proxyMode` and `/healthz`."""
+        """Answer a request on the proxy's metrics port."""
         match request.path:
             case "/metrics":
                 return StatusResponse(
@@ -78,7 +81,7 @@ class ProxyStatusEndpoints:
                 return StatusResponse(200, self._mode.encode())
             case "/healthz":
                 return StatusResponse(200, b"ok")
-        return NOT_FOUND
+        return self._pages.serve(request.path, request.headers.get("accept", ""))
 
     def _is_staying(self) -> bool:
         node = self._node()

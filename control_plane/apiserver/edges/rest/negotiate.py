@@ -14,6 +14,7 @@ from functools import lru_cache
 
 from argosy import versions
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
+from argosy.daemon.accept_header import parse_accept
 from argosy.objects import errors
 
 JSON_MEDIA_TYPE = "application/json"
@@ -48,38 +49,6 @@ class ResponseFormat:
     media_type: str = JSON_MEDIA_TYPE
 
 
-@dataclass(frozen=True)
-class _Clause:
-    media: str
-    parameters: dict[str, str]
-    weight: float
-
-
-def _weight(text: str) -> float:
-    try:
-        return min(max(float(text), 0.0), 1.0)
-    except ValueError:
-        return 1.0
-
-
-def _clauses(accept: str) -> list[_Clause]:
-    """Parse an Accept header into clauses, ordered by descending `q` and then by position.
-
-    As in upstream, `q=0` makes a clause the last choice and does not exclude it.
-    """
-    found: list[_Clause] = []
-    for text in accept.split(","):
-        media, *rest = (part.strip() for part in text.split(";"))
-        if not media:
-            continue
-        parameters: dict[str, str] = {}
-        for part in rest:
-            key, _, value = part.partition("=")
-            parameters[key.strip().lower()] = value.strip().strip('"')
-        found.append(_Clause(media.lower(), parameters, _weight(parameters.get("q", "1"))))
-    return sorted(found, key=lambda clause: -clause.weight)
-
-
 def _not_acceptable_error(allowed: Sequence[ResponseForm], protobuf_forms: Sequence[ResponseForm]) -> errors.ApiError:
     text = "only the following media types are accepted: application/json, application/yaml"
     if ResponseForm.PLAIN in protobuf_forms:
@@ -106,7 +75,7 @@ def _negotiate(
 ) -> ResponseFormat:
     if not accept.strip():
         return ResponseFormat()
-    clauses = _clauses(accept)
+    clauses = parse_accept(accept)
     for clause in clauses:
         if clause.media not in (*_ANY, YAML_MEDIA_TYPE, PROTOBUF):
             continue
@@ -137,7 +106,7 @@ def choose_media_type(accept: str, offers: Sequence[str]) -> str | None:
     """Return the media type in `offers` that the Accept header prefers, or None if it accepts none of them.
     If it accepts any type, the first one is returned.
     """
-    for clause in _clauses(accept or "*/*"):
+    for clause in parse_accept(accept or "*/*"):
         for offer in offers:
             if clause.media in (offer, "*/*", offer.partition("/")[0] + "/*"):
                 return offer

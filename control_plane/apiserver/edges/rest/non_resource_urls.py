@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import asdict
 from typing import Final
 
 import orjson
@@ -26,7 +25,8 @@ from argosy.control_plane.apiserver.edges.rest.negotiate import (
 from argosy.control_plane.apiserver.pipeline.pipeline import path_not_found_error
 from argosy.control_plane.apiserver.types.protobuf import MEDIA_TYPE as PROTOBUF
 from argosy.control_plane.apiserver.types.protobuf import encode
-from argosy.daemon import health_metrics
+from argosy.daemon import health_metrics, zpages
+from argosy.host import Clock
 
 ALWAYS_ALLOWED_PATHS: Final = ("/healthz", "/livez", "/readyz")
 """Paths that are served without authorization (upstream's `--authorization-always-allow-paths`)."""
@@ -74,6 +74,7 @@ class NonResourceHandler:
         metrics: ApiServerMetrics,
         health: HealthEndpoints,
         config: Config,
+        clock: Clock,
     ) -> None:
         self._discovery = discovery
         self._openapi = openapi
@@ -81,6 +82,7 @@ class NonResourceHandler:
         self._metrics = metrics
         self._health = health
         self._config = config
+        self._pages = zpages.ZPages("kube-apiserver", config, clock, (*ALWAYS_ALLOWED_PATHS, "/metrics", "/version"))
 
     def is_public(self, path: str) -> bool:
         """Return whether the path is served without an authorization check."""
@@ -109,8 +111,9 @@ class NonResourceHandler:
             return responses.bytes_response(http, self._metrics.render(), 200, self._metrics.content_type)
         if path == health_metrics.SLI_METRICS_PATH:
             return responses.bytes_response(http, self._health.metrics.render(), 200, self._metrics.content_type)
-        if path == "/flagz":
-            return responses.text_response(http, _flags(self._config), 200)
+        if path in zpages.GATE_BY_PATH:
+            page = self._pages.serve(path, http.headers.get("Accept", ""))
+            return responses.bytes_response(http, page.body, page.code, page.content_type)
         if path == "/.well-known/openid-configuration" and self._tokens is not None:
             return responses.bytes_response(http, orjson.dumps(self._openid()))
         if path == "/openid/v1/jwks" and self._tokens is not None:
@@ -124,7 +127,7 @@ class NonResourceHandler:
         versions = [f"/apis/{group}/{item}" for group, found in self._discovery.groups() for item in found]
         fixed = ["/.well-known/openid-configuration", "/api", "/api/v1", "/apis", "/healthz", "/livez", "/metrics"]
         fixed += [
-            "/flagz",
+            *zpages.enabled_paths(),
             health_metrics.SLI_METRICS_PATH,
             "/openapi/v2",
             "/openapi/v3",
@@ -223,17 +226,3 @@ def _with_etag(http: web.BaseRequest, body: bytes, media: str) -> web.StreamResp
     if http.headers.get("If-None-Match") == etag:
         return web.Response(status=304, headers={"ETag": etag})
     return responses.bytes_response(http, body, 200, media, {"ETag": etag, "Vary": "Accept"})
-
-
-def _flags(config: Config) -> str:
-    """Return the text of /flagz, which lists the value of every command-line flag, including defaults.
-
-    This reveals no private keys, because flags hold only the paths of key files.
-    """
-    lines = ["kube-apiserver flagz"]
-    for name, value in sorted(asdict(config).items()):
-        shown = (
-            ",".join(value) if isinstance(value, tuple) else str(value).lower() if isinstance(value, bool) else value
-        )
-        lines.append(f"{name.replace('_', '-')}={shown}")
-    return "\n".join(lines) + "\n"

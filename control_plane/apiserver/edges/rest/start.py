@@ -53,7 +53,9 @@ async def start_rest_server(
     )
     documents = LazyOpenApi(parts.kinds, parts.catalog, parts.resources, parts.crd_controller.served_versions)
     openapi = MergedOpenApi(documents.current_documents, aggregation.services, aggregation.documents)
-    endpoints = NonResourceHandler(discovery, lambda: openapi, parts.tokens, parts.metrics, health, config)
+    endpoints = NonResourceHandler(
+        discovery, lambda: openapi, parts.tokens, parts.metrics, health, config, host.clock
+    )
     streams: Callable[[web.BaseRequest, ApiPath, User], Awaitable[web.StreamResponse]] = StreamingSubresources(
         parts, config
     ).handle

@@ -18,7 +18,7 @@ def endpoint_slice(at, name="web-1"):
 
 
 def status(clock, metrics, node=None):
-    return ProxyStatusEndpoints("nftables", 60, clock, metrics, lambda: node, ApiCallMetrics(clock))
+    return ProxyStatusEndpoints("nftables", 60, clock, metrics, lambda: node, ApiCallMetrics(clock), None)
 
 
 def sync(metrics, *, all_of_it=True):
