@@ -19,6 +19,8 @@ KUBELET_CLIENT_SIGNER: Final = "kubernetes.io/kube-apiserver-client-kubelet"
 KUBELET_SERVING_SIGNER: Final = "kubernetes.io/kubelet-serving"
 NODES_GROUP: Final = "system:nodes"
 NODE_USER_PREFIX: Final = "system:node:"
+USER_UID_OID: Final = "1.3.6.1.4.1.57683.2"
+"""The attribute of a client certificate's subject that holds the user's UID."""
 SOURCE_ADDRESS_KEY: Final = "authentication.argosy.dev/address"
 """The key in a CSR's `spec.extra` that holds the node's source address, as seen by the API server."""
 _USAGES: Final = {

@@ -45,6 +45,7 @@ from argosy.control_plane.apiserver.pipeline.virtual.identity_reviews import Ide
 from argosy.control_plane.apiserver.pipeline.virtual.virtual_kinds import VirtualResourceDispatcher
 from argosy.control_plane.apiserver.pipeline.webhook_client import WebhookClient
 from argosy.control_plane.apiserver.state.cache.feeder import CacheFeeder
+from argosy.control_plane.apiserver.state.identity import server_id
 from argosy.control_plane.apiserver.state.resources import ResourceRegistry
 from argosy.control_plane.apiserver.state.service_endpoints import ServiceResolver
 from argosy.control_plane.apiserver.state.storage.encryption.transformer import EncryptionTransformer
@@ -138,7 +139,7 @@ def build_components(
     flows = FlowControl(resources, config.max_requests_inflight + config.max_mutating_requests_inflight)
     pipeline = RequestPipeline(context, authorization, _subresources(config, tokens), virtual, flows)
     aggregation = AggregationLayer.from_config(config, resources, counted, endpoints, host.clock)
-    metrics = _metrics(pipeline, counted, aggregation, admitted, encryption)
+    metrics = _metrics(pipeline, counted, aggregation, admitted, encryption, auth=authentication, config=config)
     return ServerComponents(
         encryption=encryption,
         store=store,
@@ -167,6 +168,9 @@ def _metrics(
     aggregation: AggregationLayer,
     admitted: AdmissionMetrics,
     encryption: EncryptionTransformer,
+    *,
+    auth: Authenticator,
+    config: Config,
 ) -> ApiServerMetrics:
     resources, feeder = pipeline.context.resources, pipeline.context.feeder
     apis = resources.require(aggregated.APISERVICE_GROUP, aggregated.APISERVICE_RESOURCE).cache
@@ -177,6 +181,7 @@ def _metrics(
         encryption.metric_families,
         lambda: object_count_metrics(resources),
         lambda: bookmark_metrics(feeder),
+        lambda: auth.oidc.metric_families(server_id(config)) if auth.oidc else [],
     )
     return ApiServerMetrics(
         pipeline.flow_control, pipeline.request_metrics, lambda: [entry.obj for entry in apis.entries()], further
@@ -196,14 +201,20 @@ def _authentication(
     http: PooledHttpClient,
 ) -> Authenticator:
     listed = static_tokens.read_token_file(config.token_auth_file) if config.token_auth_file else {}
-    anonymous = modes.allows_anonymous(config.authorization_mode, config.anonymous_auth)
+    anonymous = config.anonymous_auth
+    paths: frozenset[str] = frozenset()
     bootstrap = BootstrapTokenAuthenticator(host.clock, resources)
     oidc = None
     if config.authentication_config or config.oidc_issuer_url or config.oidc_client_id:
         from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
+        from argosy.control_plane.apiserver.access.auth.oidc_config import read_anonymous
 
         oidc = OidcAuthenticator(config, http, host.clock)
-    return Authenticator(tokens, bootstrap, listed, config.audiences, anonymous=anonymous, oidc=oidc)
+        anonymous, paths = read_anonymous(config)
+    anonymous = modes.allows_anonymous(config.authorization_mode, anonymous)
+    return Authenticator(
+        tokens, bootstrap, listed, config.audiences, anonymous=anonymous, anonymous_paths=paths, oidc=oidc
+    )
 
 
 def _subresources(config: Config, tokens: ServiceAccountTokens | None) -> SubresourceDispatcher:

@@ -116,6 +116,7 @@ class Config:
         200, "added to --max-requests-inflight to give the concurrency limit"
     )
     compaction_interval_s: float = option(300.0, "seconds between etcd compactions; 0: never")
+    identity_lease_renew_s: float = option(0.0, "seconds between renewals of this server's Lease; 0: it has none")
     endpoint_lease_s: float = option(
         15.0,
         "seconds until an advertised address expires unless its server renews it; 0: do not "

@@ -20,6 +20,7 @@ from argosy.control_plane.apiserver.background.flow_status import FLOW_SCHEMA_RE
 from argosy.control_plane.apiserver.background.policy_status import PolicyStatusController
 from argosy.control_plane.apiserver.background.recorder import ChangeRecorder
 from argosy.control_plane.apiserver.bootstrap import kubernetes_service, objects, rbac_objects, service_addresses
+from argosy.control_plane.apiserver.bootstrap.identity_lease import IdentityLease
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.edges.rpc.api import GrpcApi
 from argosy.control_plane.apiserver.pipeline.faults.injector import FaultInjector
@@ -138,6 +139,9 @@ class ApiServer:
             tasks.append(background.spawn(self.components.crd_controller.run(), "custom-resources"))
             await self._until_stopped(self._bootstrap(), tasks)
             await self._until_stopped(self.components.crd_controller.wait_synced(), tasks)
+            if self.config.identity_lease_renew_s > 0:
+                identity = IdentityLease(self.pipeline, self.config, self._host)
+                tasks.append(background.spawn(identity.run(), "identity-lease"))
             await self._set_up_recording()
             if self._faults is not None:
                 tasks.append(background.spawn(self._faults.run(), "api-faults"))

@@ -45,6 +45,7 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
         listen=(f"[{address}]:{port}" if ":" in address else f"{address}:{port}",),
         advertise_address=_advertised(flags, address),
         advertise_port=port,
+        identity_lease_renew_s=900.0,
         certificate=certificate,
         key=key,
         client_ca=flags.get_string("client-ca-file"),

@@ -216,6 +216,8 @@ def _api_server(
             *store,
             *config.feature_flags,
             *("--listen-grpc", ",".join(grpc), *several),
+            # An idle API-only cluster should write next to nothing.
+            *("--identity-lease-renew-s", "900" if config.api_only else "10"),
             *("--advertise-address", ip, "--advertise-port", str(item.port)),
             *("--ca", f"{pki}/ca.crt", "--client-ca", f"{pki}/ca.crt"),
             *("--certificate", f"{pki}/apiserver.crt", "--key", f"{pki}/apiserver.key"),

@@ -28,18 +28,20 @@ class Authenticator:
         audiences: Sequence[str],
         *,
         anonymous: bool,
+        anonymous_paths: frozenset[str] = frozenset(),
         oidc: OidcAuthenticator | None = None,
     ) -> None:
         """Set up the authenticators.
 
         `static_tokens` maps static tokens to users. Static, bootstrap and OIDC tokens are valid for `audiences`, the
-        API server's own. `anonymous` allows requests without credentials.
+        API server's own. `anonymous` allows requests without credentials, only to `anonymous_paths` if there are any.
         """
         self._tokens = tokens
         self._bootstrap = bootstrap
         self._static_tokens = static_tokens
         self._audiences = tuple(audiences)
         self._anonymous = anonymous
+        self._anonymous_paths = anonymous_paths
         self.oidc = oidc
 
     async def fetch_missing_keys(self, authorization: str) -> None:
@@ -51,7 +53,7 @@ class Authenticator:
         if self.oidc is not None and (token := _bearer_token(authorization)):
             await self.oidc.fetch_missing_keys(token)
 
-    def authenticate(self, certificate: User | None, authorization: str) -> User:
+    def authenticate(self, certificate: User | None, authorization: str, path: str = "") -> User:
         """Return the user of a request, or the anonymous user if it has no credentials.
 
         Raises ApiError 401 if the token is invalid, or if it is missing and anonymous access is disabled.
@@ -63,7 +65,7 @@ class Authenticator:
                 return self.authenticate_token(token)[0]
             except TokenError:
                 raise errors.unauthorized() from None
-        if not self._anonymous:
+        if not self._anonymous or (self._anonymous_paths and path not in self._anonymous_paths):
             raise errors.unauthorized()
         return ANONYMOUS
 

@@ -1,4 +1,4 @@
-"""Authenticate the ID tokens of OIDC issuers. This module is imported only if an issuer is configured.
+"""Authenticate the ID tokens of OIDC issuers. This module is imported only if the flags call for it.
 
 Verification is synchronous and uses the keys at hand. Callers first await `fetch_missing_keys`, so that the first
 token that is signed with a new key is accepted.
@@ -14,13 +14,15 @@ from typing import Final, NoReturn
 
 import jwt
 
+from argosy import logs
 from argosy.control_plane.apiserver.access.auth import oidc_config
 from argosy.control_plane.apiserver.access.auth.oidc_claims import ClaimMapper
 from argosy.control_plane.apiserver.access.auth.oidc_id_token import parse_standard_claims
-from argosy.control_plane.apiserver.access.auth.oidc_keys import IssuerKeys, UnknownKeyError
+from argosy.control_plane.apiserver.access.auth.oidc_keys import IssuerKeys, UnknownKeyError, metric_hash
 from argosy.control_plane.apiserver.access.auth.tokens import MAX_CACHED_TOKENS, TokenError
 from argosy.control_plane.apiserver.config import Config
 from argosy.control_plane.apiserver.state.request import User
+from argosy.daemon.exposition import MetricLines, render_family
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
 from argosy.wire.http import HttpClient
@@ -31,10 +33,13 @@ MAX_ID_TOKEN_CHARS: Final = 64 << 10
 RETRY_INTERVAL_S: Final = 10.0
 REFRESH_INTERVAL_S: Final = 3600.0
 """How long a key that the issuer has withdrawn may still be accepted."""
+RELOAD_INTERVAL_S: Final = 60.0
+log = logs.get("apiserver.auth.oidc")
 
 
 @dataclass(frozen=True)
 class _Issuer:
+    entry: JsonObject
     audiences: list[str]
     keys: IssuerKeys
     mapper: ClaimMapper
@@ -48,19 +53,80 @@ class OidcAuthenticator:
 
         Raises ValueError if the configuration is invalid, and OSError if a file is unreadable.
         """
-        algorithms = oidc_config.ALGORITHMS if config.authentication_config else config.oidc_signing_algs
-        self._issuers = {
-            entry["issuer"]["url"]: _Issuer(
-                entry["issuer"]["audiences"], IssuerKeys(entry["issuer"], algorithms, http, clock), ClaimMapper(entry)
-            )
-            for entry in oidc_config.read_issuers(config)
-        }
+        self._config = config
+        self._http = http
         self._clock = clock
+        self._anonymous = oidc_config.read_anonymous(config)
+        self._issuers: dict[str, _Issuer] = {}
+        self._issuers = self._read_issuers()
         self._verified: OrderedDict[str, tuple[User, float]] = OrderedDict()
+
+    def _read_issuers(self) -> dict[str, _Issuer]:
+        """Return the configured issuers by URL. One whose settings have not changed keeps its keys."""
+        config = self._config
+        algorithms = oidc_config.ALGORITHMS if config.authentication_config else config.oidc_signing_algs
+        found = {}
+        for entry in oidc_config.read_issuers(config):
+            settings = entry["issuer"]
+            issuer = self._issuers.get(settings["url"])
+            if issuer is None or issuer.entry != entry:
+                keys = IssuerKeys(settings, algorithms, self._http, self._clock)
+                issuer = _Issuer(entry, settings["audiences"], keys, ClaimMapper(entry))
+            found[settings["url"]] = issuer
+        return found
+
+    def reload(self) -> bool:
+        """Read `--authentication-config` again, and return whether it has changed. An invalid file is ignored."""
+        try:
+            if oidc_config.read_anonymous(self._config) != self._anonymous:
+                raise ValueError("anonymous cannot change without a restart")
+            issuers = self._read_issuers()
+        except (OSError, ValueError) as error:
+            log.warning("cannot reload the authentication configuration", error=str(error))
+            return False
+        if issuers == self._issuers:
+            return False
+        self._issuers = issuers
+        self._verified.clear()
+        return True
 
     async def run(self) -> None:
         """Keep every issuer's keys fresh until cancelled. An unreachable issuer does not delay the server's start."""
-        await asyncio.gather(*(_refresh_periodically(issuer.keys) for issuer in self._issuers.values()))
+        while True:
+            async with asyncio.TaskGroup() as group:
+                tasks = [group.create_task(_refresh_periodically(issuer.keys)) for issuer in self._issuers.values()]
+                try:
+                    await self._wait_for_change()
+                except asyncio.CancelledError:
+                    # A reload, in contrast, lets fetches finish, because requests may be waiting for them.
+                    for issuer in self._issuers.values():
+                        issuer.keys.cancel_refresh()
+                    raise
+                for task in tasks:
+                    task.cancel()
+
+    async def _wait_for_change(self) -> None:
+        while True:
+            await asyncio.sleep(RELOAD_INTERVAL_S)
+            if self._config.authentication_config and self.reload():
+                return
+
+    def metric_families(self, server_id: str) -> list[MetricLines]:
+        """Return the metrics about the last fetches of each issuer's keys."""
+        prefix = "apiserver_authentication_jwt_authenticator_jwks_fetch_last"
+        labels = ("apiserver_id_hash", "jwt_issuer_hash")
+        keys = {
+            (metric_hash(server_id.encode()), metric_hash(url.encode())): item.keys
+            for url, item in self._issuers.items()
+        }
+        times = {(*names, result): at for names, item in keys.items() for result, at in item.fetched_at.items()}
+        hashes = {(*names, item.key_set_hash): 1 for names, item in keys.items() if item.key_set_hash}
+        return [
+            render_family(
+                "gauge", f"{prefix}_timestamp_seconds", "Time of the last fetch", times, (*labels, "result")
+            ),
+            render_family("gauge", f"{prefix}_key_set_info", "Hash of the last key set", hashes, (*labels, "hash")),
+        ]
 
     async def fetch_missing_keys(self, token: str) -> None:
         """Fetch the signing keys of an ID token's OIDC issuer again if none of the known keys verifies the token."""
@@ -120,9 +186,6 @@ def _issuer_url(claims: JsonObject) -> str:
 
 
 async def _refresh_periodically(keys: IssuerKeys) -> None:
-    try:
-        while True:
-            await keys.refresh()
-            await asyncio.sleep(REFRESH_INTERVAL_S if keys.is_loaded else RETRY_INTERVAL_S)
-    finally:
-        keys.cancel_refresh()
+    while True:
+        await keys.refresh()
+        await asyncio.sleep(REFRESH_INTERVAL_S if keys.is_loaded else RETRY_INTERVAL_S)

@@ -1,4 +1,4 @@
-"""Read the OIDC issuers from `--authentication-config` or the `--oidc-*` flags.
+"""Read `--authentication-config`, or the OIDC issuer in the `--oidc-*` flags.
 
 Both become entries of AuthenticationConfiguration's `jwt` list. The rules follow upstream's
 pkg/kubeapiserver/options/authentication.go and k8s.io/apiserver/pkg/apis/apiserver/validation.
@@ -14,7 +14,7 @@ from urllib.parse import urlsplit
 
 from argosy.config_file.documents import parse_documents, read_text
 from argosy.config_file.schema import (
-    AnyType,
+    BooleanType,
     Field,
     ListType,
     RecordType,
@@ -67,7 +67,7 @@ _FILE: Final = _record(
     apiVersion=StringType([f"apiserver.config.k8s.io/{version}" for version in ("v1", "v1beta1", "v1alpha1")]),
     kind=StringType(["AuthenticationConfiguration"]),
     jwt=ListType(_JWT),
-    anonymous=AnyType(),
+    anonymous=_record(enabled=BooleanType(), conditions=ListType(_record("path", path=_TEXT))),
 )
 
 
@@ -81,7 +81,7 @@ def read_issuers(config: Config) -> list[JsonObject]:
     ):
         raise ValueError("--authentication-config and the --oidc-* flags are mutually exclusive; remove one of them")
     else:
-        entries, source = _read_file(config.authentication_config), config.authentication_config
+        entries, source = list(_read_file(config.authentication_config).get("jwt", ())), config.authentication_config
     if len(entries) > MAX_ISSUERS:
         raise ValueError(f"{source}: jwt may have at most {MAX_ISSUERS} entries")
     taken = {config.service_account_issuer}
@@ -99,16 +99,27 @@ def read_issuers(config: Config) -> list[JsonObject]:
     return entries
 
 
-def _read_file(path: str) -> list[JsonObject]:
+def read_anonymous(config: Config) -> tuple[bool, frozenset[str]]:
+    """Return whether anonymous requests are allowed, and the paths to which the file limits them, if it does."""
+    section = _read_file(config.authentication_config).get("anonymous") if config.authentication_config else None
+    if section is None:
+        return config.anonymous_auth, frozenset()
+    paths = frozenset(item["path"] for item in section.get("conditions", ()))
+    if not config.anonymous_auth:
+        raise ValueError(f"--anonymous-auth cannot be set when {config.authentication_config} configures anonymous")
+    if paths and not section.get("enabled"):
+        raise ValueError(f"{config.authentication_config}: anonymous.conditions requires anonymous.enabled")
+    return bool(section.get("enabled")), paths
+
+
+def _read_file(path: str) -> JsonObject:
     documents = parse_documents(path, read_text(path))
     if len(documents) != 1:
         raise ValueError(f"{path}: expected one AuthenticationConfiguration, found {len(documents)} documents")
     report = ValidationReport(documents[0])
     body = validate_value(report, _FILE, documents[0].data)
-    if body and "anonymous" in body:
-        report.add_error(("anonymous",), "this field is not supported; use --anonymous-auth")
     report.raise_if_invalid()
-    return list(body.get("jwt", ()))
+    return dict(body)
 
 
 def _entry_from_flags(config: Config) -> JsonObject:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import hashlib
 import math
 import ssl
 from collections.abc import Sequence
@@ -51,6 +52,9 @@ class IssuerKeys:
         self._keys: list[jwt.PyJWK] = []
         self._fetched_s = -math.inf
         self._fetch: asyncio.Task[None] | None = None
+        self.fetched_at: dict[str, float] = {}
+        """The Unix times of the last `success` and the last `failure`."""
+        self.key_set_hash = ""
 
     @property
     def is_loaded(self) -> bool:
@@ -83,16 +87,20 @@ class IssuerKeys:
     async def _fetch_when_due(self) -> None:
         await asyncio.sleep(max(0.0, self._fetched_s + MIN_FETCH_INTERVAL_S - self._clock.monotonic()))
         try:
-            discovery = await self._get(self._discovery_url)
+            discovery, _ = await self._get(self._discovery_url)
             if discovery.get("issuer") != self._url:
                 raise ValueError(f"the discovery document names another issuer, {discovery.get('issuer')!r}")
-            self._keys = _parse_keys((await self._get(str(discovery.get("jwks_uri")))).get("keys"))
+            key_set, body = await self._get(str(discovery.get("jwks_uri")))
+            self._keys = _parse_keys(key_set.get("keys"))
+            self.key_set_hash = metric_hash(body)
+            self.fetched_at["success"] = self._clock.now()
         except (HttpError, ValueError) as error:
+            self.fetched_at["failure"] = self._clock.now()
             log.warning("cannot fetch the keys of an OIDC issuer", issuer=self._url, error=str(error))
         finally:
             self._fetched_s = self._clock.monotonic()
 
-    async def _get(self, url: str) -> JsonObject:
+    async def _get(self, url: str) -> tuple[JsonObject, bytes]:
         if not url.startswith("https://"):
             raise ValueError(f"{url!r} is not an https URL")
         response = await self._http.send(
@@ -103,7 +111,12 @@ class IssuerKeys:
         document = orjson.loads(response.body)
         if not isinstance(document, dict):
             raise ValueError(f"{url} did not respond with a JSON object")
-        return document
+        return document, response.body
+
+
+def metric_hash(data: bytes) -> str:
+    """Return the hash by which metric labels identify an issuer, a key set or an API server."""
+    return f"sha256:{hashlib.sha256(data).hexdigest()}"
 
 
 def _parse_keys(listed: Any) -> list[jwt.PyJWK]:

@@ -17,7 +17,7 @@ from cryptography import x509
 from cryptography.x509.oid import NameOID
 
 from argosy.control_plane.apiserver.state.request import User
-from argosy.objects.certificate_requests import NODE_USER_PREFIX, SOURCE_ADDRESS_KEY
+from argosy.objects.certificate_requests import NODE_USER_PREFIX, SOURCE_ADDRESS_KEY, USER_UID_OID
 
 MAX_CACHED_CERTIFICATES: Final = 1024
 CertificateSubject = tuple[tuple[tuple[str, str], ...], ...]
@@ -29,6 +29,11 @@ def authenticated_user(common_name: str, organizations: tuple[str, ...]) -> User
     system:authenticated.
     """
     return User(common_name, (*organizations, AUTHENTICATED_GROUP))
+
+
+def _with_uid(user: User, uids: list[str]) -> User | None:
+    """Return the user with the UID from its certificate, or None if that is empty or ambiguous."""
+    return replace(user, uid="".join(uids)) if len(uids) <= 1 and all(uids) else None
 
 
 def with_node_address(user: User | None, address: str) -> User | None:
@@ -68,7 +73,8 @@ def _user_of_subject(subject: CertificateSubject) -> User | None:
                 name = value
             elif key == "organizationName":
                 groups.append(value)
-    return authenticated_user(name, tuple(groups)) if name else None
+    uids = [value for part in subject for key, value in part if key == USER_UID_OID]
+    return _with_uid(authenticated_user(name, tuple(groups)), uids) if name else None
 
 
 @lru_cache(MAX_CACHED_CERTIFICATES)
@@ -101,5 +107,6 @@ def _parse(pem: bytes) -> tuple[User | None, float]:
     subject = certificate.subject
     names = [str(item.value) for item in subject.get_attributes_for_oid(NameOID.COMMON_NAME)]
     groups = [str(item.value) for item in subject.get_attributes_for_oid(NameOID.ORGANIZATION_NAME)]
-    user = authenticated_user(names[0], tuple(groups)) if names and names[0] else None
+    uids = [str(item.value) for item in subject if item.oid.dotted_string == USER_UID_OID]
+    user = _with_uid(authenticated_user(names[0], tuple(groups)), uids) if names and names[0] else None
     return user, certificate.not_valid_after_utc.timestamp()

@@ -300,7 +300,7 @@ class RestServer:
                 certificate = x509.with_node_address(x509.user_from_subject(peer.get("subject")), http.remote or "")
                 self._metrics.observe_certificate_expiry(x509.parse_not_after(peer["notAfter"]) - self._clock.now())
         try:
-            return self._authentication.authenticate(certificate, http.headers.get("Authorization", ""))
+            return self._authentication.authenticate(certificate, http.headers.get("Authorization", ""), http.path)
         except ApiError:
             if self._audit is not None:
                 self._audit.audit_failed_authentication(http)

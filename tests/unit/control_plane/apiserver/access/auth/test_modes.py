@@ -64,3 +64,20 @@ def test_malformed_token_file_error_names_the_line(tmp_path: Path) -> None:
     file.write_text("a,b,c\nd\n")
     with pytest.raises(ValueError, match=r"tokens, line 2"):
         static_tokens.read_token_file(str(file))
+
+
+def test_the_authentication_configuration_limits_anonymous_requests_to_its_paths(with_rest, tmp_path: Path) -> None:  # type: ignore[no-untyped-def]
+    async def test(api, http) -> None:  # type: ignore[no-untyped-def]
+        nobody = await api.http_of()
+        found = [(await nobody.call("GET", path))[0].status for path in ("/livez", "/livez/ping", "/version")]
+        assert found == [200, 401, 401]
+
+    file = tmp_path / "authentication.yaml"
+    start = "apiVersion: apiserver.config.k8s.io/v1\nkind: AuthenticationConfiguration\n"
+    file.write_text(start + "anonymous: {enabled: true, conditions: [{path: /livez}]}")
+    with_rest(test, authentication_config=str(file))
+    with pytest.raises(ValueError, match="--anonymous-auth cannot be set"):
+        with_rest(test, authentication_config=str(file), anonymous_auth=False)
+    file.write_text(start + "anonymous: {conditions: [{path: /livez}]}")
+    with pytest.raises(ValueError, match=r"requires anonymous\.enabled"):
+        with_rest(test, authentication_config=str(file))

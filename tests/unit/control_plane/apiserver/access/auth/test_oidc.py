@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import asyncio
+import contextlib
 import json
 
 import grpc
@@ -10,6 +11,7 @@ import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from argosy.control_plane.apiserver.access.auth import oidc as oidc_module
 from argosy.control_plane.apiserver.access.auth import oidc_keys
 from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
@@ -83,6 +85,8 @@ def test_rest_grpc_and_token_reviews_accept_tokens_of_rotated_keys(with_rest, is
         review = {"apiVersion": "authentication.k8s.io/v1", "kind": "TokenReview", "spec": {"token": issuer.token()}}
         assert (await reviews.create(review))["status"]["user"]["groups"] == ["system:authenticated"]
         assert await status(issuer.token(kid="first", sub="withdrawn")) == 401
+        fetches = [line for line in api.server.components.metrics.render().split() if b"jwt_issuer_hash" in line]
+        assert b'result="success"' in fetches[0] and b"key_set_info" in fetches[1]
 
     with_rest(test, oidc_groups_claim="groups", **issuer.flags)
 
@@ -174,7 +178,7 @@ def test_invalid_settings_are_rejected_by_name(issuer) -> None:
         with pytest.raises(ValueError, match=name):
             build(issuer.flags | change)
     for entry, name in (
-        ({"top": {"anonymous": {"enabled": False}}}, "anonymous"),
+        ({"top": {"anonymous": {"enable": False}}}, "anonymous"),
         ({"issuer": {"egressSelectorType": "cluster"}}, "egressSelectorType"),
         ({"issuer": {"audiences": ["a", "b"]}}, "audienceMatchPolicy"),
         ({"issuer": {"certificateAuthority": "text"}}, "PEM"),
@@ -203,3 +207,36 @@ def test_claim_types_are_checked_as_by_kube_apiserver(issuer) -> None:
 
     assert [change for change in WELL_FORMED if not is_accepted(change)] == []
     assert [change for change in MALFORMED if is_accepted(change)] == []
+
+
+def test_a_changed_configuration_file_is_applied_unless_it_is_invalid(issuer, tmp_path, monkeypatch) -> None:
+    monkeypatch.setattr(oidc_module, "RELOAD_INTERVAL_S", 0.01)
+    file, token = tmp_path / "reloaded.json", issuer.token()
+    entries = oidc_module.oidc_config.read_issuers(Config(etcd_servers=(), **issuer.flags))
+
+    def write(**fields) -> None:
+        file.write_text(
+            json.dumps({"apiVersion": "apiserver.config.k8s.io/v1", "kind": "AuthenticationConfiguration", **fields})
+        )
+
+    async def wait_until_accepted(oidc: OidcAuthenticator) -> None:
+        while True:
+            await asyncio.sleep(0.01)
+            with contextlib.suppress(oidc_keys.UnknownKeyError):
+                if oidc.authenticate(token):
+                    return
+
+    async def test() -> None:
+        write()
+        oidc = build({"authentication_config": str(file)})
+        running = asyncio.create_task(oidc.run())
+        write(jwt=entries)
+        await asyncio.wait_for(wait_until_accepted(oidc), 60)
+        running.cancel()
+        for fields in ({"jwt": entries}, {"jwt": [{}]}, {"anonymous": {"enabled": False}}):
+            write(**fields)
+            assert not oidc.reload() and oidc.authenticate(token)
+        write()
+        assert oidc.reload() and oidc.authenticate(token) is None
+
+    asyncio.run(test())

@@ -20,3 +20,9 @@ from argosy.objects.certificate_requests import SOURCE_ADDRESS_KEY
 def test_node_user_carries_its_source_address_as_an_extra(name: str, address: str, told: tuple[str] | None) -> None:
     user = x509.with_node_address(x509.authenticated_user(name, ()), address)
     assert user is not None and user.extra.get(SOURCE_ADDRESS_KEY) == told
+
+
+@pytest.mark.parametrize(("uids", "expected"), [((), ""), (("7",), "7"), (("7", "8"), None), (("",), None)])
+def test_a_subject_may_have_one_uid(uids: tuple[str, ...], expected: str | None) -> None:
+    user = x509.user_from_subject(((("commonName", "jane"),), *((("1.3.6.1.4.1.57683.2", uid),) for uid in uids)))
+    assert (user and user.uid) == expected
