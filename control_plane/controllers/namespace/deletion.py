@@ -25,6 +25,7 @@ log = logs.get("controllers.namespace.deletion")
 
 FINALIZER: Final = "kubernetes"
 PAGE_SIZE: Final = 500
+REDISCOVERY_DELAY_S: Final = 1.0
 MAX_PARALLEL_DELETES: Final = 8
 MAX_FINALIZER_WAIT_S: Final = 8.5
 
@@ -110,7 +111,7 @@ class NamespaceController(Controller):
         pods = [each for each in content if not each.group and each.plural == "pods"]
         for each in pods:
             await self._delete_resource(namespace, each, remains)
-        if remains.object_counts or remains.errors:
+        if remains.requeue_s or remains.errors:
             return
         others = [each for each in content if each not in pods]
         for start in range(0, len(others), MAX_PARALLEL_DELETES):
@@ -131,7 +132,12 @@ class NamespaceController(Controller):
                     await resource.delete(meta.name(obj), namespace=namespace, propagation="Background")
             left = await resource.list(namespace=namespace, limit=PAGE_SIZE)
         except ApiError as error:
-            remains.errors.append(f"{name}: {error.message}")
+            if error.code == 404:
+                # Only the next discovery shows whether the resource is gone, or now served at another version.
+                log.warning("resource is no longer served", namespace=namespace, resource=name)
+                remains.requeue_s = max(remains.requeue_s, REDISCOVERY_DELAY_S)
+            else:
+                remains.errors.append(f"{name}: {error.message}")
             return
         if left.items:
             remains.object_counts[name] = len(left.items) + (left.remaining or 0)

@@ -7,7 +7,7 @@ import pytest
 from argosy.client import Resource
 from argosy.control_plane.controllers.namespace import deletion
 from argosy.control_plane.controllers.namespace.deletion import RemainingContent, deletion_conditions
-from argosy.objects import conditions
+from argosy.objects import conditions, errors
 from tests.scene import scene
 from tests.unit.control_plane.controllers.cluster import Cluster, run
 from tests.unit.control_plane.controllers.garbage_collection.test_controller import config_map
@@ -96,3 +96,26 @@ def test_deletion_errors_are_listed_in_the_content_failure_condition() -> None:
         "ContentDeletionFailed",
         "Failed to delete all resource types, 2 remaining: pods.: no, secrets.: no",
     )
+
+
+@scene(run)
+async def test_a_resource_that_vanishes_after_discovery_is_no_error(
+    cluster: Cluster, *, monkeypatch: pytest.MonkeyPatch, caplog: pytest.LogCaptureFixture
+) -> None:
+    failures = [errors.not_found("", "configmaps", "")]
+
+    async def vanishing(self, **arguments):
+        if failures:
+            raise failures.pop()
+        return await delete_collection(self, **arguments)
+
+    delete_collection = Resource.delete_collection
+    monkeypatch.setattr(Resource, "delete_collection", vanishing)
+    cluster.start_controllers("namespace-controller")
+    await cluster.create("namespaces", {"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": "n"}})
+    await cluster.create("configmaps", {"metadata": {"name": "x", "namespace": "n"}})
+    await cluster.delete("namespaces", "n")
+    await cluster.settle(5)
+    assert await cluster.get("namespaces", "n") is None
+    assert not await cluster.list("configmaps", "n")
+    assert not [record for record in caplog.records if record.levelname == "ERROR"]
