@@ -328,10 +328,9 @@ class PodRunner:
                 self._crash_loop(container, self._crashes.delay_s(name))
                 return wait_s
             self._crashes.record_failure(name, now, failed_at=ended_at)
+        allocated = {**local.reporter.pod_with_status, "spec": meta.spec(local.pod)}
         try:
-            container_id = await self._starter.start(
-                local.reporter.pod_with_status, container, sandbox_id, config, pod_state
-            )
+            container_id = await self._starter.start(allocated, container, sandbox_id, config, pod_state)
         except StartError as error:
             local.status.waiting[name] = WaitingState(error.reason, error.message)
             log.info("container is waiting", pod=meta.key(local.pod), container=name, reason=error.reason)

@@ -473,3 +473,15 @@ async def test_checkpoint_without_pod_level_resources_starts_no_resize(world: Wo
         await asyncio.sleep(30)
         assert world.events("ResizeStarted") == []
         assert world.status("default/web")["allocatedResources"] == {"cpu": "1", "memory": "72Mi"}
+
+
+@scene(run_on_node)
+async def test_restarted_container_does_not_inherit_a_pending_pod_level_limit(world: World) -> None:
+    put(world, container({}), resources=make_resources("1", limit_cpu="1"))
+    await world.wait_for_ready("default/web")
+    world.api.change("pods", "default/web", {"spec": {"resources": make_resources("5", limit_cpu="5")}})
+    await world.wait_until(lambda: pending_condition(world))
+    (row,) = await world.runtime.list_containers()
+    world.runtime.kill(row.id, 1)
+    await world.wait_until(lambda: world.container("default/web")["restartCount"] == 1)
+    assert (await runtime_resources(world)).cpu_quota_us == 100_000
