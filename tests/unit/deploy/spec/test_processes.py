@@ -303,6 +303,8 @@ def test_node_stop_timeout_covers_the_shutdown_grace_period() -> None:
             (parsed.shutdown_grace_period, made["agent"]["node_stop_s"], node_stop.node_shutdown_timeout_s(config))
         )
     assert waits == [("30s", 40.0, 48.0), ("0s", 0.0, 8.0), ("2m", 130.0, 138.0)]
+    by_priority = replace(JOINED, flags={"agent": ["--shutdown-grace-period-by-pod-priority=0=60,9=100"]})
+    assert node_stop.node_shutdown_timeout_s(by_priority) == 188.0
 
 
 def test_programs_are_run_from_where_they_were_installed(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
