@@ -8,6 +8,8 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
+from argosy.control_plane.apiserver.types.schema.structural.prune_and_default import prune
+from argosy.control_plane.apiserver.types.schema.structural.structure import parse_schema
 from argosy.explore import rendering
 from argosy.explore.core.checks.spec_changes import Change, list_changes
 from argosy.explore.project.installation import PEERINGS, find_crd, find_scope, place
@@ -88,6 +90,10 @@ def _find_version(obj: JsonObject, crds: Sequence[JsonObject]) -> JsonObject:
     )
 
 
+def _find_schema(obj: JsonObject, crds: Sequence[JsonObject]) -> JsonObject:
+    return (_find_version(obj, crds).get("schema") or {}).get("openAPIV3Schema") or {}
+
+
 def _find_referenced(repository: Repository, directory: Path, samples: Sequence[JsonObject]) -> list[Path]:
     """Return the files in `directory` that have only Secrets and ConfigMaps, of which the samples name one."""
     kinds = ("Secret", "ConfigMap")
@@ -118,6 +124,8 @@ def build_scenario(
     if unused := {crd["spec"]["names"]["kind"] for crd in crds} - {*PEERINGS, *(obj["kind"] for _, obj in objects)}:
         notes.append(f"The scenario has no sample of {', '.join(sorted(unused))}.")
     for _, obj in objects:
+        if (schema := _find_schema(obj, crds)) and (dropped := prune(obj, parse_schema(schema))):
+            notes.append(f"{obj['kind']} {meta.name(obj)} loses fields that its CRD lacks: {', '.join(dropped)}.")
         if meta.spec(obj).get("nodeName") and not str(obj["spec"]["nodeName"]).startswith("hollow-"):
             notes.append(
                 f"{obj['kind']} {meta.name(obj)} uses node {FIRST_NODE} instead of {obj['spec']['nodeName']}."
@@ -137,7 +145,7 @@ def _build_change(samples: Sequence[tuple[str, JsonObject]], crds: Sequence[Json
     """Return the step with the change that is most likely valid, if there is any."""
     candidates = []
     for where, obj in samples:
-        schema = _find_version(obj, crds).get("schema", {}).get("openAPIV3Schema", {})
+        schema = _find_schema(obj, crds)
         valid = (change for change in list_changes(obj, schema) if not change.is_bad and change.value is not None)
         candidates += [(change, where, obj) for change in valid]
     if not candidates:

@@ -130,3 +130,12 @@ def test_a_restore_among_the_fixtures_of_tests_is_left_out_and_named(root: Path)
     project = inference.infer(root, Configuration())
     assert project.config.samples == ["tests/app.yaml"]
     assert "The scenario has no sample of AppRestore." in project.notes
+
+
+def test_an_outdated_sample_loses_its_unknown_fields(root: Path) -> None:
+    schema = "{type: object, properties: {spec: {type: object, properties: {replicas: {type: integer}}}}}"
+    strict = f"preserveUnknownFields: false, validation: {{openAPIV3Schema: {schema}}}, names:"
+    (root / "deploy/crds/app.yaml").write_text(CRD.replace("names:", strict))
+    project = inference.infer(root, Configuration())
+    assert project.settings.actions[0].objects[0][1]["spec"] == {"replicas": 1}
+    assert "App web-sample loses fields that its CRD lacks: spec.login." in project.notes
