@@ -47,9 +47,13 @@ def drop_disabled_fields(kind: str, obj: JsonObject, old: JsonObject | None = No
     managedFields is not changed, so the field manager that set them still owns them.
     """
     plan = _plan(versions.current(), kind)
+    if not plan.tree:
+        return
     if not versions.is_enabled("ContainerRestartRules") and versions.is_enabled("ContainerRestartPolicyDropping"):
         _drop_restart_policies(obj, plan.paths_by_gate.get("ContainerRestartRules", []))
-    if not _has_any(obj, plan.tree):
+    # A status update shares its spec with the stored object, and so need not walk it.
+    changed = {key: value for key, value in obj.items() if value is not old.get(key)} if old else obj
+    if not _has_any(changed, plan.tree):
         return
     for gate, paths in plan.paths_by_gate.items():
         if not any(_holders(old, path) for path in paths):

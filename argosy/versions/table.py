@@ -127,6 +127,9 @@ GATES: Final = {
     "KubeletCrashLoopBackOffMax": Gate("off off on on"),
     "KubeletEnsureSecretPulledImages": Gate("off off on on"),
     "KubeletPSI": Gate("off on on ON"),
+    "KubeletPodResourcesDynamicResources": Gate("off on on ON"),
+    "KubeletPodResourcesGet": Gate("off on on ON"),
+    "KubeletServiceAccountTokenForCredentialProviders": Gate("off on on on"),
     "MatchLabelKeysInPodTopologySpread": Gate(
         "on on on on", fields="PodSpec.topologySpreadConstraints.*.matchLabelKeys"
     ),
@@ -243,9 +246,8 @@ FIXED_GATES: Final = {
     "off off off on": "UnknownVersionInteroperabilityProxy WatchCacheInitializationPostStartHook",
     "off off on on": "InformerResourceVersion WatchListClient",
     "off on ON ON": "DisableAllocatorDualWrite",
-    "off on on ON": "ExternalServiceAccountTokenSigner KubeletPodResourcesDynamicResources KubeletPodResourcesGet",
-    "off on on on": "KubeletServiceAccountTokenForCredentialProviders ListFromCacheSnapshot "
-    "WindowsGracefulNodeShutdown",
+    "off on on ON": "ExternalServiceAccountTokenSigner",
+    "off on on on": "ListFromCacheSnapshot WindowsGracefulNodeShutdown",
     "on ON ON ON": "APIServerTracing AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
     "AuthorizeWithSelectors ConsistentListFromCache JobPodReplacementPolicy "
     "KubeletCgroupDriverFromCRI KubeletTracing MultiCIDRServiceAllocator NodeSwap "

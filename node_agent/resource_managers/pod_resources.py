@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from argosy import versions
 from argosy.node_agent.pod.claim_interface import ClaimPreparer, PreparedClaim
 from argosy.node_agent.resource_managers.managers import ResourceManagers
 from argosy.node_agent.topology import requests
@@ -29,6 +30,8 @@ def build_get_response(
     """Return the serialized response to the pod-resources API's Get call for one pod. Raises RpcError if the pod is
     unknown.
     """
+    if not versions.is_enabled("KubeletPodResourcesGet"):
+        raise RpcError(Code.UNKNOWN, "PodResources API Get method disabled")
     request = pb.GetPodResourcesRequest.FromString(message)
     for pod in pods:
         if (meta.namespace(pod), meta.name(pod)) == (request.pod_namespace, request.pod_name):
@@ -56,17 +59,19 @@ def _pod(managers: ResourceManagers, claims: ClaimPreparer, pod: JsonObject) -> 
     """Return a pod's resources, omitting regular init containers, whose resources later containers reuse."""
     uid, passing, memory = meta.uid(pod), requests.non_sidecar_init_names(pod), managers.policies.memory
     blocks = memory.assignments.get(uid, {}) if memory is not None else {}
+    lists_claims = versions.is_enabled("KubeletPodResourcesDynamicResources")
     found = pb.PodResources(name=meta.name(pod), namespace=meta.namespace(pod))
     for container in requests.containers_in_start_order(pod):
         name = container["name"]
         if name not in passing:
             grants = managers.devices.container_allocations(uid, name)
+            used = claims.claims_for_container(pod, container) if lists_claims else ()
             found.containers.add(
                 name=name,
                 devices=_devices({resource: grant.devices for resource, grant in grants.items()}),
                 cpu_ids=sorted(managers.exclusive_cpus(uid, name)),
                 memory=_memory(blocks.get(name, ())),
-                dynamic_resources=[_claim(claim) for claim in claims.claims_for_container(pod, container)],
+                dynamic_resources=[_claim(claim) for claim in used],
             )
     return found
 

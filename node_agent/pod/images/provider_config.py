@@ -12,6 +12,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from typing import Final
 
+from argosy import versions
 from argosy.config_file.documents import ConfigFileError, parse_documents, read_text
 from argosy.config_file.schema import (
     BooleanType,
@@ -190,6 +191,8 @@ def _faults(provider: ProviderConfig, before: Sequence[ProviderConfig]) -> Itera
         yield f"{program} is not executable: chmod +x it"
     if token is None:
         return
+    if not versions.is_enabled("KubeletServiceAccountTokenForCredentialProviders"):
+        yield "tokenAttributes needs the feature gate KubeletServiceAccountTokenForCredentialProviders"
     if not token.audience:
         yield "serviceAccountTokenAudience must not be empty"
     if provider.api_version != PROVIDER_API_VERSIONS[0]:
