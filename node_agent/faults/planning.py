@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import contextlib
+import glob
 import os
 from collections.abc import Callable
 from dataclasses import dataclass, field
@@ -84,7 +85,7 @@ class Planner:
             limits = (find_container(worker.pod, container.name) or {}).get("resources", {}).get("limits") or {}
             limit_bytes = quantity.parse_value(limits.get("memory", 0))
             cgroups = self._cgroups(worker.uid, container.id)
-            if not cgroups and self.pod_cgroup_dirs(worker.uid):
+            if not cgroups and (self.pod_cgroup_dirs(worker.uid) or self._has_ended(worker)):
                 continue  # The container has just exited.
             injection = Injection(
                 f"{key}/{container.id}",
@@ -121,6 +122,9 @@ class Planner:
             raise NotApplicable(f"{name} needs Argosy's own pod network, but this node uses another CNI plugin")
         if (sandbox := worker.observer.last_state.ready_sandbox) is None:
             return []
+        netns = find_network_namespace(sandbox.id)
+        if not netns and self._has_ended(worker):
+            return []
         network = meta.spec(fault).get("network") or {}
         injection = Injection(
             key,
@@ -131,7 +135,7 @@ class Planner:
             ports=tuple(network.get("ports") or ()),
             is_exclusive=bool(network.get("exclusive")),
             peers=peer_addresses(fault),
-            netns=find_network_namespace(sandbox.id),
+            netns=netns,
             search_domains=(f"{meta.namespace(worker.pod)}.svc.{domain}", f"svc.{domain}", domain),
         )
         return [injection] if injection.addresses else []
@@ -151,7 +155,7 @@ class Planner:
         shim_pid = self.shims.shim_pid(sandbox.id)
         # The injection ends with these cgroups, so the shim's PID is never used after another process may have it.
         cgroups = self._cgroups(worker.uid, sandbox.id)
-        if not cgroups and (shim_pid or not running):
+        if not cgroups and (shim_pid or not running or self._has_ended(worker)):
             return []  # The sandbox has just stopped.
         effects = pod_faults.effects(fault)
         return [
@@ -159,6 +163,12 @@ class Planner:
                 f"{key}/{sandbox.id}", effects, deadline_s, cgroups=cgroups, shim_pid=shim_pid, volume_rule=rule
             )
         ]
+
+    def _has_ended(self, worker: PodWorker) -> bool:
+        """Return whether the cgroups show that a pod's sandbox and containers are gone, which is observed later."""
+        if not (directories := self.pod_cgroup_dirs(worker.uid)):
+            return worker.is_stopping
+        return not any(glob.glob("*/", root_dir=directory) for directory in directories)
 
     def _cgroups(self, pod_uid: str, container_id: str) -> tuple[str, ...]:
         found: list[str] = []
