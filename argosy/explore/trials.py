@@ -14,6 +14,7 @@ from argosy.explore.core.findings import EFFECTS, Failure, Finding, find_group, 
 from argosy.explore.core.identity import identify, merge_ids
 from argosy.explore.core.points import Point
 from argosy.explore.core.report import Report
+from argosy.explore.core.trace import Ref
 from argosy.explore.learning import Learning
 from argosy.explore.pool import Pool
 from argosy.explore.run.job import Job, Outcome
@@ -41,6 +42,7 @@ class Trials:
         self._suspected: list[Failure] = []
         self._confirming: list[tuple[Failure, asyncio.Event]] = []
         self._errors = 0
+        self._racy_fields: set[tuple[Ref, str]] = set()
 
     def close(self) -> None:
         """End the control runs that no failure needed."""
@@ -67,6 +69,7 @@ class Trials:
                 outcome = await self._learning.run(lambda: self._build_job(point))
             if outcome is not None and outcome.failure and not outcome.has_fired:
                 # A race has kept the run from getting to its fault, which is still untested.
+                self._remember_race(outcome)
                 again = await self._learning.run(build_job)
                 if again is not None and not again.error:
                     self._note_failure_without_fault(outcome.failure)
@@ -107,6 +110,10 @@ class Trials:
             self._confirming.remove(entry)
             entry[1].set()
 
+    def _remember_race(self, outcome: Outcome) -> None:
+        found = outcome.failure.differences if outcome.failure and not outcome.has_fired else ()
+        self._racy_fields |= {(item.target, item.path) for item in found if item.aspect == "field"}
+
     def _note_error(self, run: str, outcome: Outcome) -> Result:
         self._errors += 1
         if self._errors <= MAX_ERROR_NOTES:
@@ -129,6 +136,7 @@ class Trials:
             replay = await (early_replays.pop() if early_replays else self._replay(point))
             if replay.error:
                 return self._note_error(f"The replay of {point}", replay)
+            self._remember_race(replay)
             if replay.failure is None or not replay.is_tested or not have_same_cause(failure, replay.failure):
                 continue
             clean = await asyncio.shield(control) if control else Outcome()
@@ -185,4 +193,6 @@ class Trials:
 
     def _build_job(self, point: Point | None) -> Job:
         job = self._learning.job
+        if point is not None and point.is_injected:  # The other checks would blame a racy field on their change.
+            job = replace(job, racy_fields=set(self._racy_fields))
         return replace(job, point=point, settings=replace(job.settings, patience_s=self._report.patience_s))

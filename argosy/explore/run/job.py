@@ -12,7 +12,7 @@ from msgspec import Struct, field
 from argosy.explore.core.findings import Failure
 from argosy.explore.core.points import Point
 from argosy.explore.core.timeline import Timeline
-from argosy.explore.core.trace import Trace
+from argosy.explore.core.trace import Ref, Trace
 from argosy.explore.settings import Settings
 from argosy.objects.types import JsonObject
 
@@ -38,6 +38,8 @@ class Job(Struct, kw_only=True):
     """The constantly changing fields that earlier clean runs found."""
     revision_offset: int = 0
     """How many writes precede the run. It differs between clean runs, so that stored resourceVersions do too."""
+    racy_fields: set[tuple[Ref, str]] = set()
+    """The fields that have ended up wrong without a fault. They do not keep a run from getting to its fault."""
     linger_step: int | None = None
     """A step after which to wait as long as a faulty run would, to see what the operator does by itself."""
     starts_late: bool = False

@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.findings import Difference, Failure
 from argosy.explore.core.points import THROTTLED_REQUESTS
+from argosy.explore.core.trace import Ref
 from argosy.explore.run.injection import RECOVERY_QUIET_S, Injection
 from argosy.explore.run.job import Job
 from argosy.explore.run.world import RunFailed, World
@@ -53,6 +54,7 @@ class Settling:
         self._report_idle = report_idle
         self._patience_s = job.settings.patience_s or PATIENCE_S
         self._compared = _Comparison(objects_version=-1, step=0, differences=[])
+        self._tolerated: set[tuple[Ref, str]] = set()
 
     async def wait_for_silence(self) -> None:
         """Wait until the operator and the cluster have been inactive for a while. Raises RunFailed if they never
@@ -116,7 +118,7 @@ class Settling:
                     raise self._fail(detail, self._compare(baseline, index))
                 continue
             calm_at_s = activity.elapsed_s
-            differences = self._compare(baseline, index)
+            differences = self._without_races(self._compare(baseline, index))
             extra = baseline.find_extra_effects(self._world.trace, self._job.point)
             failure = Failure("differs", self._world.tracer.step, extra + differences)
             if not failure.differences and self._is_ready(baseline, index):
@@ -145,6 +147,12 @@ class Settling:
             await activity.next_tick()
         differences = baseline.find_extra_effects(self._world.trace, None) + self._compare(baseline, index)
         raise RunFailed(Failure("differs", self._world.tracer.step, differences))
+
+    def _without_races(self, differences: list[Difference]) -> list[Difference]:
+        """Return the differences without the racy fields that were already wrong before the fault fired."""
+        if not self._injection.fired_s and self._world.activity.unchanged_s > IDLE_AFTER_S:
+            self._tolerated |= self._job.racy_fields & {(item.target, item.path) for item in differences}
+        return [item for item in differences if (item.target, item.path) not in self._tolerated]
 
     def _is_calm(self, baseline: Baseline, window_s: float) -> bool:
         activity = self._world.activity

@@ -29,7 +29,9 @@ _EXPECTED: Final = re.compile(
     r"being terminated|is terminating|server rejected our request|no new finalizers|metadata\.uid"
 )
 """Matches the rejections that a correct operator gets in a race, such as a JSON patch whose test fails."""
-_MISSING: Final = re.compile(r"not ?found|does not exist|no match(es|ing)|credentials", re.IGNORECASE)
+_MISSING: Final = re.compile(
+    r"not ?found|does not exist|no match(es|ing)|credentials|missing .{0,20}(secret|config ?map)", re.IGNORECASE
+)
 _BUILT_IN_FINALIZER: Final = re.compile(r"(.*\.)?kubernetes\.io/.*|foregroundDeletion|orphan")
 Snapshot = Mapping[Ref, JsonObject]
 

@@ -28,15 +28,16 @@ class PeriodicActivity:
         assert self.elapsed_s < 300, "the wait never ends"
 
 
-def wait_for_state(activity: PeriodicActivity) -> None:
+def wait_for_state(activity: PeriodicActivity, *wrong: str, fired_s: float = 1) -> None:
     """Wait with little patience, while the objects are right but one watch has not been reopened."""
     world = mock.Mock(activity=activity, operators=[])
     world.tracer.watches = Counter()
     world.objects.count_unfinished.return_value = 0
     baseline = mock.Mock(steps=[mock.Mock(unfinished=0, watches={"pods"})], is_polling=False)
-    baseline.compare.return_value = baseline.find_extra_effects.return_value = []
-    job = mock.Mock(settings=mock.Mock(patience_s=2.0))
-    injection = mock.Mock(is_crashing=False, required_quiet_s=RECOVERY_QUIET_S)
+    baseline.compare.return_value = [mock.Mock(target="web", path=path) for path in wrong]
+    baseline.find_extra_effects.return_value = []
+    job = mock.Mock(settings=mock.Mock(patience_s=2.0), racy_fields={("web", "racy")})
+    injection = mock.Mock(is_crashing=False, fired_s=fired_s, required_quiet_s=RECOVERY_QUIET_S)
     asyncio.run(Settling(world, job, injection, mock.Mock()).wait_for_state(baseline, 0))
 
 
@@ -52,3 +53,10 @@ def test_an_operator_that_keeps_changing_objects_fails(period_ms: int, limit_s: 
     with pytest.raises(RunFailed):
         wait_for_state(activity)
     assert activity.elapsed_s < limit_s
+
+
+def test_a_racy_field_is_tolerated_only_before_the_fault() -> None:
+    wait_for_state(PeriodicActivity(5000, is_change=False), "racy", fired_s=0)
+    for path, fired_s in (("racy", 1), ("other", 0)):
+        with pytest.raises(RunFailed):
+            wait_for_state(PeriodicActivity(5000, is_change=False), path, fired_s=fired_s)
