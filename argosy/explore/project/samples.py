@@ -121,11 +121,10 @@ def build_scenario(
     # A repository may have the same sample in several API versions.
     samples = {(item.obj["kind"], meta.key(item.obj)): (item.where, item.obj) for item in own}
     objects = list(samples.values())
+    _drop_outdated(objects, crds, notes)
     if unused := {crd["spec"]["names"]["kind"] for crd in crds} - {*PEERINGS, *(obj["kind"] for _, obj in objects)}:
         notes.append(f"The scenario has no sample of {', '.join(sorted(unused))}.")
     for _, obj in objects:
-        if (schema := _find_schema(obj, crds)) and (dropped := prune(obj, parse_schema(schema))):
-            notes.append(f"{obj['kind']} {meta.name(obj)} loses fields that its CRD lacks: {', '.join(dropped)}.")
         if meta.spec(obj).get("nodeName") and not str(obj["spec"]["nodeName"]).startswith("hollow-"):
             notes.append(
                 f"{obj['kind']} {meta.name(obj)} uses node {FIRST_NODE} instead of {obj['spec']['nodeName']}."
@@ -139,6 +138,17 @@ def build_scenario(
         Action("apply", "the samples again", objects),
     ]
     return [Action("apply", "what the samples need", others)] * bool(others), steps
+
+
+def _drop_outdated(samples: list[tuple[str, JsonObject]], crds: Sequence[JsonObject], notes: list[str]) -> None:
+    """Remove the samples with fields that their CRD lacks. The last one of its kind only loses those fields."""
+    for where, obj in list(samples):
+        if (schema := _find_schema(obj, crds)) and (unknown := prune(obj, parse_schema(schema))):
+            verb = "loses"
+            if sum(other["kind"] == obj["kind"] for _, other in samples) > 1:
+                samples.remove((where, obj))
+                verb = "is left out, because it has"
+            notes.append(f"{obj['kind']} {meta.name(obj)} {verb} fields that its CRD lacks: {', '.join(unknown)}.")
 
 
 def _build_change(samples: Sequence[tuple[str, JsonObject]], crds: Sequence[JsonObject]) -> list[Action]:

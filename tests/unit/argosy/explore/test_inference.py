@@ -139,3 +139,7 @@ def test_an_outdated_sample_loses_its_unknown_fields(root: Path) -> None:
     project = inference.infer(root, Configuration())
     assert project.settings.actions[0].objects[0][1]["spec"] == {"replicas": 1}
     assert "App web-sample loses fields that its CRD lacks: spec.login." in project.notes
+    valid = APP.replace("login: admin, replicas: 1", "replicas: 2").replace("web-", "new-")
+    (root / "examples/the-simple-one.yaml").write_text(f"{APP}\n---\n{valid}")
+    created = inference.infer(root, Configuration()).settings.actions[0].objects
+    assert [obj["spec"] for _, obj in created] == [{"replicas": 2}]
