@@ -12,6 +12,7 @@ from typing import Final, NamedTuple
 from argosy import versions
 from argosy.config_file.documents import FieldPath
 from argosy.config_file.schema import ValidationReport
+from argosy.versions.released import was_accepted_in_files
 
 CATCH_ALL_GATES: Final = ("AllAlpha", "AllBeta")
 _PLUGINS: Final = """
@@ -54,10 +55,17 @@ def merge_gates(report: ValidationReport, lists: Iterable[SettingList], version:
             elif not is_on and not versions.is_known_gate(name):
                 report.add_note(path, f"{name} has no effect, because Kubernetes {version} has no such gate")
             elif why := versions.gate_problem(name, is_on, version):
-                report.add_unsupported(path, why)
+                _report_gate(report, path, name, is_on, why)
             elif merged.setdefault(name, is_on) != is_on:
                 report.add_unsupported(path, f"{name} must have the same value for all components")
     return [f"{name}={str(is_on).lower()}" for name, is_on in merged.items()]
+
+
+def _report_gate(report: ValidationReport, path: FieldPath, name: str, is_on: bool, why: str) -> None:
+    if was_accepted_in_files(name, is_on):
+        report.add_note(path, f"{name} is ignored: {why}")
+    else:
+        report.add_unsupported(path, why)
 
 
 def check_kubelet_gates(report: ValidationReport, lists: Iterable[SettingList]) -> None:
@@ -67,7 +75,8 @@ def check_kubelet_gates(report: ValidationReport, lists: Iterable[SettingList]) 
         settings = versions.parse_gates(merge_gates(report, [item], versions.DEFAULT_VERSION))
         defaults = versions.FeatureSet().enabled
         if switched := [name for name, is_on in settings.items() if defaults.get(name, is_on) != is_on]:
-            report.add_unsupported(item.path, f"{', '.join(switched)} cannot be switched here: {advice}")
+            for name in switched:
+                _report_gate(report, item.path, name, settings[name], f"{name} cannot be switched here: {advice}")
         elif settings:
             report.add_note(item.path, f"has no effect: {advice}")
 

@@ -5,10 +5,12 @@ Any other flag would protect or change something that Argosy cannot, so it is re
 
 from __future__ import annotations
 
+import sys
 from typing import Final
 
 from argosy import versions
 from argosy.deploy.envtest.command_line import FlagSet, FlagSpec, UsageError
+from argosy.versions.released import was_accepted_by_envtest
 
 PROGRAM: Final = "kube-apiserver"
 
@@ -146,8 +148,19 @@ def read_features(flags: FlagSet) -> versions.FeatureSet:
     version = flags.get_string("emulated-version").removeprefix("kube=")
     gates = [item.strip().removeprefix("kube:") for item in flags.get_strings("feature-gates")]
     try:
-        return versions.FeatureSet(version, gates)
+        return versions.FeatureSet(version, gates if version else _drop_ignored_gates(gates))
     except ValueError as error:
         given = {"emulated-version": version, "feature-gates": ",".join(gates)}
         shown = " ".join(f"--{name}={value}" for name, value in given.items() if value)
         raise UsageError(f"{shown}: {error}") from None
+
+
+def _drop_ignored_gates(gates: list[str]) -> list[str]:
+    """Return the settings without those that are accepted only for compatibility, and warn about those."""
+    kept = []
+    for name, is_on in versions.parse_gates(gates).items():
+        if (why := versions.gate_problem(name, is_on)) and was_accepted_by_envtest(name, is_on):
+            print(f"{PROGRAM}: {name} is ignored: {why}", file=sys.stderr)
+        else:
+            kept.append(f"{name}={is_on}")
+    return kept

@@ -42,7 +42,10 @@ def test_reserved_memory_is_written_as_the_kubelets_flag() -> None:
     ("text", "complaint"),
     [
         (HEAD + "maxpods: 7", "line 3, maxpods: Argosy has no such setting (7); did you mean maxPods?"),
-        (HEAD + "featureGates: {EnvFiles: false}", "the cluster's feature gates, which --feature-gates sets"),
+        (
+            HEAD + "featureGates: {PodLevelResources: false}",
+            "the cluster's feature gates, which --feature-gates sets",
+        ),
         (HEAD + "featureGates: {Warp: true}", "line 3, featureGates: Argosy does not implement the feature Warp"),
         ("kind: Cluster\nnodes: []", "line 1, kind: 'Cluster': expected KubeletConfiguration"),
         ("reservedMemory: [{numaNode: 0}]", "reservedMemory[0]: limits is missing"),

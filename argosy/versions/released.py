@@ -1,0 +1,48 @@
+"""The feature gate settings that release 0.4.0 accepted without acting on them.
+
+Files and test suites that have one must still start, so it gets a note where it would otherwise be rejected.
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+_ON_IN_FILES: Final = """
+AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors AuthorizeWithSelectors CPUManager
+CPUManagerPolicyBetaOptions CPUManagerPolicyOptions CRDValidationRatcheting ContainerRestartRules ContainerStopSignals
+CustomResourceFieldSelectors DRAAdminAccess DRAConsumableCapacity DRADeviceBindingConditions DRADeviceTaints
+DRAExtendedResource DRAPartitionableDevices DRAPrioritizedList DRAResourceClaimDeviceStatus
+DRAResourceClaimGranularStatusAuthorization DRASchedulerFilterTimeout DevicePluginCDIDevices DevicePlugins
+DisableCPUQuotaWithExclusiveCPUs DynamicResourceAllocation ElasticIndexedJob EphemeralContainers HPAContainerMetrics
+ImageVolume InPlacePodVerticalScaling InPlacePodVerticalScalingAllocatedStatus JobBackoffLimitPerIndex JobManagedBy
+JobPodFailurePolicy JobPodReplacementPolicy JobSuccessPolicy KubeletEnsureSecretPulledImages
+KubeletPodResourcesDynamicResources KubeletPodResourcesGet KubeletPodResourcesListUseActivePods
+KubeletServiceAccountTokenForCredentialProviders MatchLabelKeysInPodAffinity MatchLabelKeysInPodTopologySpread
+MaxUnavailableStatefulSet MemoryManager MultiCIDRServiceAllocator MutatingAdmissionPolicy NFTablesProxyMode
+NodeInclusionPolicyInPodTopologySpread PodDisruptionConditions PodHostIPs PodIndexLabel PodLevelResources
+PodLifecycleSleepAction PodObservedGenerationTracking PodReadyToStartContainersCondition PodSchedulingReadiness
+PodTopologyLabelsAdmission PreventStaticPodAPIReferences ProcMountType RecursiveReadOnlyMounts ResourceHealthStatus
+ResourceHealthStatusMessage ServerSideApply ServiceAccountNodeAudienceRestriction ServiceTrafficDistribution
+SidecarContainers StatefulSetAutoDeletePVC StatefulSetStartOrdinal SupplementalGroupsPolicy TopologyManager
+TopologyManagerPolicyBetaOptions TopologyManagerPolicyOptions UserNamespacesSupport ValidatingAdmissionPolicy
+WatchList
+"""
+_OFF_IN_ENVTEST: Final = """
+APIServingWithRoutine AllAlpha AllowUnsafeMalformedObjectDeletion CBORServingAndStorage CPUManagerPolicyAlphaOptions
+CSIVolumeHealth ClusterTrustBundle ClusterTrustBundleProjection ContainerStopSignals CoordinatedLeaderElection
+CrossNamespaceVolumeDataSource DRADeviceTaintRules DRANodeAllocatableResources DRAResourcePoolStatus
+DRAWorkloadResourceClaims GangScheduling GenericWorkload ManifestBasedAdmissionControlConfig MutablePVNodeAffinity
+PodCertificateRequest PodLevelResourceManagers PodsAPI RuntimeClassInImageCriApi SELinuxMount ShardedListAndWatch
+StorageVersionAPI StorageVersionMigrator TaintTolerationComparisonOperators TopologyAwareWorkloadScheduling
+UserNamespacesHostNetworkSupport VolumeLimitScaling WorkloadAwarePreemption WorkloadWithJob
+"""
+
+
+def was_accepted_in_files(name: str, is_on: bool) -> bool:
+    """Return whether 0.4.0 accepted a gate's value in a configuration file."""
+    return is_on == (name in _ON_IN_FILES.split())
+
+
+def was_accepted_by_envtest(name: str, is_on: bool) -> bool:
+    """Return whether 0.4.0 accepted a gate's value in the flags of envtest's kube-apiserver."""
+    return is_on != (name in _OFF_IN_ENVTEST.split())
