@@ -73,7 +73,7 @@ def validate_pod_template(
         own = [
             volume for volume in spec.get("volumes") or () if all(volume.get("name") != v["name"] for v in volumes)
         ]
-        errors = validate_template({**template, "spec": {**spec, "volumes": [*own, *volumes]}}, "spec.template")
+        errors = validate_template({**template, "spec": {**spec, "volumes": [*volumes, *own]}}, "spec.template")
     else:
         errors = validate_template(template, "spec.template")
     return errors + _validate_long_running(spec, kind_name)

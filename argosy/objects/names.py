@@ -344,6 +344,11 @@ def normalize_legacy_ip(text: str) -> str:
     return f"{address}/{bits}" if slash else str(address)
 
 
+def looks_like_ip(text: str) -> bool:
+    """Return whether a hostname is an IP address, even if it has leading zeros (upstream's `ParseIPSloppy`)."""
+    return not check_ip(_without_zeros(text))
+
+
 def check_legacy_ip(text: object) -> list[str]:
     """Validate an IP address in a field that is older than strict validation (`IsValidIPForLegacyField`)."""
     return check_ip(normalize_legacy_ip(str(text)))

@@ -275,9 +275,12 @@ FIXED_GATES: Final = {
 CHANGES: Final = {
     "ContainerRestartPolicyDropping": "1.34",
     "ExternalIPsDeprecation": "1.36",
+    "HPAAPIVersionValidation": "1.34",
+    "InitContainerResizePolicyValidation": "1.36",
     "MemoryLimitDecrease": "1.34",
     "PodResizeAdmission": "1.36",
     "PreferCloseDeprecation": "1.35",
+    "StatefulSetTemplateValidation": "1.34",
 }
 """The behaviors that upstream changed without a gate, each under a name of Argosy's and with its first version."""
 

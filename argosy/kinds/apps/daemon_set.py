@@ -38,6 +38,8 @@ def default(obj: JsonObject) -> None:
         for field, value in (("maxUnavailable", 1), ("maxSurge", 0)):
             if rolling.get(field) is None:
                 rolling[field] = value
+    elif strategy.get("rollingUpdate") is not None:
+        strategy["rollingUpdate"] = {"maxUnavailable": 0, "maxSurge": 0, **strategy["rollingUpdate"]}
     if spec.get("revisionHistoryLimit") is None:
         spec["revisionHistoryLimit"] = DEFAULT_HISTORY_LIMIT
     default_template(spec)
@@ -63,6 +65,11 @@ def prepare_create(obj: JsonObject) -> None:
         ("currentNumberScheduled", "desiredNumberScheduled", "numberMisscheduled", "numberReady"), 0
     )
     _set_template_generation(obj, max(1, template_generation(obj)))
+
+
+def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
+    """Keep the template's generation, which belongs to the spec although it is served as an annotation."""
+    _set_template_generation(new, template_generation(old))
 
 
 def prepare_update(new: JsonObject, old: JsonObject) -> None:
@@ -153,6 +160,7 @@ DAEMON_SET = Kind(
     validate_status_update=validate_status_update,
     prepare_create=prepare_create,
     prepare_update=prepare_update,
+    prepare_status_update=prepare_status_update,
     columns=(
         columns.integer_column(
             "Desired", "status", "desiredNumberScheduled", description="Nodes that should run a pod."

@@ -143,19 +143,26 @@ def validate(obj: JsonObject) -> list[FieldError]:
     template = spec.get("template") or {}
     # The controller overwrites hostname and subdomain, so the template's values are not validated.
     pods = {key: value for key, value in meta.spec(template).items() if key not in ("hostname", "subdomain")}
-    return errors + workload.validate_selector_and_template(
+    errors += workload.validate_selector_and_template(
         {**spec, "template": {**template, "spec": pods}},
         "statefulset",
         "StatefulSet",
         volumes=build_pvc_volumes(spec),
         selector_error="",
     )
+    if versions.is_enabled("StatefulSetTemplateValidation"):
+        return errors
+    always_checked = ("spec.template.spec.restartPolicy", "spec.template.spec.activeDeadlineSeconds")
+    return [
+        error for error in errors if error.field in always_checked or not error.field.startswith("spec.template.spec")
+    ]
 
 
 def validate_create(obj: JsonObject) -> list[FieldError]:
     """Validate volumeClaimTemplates and serviceName. They are immutable, so this is needed only on create."""
     spec = obj.get("spec") or {}
-    errors, service = _validate_claims(spec), spec.get("serviceName")
+    errors = _validate_claims(spec) if versions.is_enabled("StatefulSetTemplateValidation") else []
+    service = spec.get("serviceName")
     if service:
         errors += [invalid_value("spec.serviceName", service, text) for text in names.check_dns_label(service)]
     return errors

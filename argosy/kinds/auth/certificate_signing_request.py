@@ -170,12 +170,30 @@ def prepare_update(new: JsonObject, old: JsonObject) -> None:
     new["spec"] = old.get("spec")
 
 
-def prepare_status_update(new: JsonObject, old: JsonObject, _now: str) -> None:
+def prepare_status_update(new: JsonObject, old: JsonObject, now: str) -> None:
     """Discard any edits that a status update makes to a CSR's existing Approved and Denied conditions."""
     held = {item.get("type"): item for item in columns.get_list(old, "status", "conditions")}
     for index, item in enumerate(columns.get_list(new, "status", "conditions")):
         if item.get("type") in ("Approved", "Denied") and item.get("type") in held:
             new["status"]["conditions"][index] = held[item["type"]]
+    if columns.get_list(new, "status", "conditions"):
+        new["status"]["conditions"] = timestamped_conditions(new, old, now)
+
+
+def timestamped_conditions(new: JsonObject, old: JsonObject, now: str) -> list[JsonObject]:
+    """Return the new conditions with missing times filled in. An unchanged condition keeps its transition time."""
+    transitions = {
+        (item.get("type"), item.get("status")): item.get("lastTransitionTime")
+        for item in reversed(columns.get_list(old, "status", "conditions"))
+    }
+    return [
+        {
+            "lastUpdateTime": now,
+            "lastTransitionTime": transitions.get((item.get("type"), item.get("status"))) or now,
+            **item,
+        }
+        for item in columns.get_list(new, "status", "conditions")
+    ]
 
 
 def _types(obj: JsonObject) -> set[str]:

@@ -5,6 +5,7 @@ HPAs are stored as autoscaling/v2 and converted for autoscaling/v1. Upstream: pk
 
 from __future__ import annotations
 
+from argosy import versions
 from argosy.kinds import columns, resource_lists
 from argosy.kinds.autoscaling.horizontal_pod_autoscaler_v1 import HPA_V1
 from argosy.kinds.kind import AGE_COLUMN, Kind, preserve_status, status_subresource
@@ -123,6 +124,8 @@ def _described_api_version(metric: JsonObject) -> str:
 
 
 def _api_version_errors(version: str, may_be_core: bool) -> list[str]:
+    if not versions.is_enabled("HPAAPIVersionValidation"):
+        return []
     if version.count("/") > 1:
         return [f"unexpected GroupVersion string: {version}"]
     if not may_be_core and not version.rpartition("/")[0]:

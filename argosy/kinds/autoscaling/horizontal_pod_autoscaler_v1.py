@@ -26,8 +26,8 @@ _TARGET_FIELDS = {
 }
 _CURRENT_FIELDS = {
     "value": "currentValue",
-    "averageValue": "currentAverageValue",
     "averageUtilization": "currentAverageUtilization",
+    "averageValue": "currentAverageValue",
 }
 
 

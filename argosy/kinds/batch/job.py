@@ -139,7 +139,11 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
         if versions.is_enabled("MutableSchedulingDirectivesForSuspendedJobs") or not meta.status(old).get(
             "startTime"
         ):
-            fixed = {**template, "spec": _with_scheduling(fixed.get("spec") or {}, wanted)}
+            mutable = ("annotations", "labels")
+            metadata = {key: value for key, value in meta.metadata(fixed).items() if key not in mutable}
+            metadata |= {key: value for key, value in meta.metadata(template).items() if key in mutable}
+            template = {"metadata": {}, **template}
+            fixed = {"metadata": metadata, "spec": _with_scheduling(fixed.get("spec") or {}, wanted)}
         if versions.is_enabled("MutablePodResourcesForSuspendedJobs"):
             path = "spec.template.spec"
             template = wanted

@@ -23,7 +23,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
     known = {str(error) for error in _validate({**new, "status": before})}
     errors = [error for error in _validate(new) if str(error) not in known]
     for kind in TERMINAL_CONDITIONS:
-        if conditions.is_true(old, kind) and not conditions.is_true(new, kind):
+        if _is_true(old, kind) and not _is_true(new, kind):
             errors.append(_conditions_error(f"cannot disable the terminal {kind}=True condition"))
     is_elastic = spec.get("completionMode") == INDEXED_MODE and spec.get("completions") == spec.get("parallelism")
     for field in ("failed", "succeeded"):
@@ -40,7 +40,7 @@ def validate_status_update(new: JsonObject, old: JsonObject) -> list[FieldError]
     was, now = ((conditions.get(each, "Suspended") or {}).get("status") for each in (old, new))
     if before.get("startTime") not in (None, began) and not spec.get("suspend") and (was, now) != ("True", "False"):
         errors.append(invalid_value("status.startTime", began, "field is immutable for unsuspended job once set"))
-    if conditions.is_true(old, "SuccessCriteriaMet") and not conditions.is_true(new, "SuccessCriteriaMet"):
+    if _is_true(old, "SuccessCriteriaMet") and not _is_true(new, "SuccessCriteriaMet"):
         errors.append(_conditions_error("cannot disable the SuccessCriteriaMet=True condition"))
     return errors
 
@@ -49,6 +49,12 @@ def _validate(job: JsonObject) -> list[FieldError]:
     status = job.get("status") or {}
     errors = _validate_counts(status) + _validate_conditions(job, status) + _validate_finished(job, status)
     return errors + _validate_indexes(job.get("spec") or {}, status)
+
+
+def _is_true(job: JsonObject, condition_type: str) -> bool:
+    """Return whether any condition of this type is true. A Job may have several."""
+    found = (job.get("status") or {}).get("conditions") or ()
+    return any(item.get("type") == condition_type and item.get("status") == "True" for item in found)
 
 
 def _conditions_error(detail: str) -> FieldError:
@@ -77,8 +83,8 @@ def _validate_counts(status: JsonObject) -> list[FieldError]:
 
 
 def _validate_conditions(job: JsonObject, status: JsonObject) -> list[FieldError]:
-    complete, failed = conditions.is_true(job, "Complete"), conditions.is_true(job, "Failed")
-    target, met = conditions.is_true(job, "FailureTarget"), conditions.is_true(job, "SuccessCriteriaMet")
+    complete, failed = _is_true(job, "Complete"), _is_true(job, "Failed")
+    target, met = _is_true(job, "FailureTarget"), _is_true(job, "SuccessCriteriaMet")
     found = [
         (complete and failed, "cannot set Complete=True and Failed=true conditions"),
         (complete and target, "cannot set Complete=True and FailureTarget=true conditions"),
@@ -101,7 +107,7 @@ def _validate_conditions(job: JsonObject, status: JsonObject) -> list[FieldError
 
 
 def _validate_finished(job: JsonObject, status: JsonObject) -> list[FieldError]:
-    if not (conditions.is_true(job, "Complete") or conditions.is_true(job, "Failed")):
+    if not (_is_true(job, "Complete") or _is_true(job, "Failed")):
         return []
     errors: list[FieldError] = []
     if status.get("active"):

@@ -292,6 +292,8 @@ def _template_labels(spec: JsonObject) -> dict[str, str] | None:
 
 def _selects(selector: JsonObject | None, labels: Mapping[str, str]) -> bool:
     """Return whether the selector matches. Return True if it is invalid, as that is reported elsewhere."""
+    if validate_selector(selector, ""):
+        return True
     try:
         return selectors.from_label_selector(selector).matches(labels)
     except selectors.SelectorError:

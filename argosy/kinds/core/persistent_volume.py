@@ -8,13 +8,14 @@ from argosy.kinds import columns, resource_lists, storage_validation, warnings
 from argosy.kinds.kind import AGE_COLUMN, Kind, ensure_map, preserve_status, status_subresource
 from argosy.kinds.pod.affinity_validation import validate_node_selector
 from argosy.kinds.pod.defaults import default_volume_source
-from argosy.kinds.pod.remote_volumes import validate_remote_volume
+from argosy.kinds.pod.remote_volumes import validate_iscsi_name, validate_remote_volume
 from argosy.kinds.pod.volume_validation import validate_host_path, validate_no_backsteps
 from argosy.kinds.pod.volume_warnings import get_removed_source_warnings
 from argosy.objects import meta, storage
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, not_supported, required
 from argosy.objects.types import JsonObject
 
+_INLINE = "in the context of inline volumes"
 VOLUME_SOURCES = (
     *("hostPath", "gcePersistentDisk", "awsElasticBlockStore", "glusterfs", "flocker", "nfs", "rbd", "quobyte"),
     *("cephfs", "iscsi", "cinder", "fc", "flexVolume", "azureFile", "vsphereVolume", "photonPersistentDisk"),
@@ -72,7 +73,7 @@ def _validate_affinity(affinity: JsonObject) -> list[FieldError]:
     return validate_node_selector(needed, "spec.nodeAffinity.required")
 
 
-def _validate_source(spec: JsonObject, parent: str = "spec") -> list[FieldError]:
+def _validate_source(spec: JsonObject, parent: str, volume_name: str = "") -> list[FieldError]:
     found = storage.volume_source_names(spec)
     if not found:
         return [required(parent, "must specify a volume type")]
@@ -92,12 +93,14 @@ def _validate_source(spec: JsonObject, parent: str = "spec") -> list[FieldError]
         root = posixpath.normpath(source.get("path") or ".") == "/"
         if root and spec.get("persistentVolumeReclaimPolicy") == "Recycle":
             detail = "may not be 'recycle' for a hostPath mount of '/'"
-            errors.append(forbidden_field("spec.persistentVolumeReclaimPolicy", detail))
+            errors.append(forbidden_field(f"{parent}.persistentVolumeReclaimPolicy", detail))
+    elif name == "iscsi":
+        errors += validate_iscsi_name(volume_name, source, f"{path}.targetportal", source.get("targetPortal", ""))
     elif name == "local":
         text = source.get("path") or ""
         errors += validate_no_backsteps(text, f"{path}.path") if text else [required(f"{path}.path")]
-        if not spec.get("nodeAffinity"):
-            errors.append(required("spec.nodeAffinity", "Local volume requires node affinity"))
+        if spec.get("nodeAffinity") is None:
+            errors.append(required(f"{parent}.nodeAffinity", "Local volume requires node affinity"))
     return errors
 
 
@@ -106,7 +109,17 @@ def validate_inline_volume_spec(spec: JsonObject, path: str) -> list[FieldError]
     errors = storage_validation.validate_access_modes(spec.get("accessModes"), f"{path}.accessModes", empty_detail="")
     errors += _validate_source(spec, path)
     if not spec.get("csi"):
-        errors.append(required(f"{path}.csi"))
+        errors.append(required(f"{path}.csi", f"has to be specified {_INLINE}"))
+    errors += [
+        forbidden_field(f"{path}.{field}", f"may not be specified {_INLINE}")
+        for field in ("claimRef", "capacity", "nodeAffinity", "storageClassName")
+        if spec.get(field) is not None
+    ]
+    if spec.get("persistentVolumeReclaimPolicy") not in (None, "Retain"):
+        errors.append(forbidden_field(f"{path}.persistentVolumeReclaimPolicy", f"may only be Retain {_INLINE}"))
+    if spec.get("volumeMode") not in (None, "Filesystem"):
+        detail = f"may not specify volumeMode other than Filesystem {_INLINE}"
+        errors.append(forbidden_field(f"{path}.volumeMode", detail))
     return errors
 
 
@@ -120,7 +133,7 @@ def validate(obj: JsonObject) -> list[FieldError]:
         errors.append(not_supported("spec.persistentVolumeReclaimPolicy", policy, storage.RECLAIM_POLICIES))
     if isinstance(spec.get("nodeAffinity"), dict):
         errors += _validate_affinity(spec["nodeAffinity"])
-    errors += _validate_source(spec)
+    errors += _validate_source(spec, "spec", meta.name(obj))
     errors += storage_validation.validate_class_name(spec.get("storageClassName"), "spec.storageClassName")
     errors += storage_validation.validate_volume_mode(spec.get("volumeMode"), "spec.volumeMode")
     attributes = spec.get("volumeAttributesClassName")

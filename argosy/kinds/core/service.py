@@ -52,7 +52,7 @@ def default(obj: JsonObject) -> None:
         if port.get("targetPort") in (None, 0, "") and port.get("port") is not None:
             port["targetPort"] = port["port"]
     for ingress in columns.get_list(obj, "status", "loadBalancer", "ingress"):
-        if ingress.get("ip") and not ingress.get("ipMode"):
+        if ingress.get("ip") and ingress.get("ipMode") is None:
             ingress["ipMode"] = "VIP"
 
 

@@ -131,9 +131,9 @@ def _validate_cluster_ips(spec: JsonObject) -> list[FieldError]:
             errors.append(invalid_value(path, every, "'None' must be the first and only value"))
     if len(every) > 2:
         errors.append(invalid_value(path, every, "may only hold up to 2 values"))
-    if not errors and not _headless(spec):
-        for index, (address, family) in enumerate(zip(every, families, strict=False)):
-            if (family == "IPv6") is not (":" in address):
+    if not _headless(spec) and not any(names.check_ip(address) for address in every or [first]):
+        for index, (address, family) in enumerate(zip(every or [first], families, strict=False)):
+            if family in IP_FAMILIES and (family == "IPv6") is not (":" in address):
                 detail = f"expected an {family} value as indicated by `ipFamilies[{index}]`"
                 errors.append(invalid_value(f"{path}[{index}]", address, detail))
     return errors
@@ -285,7 +285,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
             errors.append(not_supported(f"{where}.ipMode", mode, IP_MODES))
         if host:
             errors += [invalid_value(f"{where}.hostname", host, text) for text in names.check_dns_subdomain(host)]
-            if not names.check_ip(host):
+            if names.looks_like_ip(host):
                 errors.append(invalid_value(f"{where}.hostname", host, "must be a DNS name, not an IP address"))
     return errors
 

@@ -205,7 +205,9 @@ def _validate_conversion(conversion: JsonObject) -> list[FieldError]:
     strategy = conversion.get("strategy") or ""
     webhook = conversion.get("webhook")
     errors: list[FieldError] = []
-    if strategy not in ("None", "Webhook"):
+    if not strategy:
+        errors.append(required(f"{path}.strategy"))
+    elif strategy not in ("None", "Webhook"):
         errors.append(not_supported(f"{path}.strategy", strategy, ["None", "Webhook"]))
     webhook = webhook if isinstance(webhook, dict) else {}
     client, versions = webhook.get("clientConfig"), webhook.get("conversionReviewVersions") or []

@@ -41,11 +41,11 @@ def default(obj: JsonObject) -> None:
     for version in columns.get_list(obj, "spec", "versions"):
         version.setdefault("served", False)
         version.setdefault("storage", False)
-    conversion = spec.setdefault("conversion", {})
-    if not conversion.get("strategy"):
-        conversion["strategy"] = "None"
+    conversion = spec.setdefault("conversion", {"strategy": "None"})
+    if conversion.get("webhook") in ({}, {"conversionReviewVersions": []}):
+        del conversion["webhook"]
     service = columns.get_path(conversion, "webhook", "clientConfig", "service")
-    if isinstance(service, dict) and not service.get("port"):
+    if isinstance(service, dict) and service.get("port") is None:
         service["port"] = DEFAULT_WEBHOOK_PORT
     if isinstance(obj.get("status"), dict) and not obj["status"].get("storedVersions"):
         _store_version(obj)

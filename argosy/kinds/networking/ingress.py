@@ -26,10 +26,6 @@ def _validate_host(host: str, path: str) -> list[FieldError]:
     return [invalid_value(path, host, text) for text in check(host)]
 
 
-def _is_address(host: str) -> bool:
-    return not names.check_ip(host)
-
-
 def _validate_reference(reference: JsonObject, path: str) -> list[FieldError]:
     """Validate a reference to an object of any kind. Its kind and name must be valid URL path segments."""
     group = reference.get("apiGroup")
@@ -99,7 +95,7 @@ def _validate_rules(rules: list[JsonObject]) -> list[FieldError]:
     for index, rule in enumerate(rules):
         where, host = f"spec.rules[{index}]", str(rule.get("host") or "")
         if host:
-            if _is_address(host):
+            if names.looks_like_ip(host):
                 errors.append(invalid_value(f"{where}.host", host, "must be a DNS name, not an IP address"))
             errors += _validate_host(host, f"{where}.host")
         http = rule.get("http")
@@ -160,7 +156,7 @@ def validate_status_update(new: JsonObject, _old: JsonObject) -> list[FieldError
             errors += [invalid_value(f"{where}.ip", item["ip"], text) for text in names.check_legacy_ip(item["ip"])]
         if item.get("hostname"):
             errors += _validate_host(item["hostname"], f"{where}.hostname")
-            if _is_address(item["hostname"]):
+            if names.looks_like_ip(item["hostname"]):
                 detail = "must be a DNS name, not an IP address"
                 errors.append(invalid_value(f"{where}.hostname", item["hostname"], detail))
     return errors

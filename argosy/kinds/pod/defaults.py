@@ -116,7 +116,8 @@ def default_volume_source(holder: JsonObject) -> None:
         holder["hostPath"].setdefault("type", "")
     for name, defaults in VOLUME_SOURCE_DEFAULTS.items():
         if isinstance(holder.get(name), dict):
-            _fill(holder[name], defaults)
+            for field, value in defaults.items():
+                holder[name].setdefault(field, value)
 
 
 def default_volume(volume: JsonObject) -> None:
@@ -171,10 +172,6 @@ def default_pod_spec(spec: JsonObject) -> None:
     resource_lists.canonicalize_quantities(spec.get("overhead"))
     for side in ("limits", "requests"):
         resource_lists.canonicalize_quantities((spec.get("resources") or {}).get(side))
-    for constraint in spec.get("topologySpreadConstraints") or ():
-        for policy, value in (("nodeAffinityPolicy", "Honor"), ("nodeTaintsPolicy", "Ignore")):
-            if constraint.get(policy) == "":
-                constraint[policy] = value
 
 
 def default_template(holder: JsonObject) -> None:

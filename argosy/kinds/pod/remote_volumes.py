@@ -31,6 +31,9 @@ REQUIRED_FIELDS_BY_SOURCE: Final[Mapping[str, tuple[str, ...]]] = {
     "storageos": ("volumeName",),
     "vsphereVolume": ("volumePath",),
 }
+MAX_PARTITION: Final = 255
+MAX_TENANT_BYTES: Final = 64
+MAX_ISCSI_NAME_BYTES: Final = 64
 MAX_LUN: Final = 255
 _SHOWN: Final = {"gcePersistentDisk": "persistentDisk"}
 _DISKS: Final = {
@@ -45,6 +48,8 @@ _DISK_CHOICES: Final = {
     "cachingMode": ("None", "ReadOnly", "ReadWrite"),
     "kind": ("Dedicated", "Managed", "Shared"),
 }
+_DNS_LABEL_FIELDS: Final = {"storageos": ("volumeName", "volumeNamespace"), "glusterfs": ("endpointsNamespace",)}
+_HOST_AND_PORT: Final = re.compile(r"(\[[^\[\]]*\]|[^:\[\]]*):[^:\[\]]*")
 _REGISTRY: Final = "must be a host:port pair or multiple pairs separated by commas"
 
 
@@ -91,12 +96,55 @@ def validate_remote_volume(
         case "iscsi":
             errors += _validate_iscsi(source, path, persistent)
         case "quobyte":
-            registry = source.get("registry") or ""
-            if not registry:
-                errors.append(required(f"{path}.registry", _REGISTRY))
-            elif any(":" not in pair for pair in registry.split(",")):
-                errors.append(invalid_value(f"{path}.registry", registry, _REGISTRY))
+            errors += _validate_quobyte(source, path)
+        case "awsElasticBlockStore" | "gcePersistentDisk" if not 0 <= source.get("partition", 0) <= MAX_PARTITION:
+            detail = f"must be between 1 and {MAX_PARTITION}, inclusive"
+            errors.append(invalid_value(f"{path}.partition", source["partition"], detail))
+        case "flexVolume":
+            errors += [
+                invalid_value(f"{path}.options[{key}]", key, "kubernetes.io and k8s.io namespaces are reserved")
+                for key in source.get("options") or ()
+                if f".{key.partition('/')[0].lower()}".endswith((".kubernetes.io", ".k8s.io"))
+            ]
+    return errors + _validate_references(name, source, path, persistent)
+
+
+def _validate_references(name: str, source: JsonObject, path: str, persistent: bool) -> list[FieldError]:
+    """Validate the names and namespaces by which a volume source refers to other objects."""
+    errors: list[FieldError] = []
+    if name in ("cinder", "storageos") and source.get("secretRef") is not None:
+        parts = ("name", "namespace") if persistent else ("name",)
+        errors += [required(f"{path}.secretRef.{part}") for part in parts if not source["secretRef"].get(part)]
+    if name == "azureFile" and source.get("secretNamespace") == "":
+        errors.append(required(f"{path}.secretNamespace"))
+    for field in _DNS_LABEL_FIELDS.get(name, ()):
+        if (value := source.get(field)) is not None:
+            errors += [invalid_value(f"{path}.{field}", value, text) for text in names.check_dns_label(value)]
     return errors
+
+
+def _validate_quobyte(source: JsonObject, path: str) -> list[FieldError]:
+    registry = source.get("registry") or ""
+    if not registry:
+        return [required(f"{path}.registry", _REGISTRY)]
+    if len((source.get("tenant") or "").encode()) > MAX_TENANT_BYTES:
+        detail = f"must be a UUID and may not exceed a length of {MAX_TENANT_BYTES} characters"
+        return [required(f"{path}.tenant", detail)]
+    if not all(_HOST_AND_PORT.fullmatch(pair) for pair in registry.split(",")):
+        return [invalid_value(f"{path}.registry", registry, _REGISTRY)]
+    return []
+
+
+def validate_iscsi_name(volume_name: str, source: JsonObject, path: str, value: str) -> list[FieldError]:
+    """Validate the length of the interface name that a custom initiator needs. An error reports `value` at `path`."""
+    interface = f"{volume_name}:{source.get('targetPortal', '')}"
+    if source.get("initiatorName") is None or len(interface.encode()) <= MAX_ISCSI_NAME_BYTES:
+        return []
+    detail = (
+        f"Total length of <volume name>:<iscsi.targetPortal> must be under {MAX_ISCSI_NAME_BYTES} characters "
+        "if iscsi.initiatorName is specified."
+    )
+    return [invalid_value(path, value, detail)]
 
 
 def _validate_csi(source: JsonObject, path: str, persistent: bool) -> list[FieldError]:

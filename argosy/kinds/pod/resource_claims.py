@@ -33,7 +33,7 @@ def validate(spec: JsonObject, path: str) -> list[FieldError]:
         errors += _validate_source(claim, where)
     own = (spec.get("resources") or {}).get("claims") or ()
     errors += _validate_claim_references(own, claim_names, f"{path}.resources.claims")
-    for group in ("initContainers", "containers"):
+    for group in ("initContainers", "containers", "ephemeralContainers"):
         for index, container in enumerate(spec.get(group) or ()):
             references = (container.get("resources") or {}).get("claims") or ()
             errors += _validate_claim_references(references, claim_names, f"{path}.{group}[{index}].resources.claims")

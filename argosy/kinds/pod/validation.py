@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
+from argosy import versions
 from argosy.kinds import resource_lists
 from argosy.kinds.label_rules import validate_annotations, validate_labels
 from argosy.kinds.pod import annotation_rules, os_validation, pod_resources, resource_claims
@@ -124,6 +125,7 @@ def _validate_init(spec: JsonObject, volumes: Mapping[str, JsonObject], path: st
                 invalid_value(f"{where}.resizePolicy[{place}].restartPolicy", "RestartContainer", detail)
                 for place, item in enumerate(container.get("resizePolicy") or ())
                 if item.get("restartPolicy") == "RestartContainer"
+                and versions.is_enabled("InitContainerResizePolicyValidation")
             ]
             errors += [
                 forbidden_field(f"{where}.{field}", SIDECAR_ONLY_MESSAGE)
@@ -143,6 +145,7 @@ def _validate_ephemeral(spec: JsonObject, volumes: Mapping[str, JsonObject], pat
     for index, container in until_enough(errors, spec.get("ephemeralContainers")):
         where, name = f"{path}[{index}]", container.get("name", "")
         errors += validate_container(container, volumes, where) + _validate_image_spaces(container, where)
+        errors += _validate_resizing(container, spec, where)
         if name in seen:
             errors.append(duplicate(f"{where}.name", name))
         seen.add(name)
@@ -152,7 +155,7 @@ def _validate_ephemeral(spec: JsonObject, volumes: Mapping[str, JsonObject], pat
         errors += [
             forbidden_field(f"{where}.{field}", detail)
             for field in EPHEMERAL_FORBIDDEN_FIELDS
-            if container.get(field)
+            if container.get(field) or (field != "resources" and container.get(field) is not None)
         ]
         for place, mount in enumerate(container.get("volumeMounts") or ()):
             for field in ("subPath", "subPathExpr"):

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Mapping
 
 from argosy.kinds.label_rules import validate_template_metadata
-from argosy.kinds.pod.remote_volumes import validate_remote_volume
+from argosy.kinds.pod.remote_volumes import validate_iscsi_name, validate_remote_volume
 from argosy.kinds.volume_claim_spec import validate_spec as validate_claim_spec
 from argosy.objects import names, quantity
 from argosy.objects.errors import (
@@ -36,6 +36,14 @@ DOWNWARD_API_FIELDS = frozenset(
     )
 )  # fmt: skip
 """All pod fields known to the downward API. Volumes and environment variables each support a subset."""
+VOLUME_SOURCES = (
+    "emptyDir", "hostPath", "gitRepo", "gcePersistentDisk", "awsElasticBlockStore", "secret", "nfs", "iscsi",
+    "glusterfs", "flocker", "persistentVolumeClaim", "rbd", "cinder", "cephfs", "quobyte", "downwardAPI", "fc",
+    "flexVolume", "configMap", "azureFile", "vsphereVolume", "photonPersistentDisk", "portworxVolume", "azureDisk",
+    "storageos", "projected", "scaleIO", "csi", "ephemeral", "image",
+)  # fmt: skip
+"""The sources in upstream's order. If a volume has several, the first is validated and the others are rejected."""
+_EXTRA_SOURCE_SPELLINGS = {"cephfs": "cephFS", "downwardAPI": "downwarAPI"}
 PULL_POLICIES = ("Always", "IfNotPresent", "Never")
 MIN_TOKEN_LIFETIME_S = 600
 MAX_TOKEN_LIFETIME_S = 1 << 32
@@ -115,9 +123,11 @@ def validate_field_reference(reference: JsonObject, allowed: tuple[str, ...], pa
 
 def validate_resource_reference(reference: JsonObject, path: str, *, in_volume: bool) -> list[FieldError]:
     """Validate a downward API resourceFieldRef. In a volume (`in_volume`), it must name a container."""
-    if in_volume and not reference.get("containerName"):
-        return [required(f"{path}.containerName")]
     name = reference.get("resource", "")
+    if in_volume and not reference.get("containerName"):
+        is_known = name in DOWNWARD_API_RESOURCES
+        divisor_errors = _validate_divisor(name, reference.get("divisor", "0"), path) if is_known else []
+        return [required(f"{path}.containerName"), *divisor_errors]
     if not name:
         return [required(f"{path}.resource")]
     huge = name.startswith(("requests.hugepages-", "limits.hugepages-"))
@@ -151,24 +161,23 @@ def _validate_divisor(name: str, divisor: object, path: str) -> list[FieldError]
 
 def _validate_downward(source: JsonObject, path: str) -> list[FieldError]:
     errors: list[FieldError] = []
-    for index, item in enumerate(source.get("items") or ()):
-        where = f"{path}.items[{index}]"
+    for item in source.get("items") or ():  # Upstream leaves the item out of the field path.
         if not item.get("path"):
-            errors.append(required(f"{where}.path"))
+            errors.append(required(f"{path}.path"))
         else:
-            errors += validate_file_path(item["path"], f"{where}.path")
+            errors += validate_file_path(item["path"], f"{path}.path")
         field, resource = item.get("fieldRef"), item.get("resourceFieldRef")
         if field is not None:
             allowed = (*VOLUME_FIELD_REF_PATHS, "metadata.annotations", "metadata.labels")
-            errors += validate_field_reference(field, tuple(sorted(allowed)), f"{where}.fieldRef")
+            errors += validate_field_reference(field, tuple(sorted(allowed)), f"{path}.fieldRef")
             if resource is not None:
                 detail = "fieldRef and resourceFieldRef can not be specified simultaneously"
-                errors.append(invalid_value(where, "resource", detail))
+                errors.append(invalid_value(path, "resource", detail))
         elif resource is not None:
-            errors += validate_resource_reference(resource, f"{where}.resourceFieldRef", in_volume=True)
+            errors += validate_resource_reference(resource, f"{path}.resourceFieldRef", in_volume=True)
         else:
-            errors.append(required(where, "one of fieldRef and resourceFieldRef is required"))
-        errors += validate_file_mode(item.get("mode"), f"{where}.mode")
+            errors.append(required(path, "one of fieldRef and resourceFieldRef is required"))
+        errors += validate_file_mode(item.get("mode"), f"{path}.mode")
     return errors
 
 
@@ -196,7 +205,7 @@ def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
         found = [name for name, value in item.items() if isinstance(value, dict)]
         if len(found) > 1:
             errors.append(forbidden_field(where, "may not specify more than 1 volume type per source"))
-        for name in found[:1]:
+        for name in found:
             part = item[name]
             if name in ("secret", "configMap"):
                 if not part.get("name"):
@@ -216,8 +225,9 @@ def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
 def validate_host_path(source: JsonObject, path: str) -> list[FieldError]:
     """Validate the path and type of a hostPath volume source."""
     text = source.get("path", "")
-    errors = [] if text else [required(f"{path}.path")]
-    errors += validate_no_backsteps(text, f"{path}.path")
+    if not text:
+        return [required(f"{path}.path")]
+    errors = validate_no_backsteps(text, f"{path}.path")
     kind = source.get("type")
     if kind is not None and kind not in HOST_PATH_TYPES:
         errors.append(not_supported(f"{path}.type", kind, HOST_PATH_TYPES))
@@ -248,11 +258,11 @@ def _validate_ephemeral(source: JsonObject, path: str) -> list[FieldError]:
 
 
 def _validate_source(volume: JsonObject, path: str) -> list[FieldError]:
-    found = [name for name, value in volume.items() if name != "name" and isinstance(value, dict)]
+    found = [name for name in VOLUME_SOURCES if volume.get(name) is not None]
     if not found:
         return [required(path, "must specify a volume type")]
     detail = "may not specify more than 1 volume type"
-    errors = [forbidden_field(f"{path}.{'cephFS' if name == 'cephfs' else name}", detail) for name in found[1:]]
+    errors = [forbidden_field(f"{path}.{_EXTRA_SOURCE_SPELLINGS.get(name, name)}", detail) for name in found[1:]]
     name = found[0]
     source, where = volume[name], f"{path}.{name}"
     match name:
@@ -282,6 +292,10 @@ def _validate_source(volume: JsonObject, path: str) -> list[FieldError]:
         case _:
             # Sources that Argosy cannot mount are valid here. The kubelet rejects them with an error that names them.
             errors += validate_remote_volume(name, source, path)
+    if name == "gitRepo":
+        errors += validate_relative_path(source.get("directory") or "", f"{where}.directory")
+    if name == "iscsi":
+        errors += validate_iscsi_name(volume.get("name") or "", source, f"{path}.name", volume.get("name") or "")
     return errors
 
 

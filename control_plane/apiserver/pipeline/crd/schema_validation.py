@@ -51,6 +51,7 @@ _FORBIDDEN_WHEN_NESTED: Final = (
     ("x-kubernetes-map-type", "must be undefined to be structural"),
     ("x-kubernetes-validations", "must be empty to be structural"),
 )
+_JUNCTORS: Final = ("not", "allOf", "anyOf", "oneOf")
 _INT_OR_STRING: Final = [{"type": "integer"}, {"type": "string"}]
 _AT_ROOT: Final = frozenset(
     (
@@ -77,6 +78,8 @@ def validate_version_schema(version: JsonObject, path: str, old: JsonObject | No
     if found:
         return found
     structural = _StructuralChecker().check(schema, where)
+    if not structural and (old is None or old.get("schema") != version["schema"]):
+        structural = _check_completeness({name: schema.get(name) for name in _JUNCTORS}, schema, where, where)
     if structural:
         return sorted(structural, key=str)
     node = parse_schema(schema)
@@ -86,6 +89,30 @@ def validate_version_schema(version: JsonObject, path: str, old: JsonObject | No
     if not found and node.has_rules:
         found = cel_rules.check_rules(
             node, where, skip_cost_limits=old is not None and old.get("schema") == version["schema"]
+        )
+    return found
+
+
+def _check_completeness(constraint: Any, schema: Any, constraint_path: str, path: str) -> list[FieldError]:
+    """Check that each field that a constraint, such as an item of anyOf, mentions is also declared in the schema.
+
+    Upstream's `validateStructuralCompleteness` does this only for the constraints at the root.
+    """
+    if not isinstance(constraint, dict):
+        return []
+    if not isinstance(schema, dict):
+        return [required(path, f"because it is defined in {constraint_path}")]
+    found = _check_completeness(constraint.get("not"), schema, f"{constraint_path}.not", path)
+    for name in ("allOf", "anyOf", "oneOf"):
+        for index, nested in enumerate(constraint.get(name) or ()):
+            found += _check_completeness(nested, schema, f"{constraint_path}.{name}[{index}]", path)
+    found += _check_completeness(
+        constraint.get("items"), schema.get("items"), f"{constraint_path}.items", f"{path}.items"
+    )
+    for name, nested in (constraint.get("properties") or {}).items():
+        step = f".properties[{name}]"
+        found += _check_completeness(
+            nested, (schema.get("properties") or {}).get(name), constraint_path + step, path + step
         )
     return found
 

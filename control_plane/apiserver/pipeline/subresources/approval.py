@@ -5,6 +5,7 @@ from __future__ import annotations
 from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
+from argosy.kinds.auth.certificate_signing_request import timestamped_conditions
 from argosy.objects import meta
 from argosy.objects.times import rfc3339
 from argosy.objects.types import JsonObject
@@ -19,11 +20,7 @@ def _approve(context: HandlerContext, sent: JsonObject, old: JsonObject) -> Json
     """Return the old CSR with the submitted metadata and conditions. Only this path can set Approved or Denied."""
     new = {**meta.copy_object(old), "metadata": meta.copy(sent["metadata"])}
     now = rfc3339(context.host.clock.now())
-    stamped = []
-    for item in meta.status(sent).get("conditions") or ():
-        stamp = {**item}
-        stamp.setdefault("lastUpdateTime", now)
-        stamp.setdefault("lastTransitionTime", now)
-        stamped.append(stamp)
-    new["status"] = {**meta.status(old), "conditions": stamped}
+    new["status"] = {**meta.status(old), "conditions": timestamped_conditions(sent, old, now)}
+    if not new["status"]["conditions"]:
+        del new["status"]["conditions"]
     return new

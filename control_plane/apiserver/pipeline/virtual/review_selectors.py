@@ -8,7 +8,7 @@ from __future__ import annotations
 import contextlib
 from typing import Final
 
-from argosy.objects import field_selectors, selectors
+from argosy.objects import field_selectors, names, selectors
 from argosy.objects.errors import FieldError, forbidden_field, invalid_value, required
 from argosy.objects.field_selectors import FieldRequirement, FieldSelectorError
 from argosy.objects.types import JsonObject
@@ -34,6 +34,16 @@ def validate(attributes: JsonObject) -> list[FieldError]:
             found.append(required(f"{path}.requirements", detail))
         for index, requirement in enumerate(requirements):
             found += _check(requirement, f"{path}.requirements[{index}]")
+            if name == "labelSelector":
+                found += _check_label_syntax(requirement, f"{path}.requirements[{index}]")
+    return found
+
+
+def _check_label_syntax(requirement: JsonObject, path: str) -> list[FieldError]:
+    key = requirement.get("key")
+    found = [invalid_value(f"{path}.key", key, text) for text in names.check_qualified_name(key)] if key else []
+    for index, value in enumerate(requirement.get("values") or ()):
+        found += [invalid_value(f"{path}.values[{index}]", value, text) for text in names.check_label_value(value)]
     return found
 
 
@@ -59,7 +69,7 @@ def parse_review_selectors(attributes: JsonObject) -> tuple[str, str, str]:
     problems = [
         f"{RESOURCE_ATTRIBUTES_PATH}.{name} {fault} due to parse error" for name, fault in faults.items() if fault
     ]
-    return fields, labels, ", ".join(problems)
+    return fields, labels, "; ".join(problems)
 
 
 def _fields(selector: JsonObject) -> tuple[str, str]:

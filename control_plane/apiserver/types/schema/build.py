@@ -45,9 +45,11 @@ _WRITTEN_WHEN_EMPTY = frozenset(
         ("v1.ContainerStatus", "state"),
         ("v1.Endpoint", "conditions"),
         ("v1.EndpointSlice", "endpoints"),
+        ("v1.Event", "deprecatedSource"),
         ("v1.Event", "eventTime"),
         ("v1.Event", "firstTimestamp"),
         ("v1.Event", "lastTimestamp"),
+        ("v1.Event", "regarding"),
         ("v1.Event", "reportingComponent"),
         ("v1.Event", "reportingInstance"),
         ("v1.Event", "source"),
@@ -66,9 +68,17 @@ _WRITTEN_WHEN_EMPTY = frozenset(
         ("v1.StatefulSetOrdinals", "start"),
         ("v1.StatefulSetSpec", "serviceName"),
         ("v1.StatefulSetStatus", "availableReplicas"),
+        ("v1.ClusterRoleBinding", "roleRef"),
+        ("v1.RoleBinding", "roleRef"),
+        *((f"v2.{source}MetricStatus", "metric") for source in ("External", "Object", "Pods")),
+        *(
+            (f"v2.{source}MetricStatus", "current")
+            for source in ("ContainerResource", "External", "Object", "Pods", "Resource")
+        ),
+        ("v2.ObjectMetricStatus", "describedObject"),
     )
 )
-"""Optional fields that are written even when empty, like every kind's spec and status.
+"""Fields that are written even when empty, like every kind's spec and status.
 
 They are structs and times that Go cannot omit, and fields that used to be required. Some clients reject objects
 without them. Upstream writes null for empty `endpoints`, which its own clients fail to read.

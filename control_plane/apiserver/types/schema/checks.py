@@ -14,6 +14,7 @@ from typing import Any
 
 from argosy.control_plane.apiserver.types.schema import embedded_structs, go_scalars
 from argosy.control_plane.apiserver.types.schema.types import ZERO_VALUES, ScalarType, SchemaType, TypeKind
+from argosy.objects import quantity
 
 MAX_UNKNOWN_FIELDS = 100
 """Upstream's limit on the number of strict decoding errors."""
@@ -55,7 +56,7 @@ ValueConverter = Callable[[Any], object]
 _CONVERTERS: dict[ScalarType, ValueConverter] = {
     ScalarType.TIME: go_scalars.normalize_time,
     ScalarType.MICRO_TIME: go_scalars.normalize_micro_time,
-    ScalarType.QUANTITY: go_scalars.normalize_quantity,
+    ScalarType.QUANTITY: quantity.canonicalize,
     ScalarType.INT_OR_STRING: go_scalars.check_int_or_string,
     ScalarType.BYTES: go_scalars.normalize_base64,
 }

@@ -81,14 +81,6 @@ def _bad_base64(text: str) -> int:
     return len(text) - len(text) % 4 if len(text) % 4 else max(len(text) - 1, 0)
 
 
-def normalize_quantity(value: object) -> str:
-    """Validate a quantity and return it as written, or as canonical text if it was a JSON number."""
-    if type(value) is str:
-        quantity.parse(value)
-        return value.strip()
-    return quantity.canonicalize(value)
-
-
 def canonical_quantity(value: object) -> str:
     """Return the canonical text of a quantity in a resource list, rounded up to milli-units."""
     return _canonical(value) if isinstance(value, str) else quantity.format_milli(quantity.parse_milli(value))

@@ -13,7 +13,7 @@ from argosy.cel.string_formats import is_known_format
 from argosy.control_plane.apiserver.pipeline.admission.chain import (
     AdmissionAttributes,
     AdmissionOperation,
-    AdmissionPlugin,
+    FieldValidationPlugin,
 )
 from argosy.control_plane.apiserver.pipeline.crd.names import API_APPROVAL_ANNOTATION, is_protected_group
 from argosy.control_plane.apiserver.pipeline.crd.schema_validation import validate_version_schema
@@ -33,7 +33,7 @@ _ONES: Final = ("items", "additionalProperties", "not", "additionalItems")
 _MAPS: Final = ("properties", "patternProperties", "definitions", "dependencies")
 
 
-class CrdAdmission(AdmissionPlugin):
+class CrdAdmission(FieldValidationPlugin):
     """The admission plugin that decodes and validates the schemas, defaults and CEL rules of CRDs."""
 
     name = "CustomResourceDefinitions"
@@ -47,26 +47,33 @@ class CrdAdmission(AdmissionPlugin):
         if attributes.obj is None or not _is_crd(attributes):
             return
         versions = meta.spec(attributes.obj).get("versions") or ()
-        await offload.run_offloaded(attributes.request.size_bytes, lambda: self._decode(versions))
+        stored = meta.spec(attributes.old or {}).get("versions") or ()
+        changed = (version for version in versions if version not in stored)  # What was stored stays acceptable.
+        await offload.run_offloaded(attributes.request.size_bytes, lambda: self._decode(changed))
 
     def _decode(self, versions: Iterable[JsonObject]) -> None:
         _, check = self._schemas.compile_definition(JSON_SCHEMA_PROPS_TYPE)
         for version in versions:
+            if not isinstance((version.get("subresources") or {}).get("status"), dict | None):
+                raise errors.bad_request(
+                    "CustomResourceDefinition cannot be handled: subresources.status must be an object"
+                )
             schema = (version.get("schema") or {}).get("openAPIV3Schema")
             if isinstance(schema, dict):
                 _decode_nested(schema, check, 0)
 
-    async def validate(self, attributes: AdmissionAttributes) -> None:
-        """Validate the CRD's approval annotation and changed versions. Raises ApiError 422 if they are invalid."""
+    async def field_errors(self, attributes: AdmissionAttributes) -> list[FieldError]:
+        """Return the errors in the CRD's approval annotation and in its changed versions."""
         if attributes.obj is None or attributes.operation is AdmissionOperation.DELETE or not _is_crd(attributes):
-            return
+            return []
         crd, old = attributes.obj, attributes.old
-        await offload.run_offloaded(
-            attributes.request.size_bytes, lambda: _raise_invalid(attributes.request, crd, old)
+        return await offload.run_offloaded(
+            attributes.request.size_bytes, lambda: _validate_crd(attributes.request, crd, old)
         )
 
 
-def _raise_invalid(request: ApiRequest, crd: JsonObject, old: JsonObject | None) -> None:
+def _validate_crd(request: ApiRequest, crd: JsonObject, old: JsonObject | None) -> list[FieldError]:
+    """Return a CRD's errors. If it has none, warn about formats that it newly uses and that are not recognized."""
     found = _approval(crd)
     before = {each.get("name"): each for each in meta.spec(old or {}).get("versions") or ()}
     for index, version in enumerate(meta.spec(crd).get("versions") or ()):
@@ -75,12 +82,12 @@ def _raise_invalid(request: ApiRequest, crd: JsonObject, old: JsonObject | None)
             continue
         found += validate_version_schema(version, f"spec.versions[{index}]", past)
     if found:
-        shown = rewrite_shared_field_paths(found, meta.spec(crd))
-        raise errors.invalid("apiextensions.k8s.io", "CustomResourceDefinition", meta.name(crd), shown)
+        return rewrite_shared_field_paths(found, meta.spec(crd))
     if odd := _formats_in(crd):
         previous = _formats_in(old or {})
         for name in [name for name in odd if name not in previous][:MAX_WARNINGS]:
             request.warn(f'unrecognized format "{name}"')
+    return []
 
 
 def _is_crd(attributes: AdmissionAttributes) -> bool:
@@ -120,6 +127,10 @@ def _decode_nested(schema: dict[str, Any], check: CheckFunction, depth: int) -> 
     The decoder of the CRD object skips those keys, so `check` decodes each subschema here. Raises ApiError 400 if one
     is malformed. The limit on a request body's nesting depth bounds the recursion.
     """
+    if not all(
+        isinstance(schema.get(name), bool | dict | None) for name in ("additionalProperties", "additionalItems")
+    ):
+        raise errors.bad_request("CustomResourceDefinition cannot be handled: boolean or JSON schema expected")
     for name in ("items", "additionalProperties", "additionalItems", "dependencies"):
         for nested in _schemas_of(schema.get(name), name):
             found = check(nested)

@@ -38,17 +38,26 @@ class RuntimeClassAdmission(AdmissionPlugin):
             raise attributes.forbidden_error(f'pod rejected: RuntimeClass "{name}" not found')
         overhead = (entry.obj.get("overhead") or {}).get("podFixed") if entry is not None else None
         given = spec.get("overhead")
-        if given is not None and not equal_by_value({"podFixed": given}, {"podFixed": overhead}, "node.Overhead"):
-            detail = (
-                "Pod's Overhead doesn't match RuntimeClass's defined Overhead"
-                if overhead
-                else "Pod Overhead set without corresponding RuntimeClass defined Overhead"
+        if given and overhead and not equal_by_value({"podFixed": given}, {"podFixed": overhead}, "node.Overhead"):
+            raise attributes.forbidden_error(
+                "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead"
             )
-            raise attributes.forbidden_error(f"pod rejected: {detail}")
         if overhead:
             spec["overhead"] = dict(overhead)
         if entry is not None:
             _schedule(attributes, spec, entry.obj.get("scheduling") or {}, name)
+
+    async def validate(self, attributes: AdmissionAttributes) -> None:
+        """Raise ApiError 403 if a new pod has an overhead although its RuntimeClass defines none."""
+        if attributes.operation is not AdmissionOperation.CREATE or not attributes.is_resource("", "pods"):
+            return
+        spec = meta.spec(attributes.obj or {})
+        if spec.get("overhead") is None:
+            return
+        entry = self._classes.get(spec.get("runtimeClassName") or "")
+        if entry is None or not (entry.obj.get("overhead") or {}).get("podFixed"):
+            detail = "Pod Overhead set without corresponding RuntimeClass defined Overhead"
+            raise attributes.forbidden_error(f"pod rejected: {detail}")
 
 
 def _schedule(attributes: AdmissionAttributes, spec: JsonObject, scheduling: JsonObject, name: str) -> None:

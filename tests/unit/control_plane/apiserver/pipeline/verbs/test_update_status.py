@@ -30,6 +30,12 @@ METADATA = {
     "finalizers": ["x.example.com/y"],
     "ownerReferences": [OWNER],
 }
+CSR_CONDITION = {
+    "type": "Failed",
+    "status": "True",
+    "lastUpdateTime": "2026-01-01T00:00:00Z",
+    "lastTransitionTime": "2026-01-01T00:00:00Z",
+}
 ALL_METADATA = frozenset(METADATA)
 NO_METADATA: frozenset[str] = frozenset()
 SELECTOR = {"matchLabels": {"a": "b"}}
@@ -82,7 +88,7 @@ KINDS = {
         ALL_METADATA,
     ),
     "Job": (JOB, {"ready": 0, "startTime": "2026-01-01T00:00:00Z"}, ALL_METADATA),
-    "CertificateSigningRequest": (REQUEST, status_with_condition("Failed"), ALL_METADATA),
+    "CertificateSigningRequest": (REQUEST, {"conditions": [CSR_CONDITION]}, ALL_METADATA),
     "CustomResourceDefinition": (make_crd("things", "Thing")["spec"], status_with_condition("Told"), ALL_METADATA),
     "FlowSchema": (FLOW, status_with_condition("Told"), NO_METADATA),
     "PriorityLevelConfiguration": (LEVEL, status_with_condition("Told"), NO_METADATA),
