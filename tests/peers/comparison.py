@@ -70,6 +70,17 @@ class Server:
         except ValueError:
             return Response(status, warnings, said.decode(errors="replace"))
 
+    async def wait_established(self, item: str) -> None:
+        """Wait until the server has established a CRD or rejected its names."""
+        for _ in range(100):
+            crd = (await self.ask("GET", item)).body
+            if (
+                conditions.is_true(crd, "Established")
+                or (conditions.get(crd, "NamesAccepted") or {}).get("status") == "False"
+            ):
+                break
+            await asyncio.sleep(0.05)
+
     async def close(self) -> None:
         await self._session.close()
 
@@ -123,14 +134,7 @@ class Comparison:
     async def wait_established(self, item: str) -> None:
         """Wait until both servers have established a CRD or rejected its names."""
         for server in (self.ours, self.peer):
-            for _ in range(100):
-                crd = (await server.ask("GET", item)).body
-                if (
-                    conditions.is_true(crd, "Established")
-                    or (conditions.get(crd, "NamesAccepted") or {}).get("status") == "False"
-                ):
-                    break
-                await asyncio.sleep(0.05)
+            await server.wait_established(item)
 
     async def delete_object(self, item: str) -> None:
         """Delete an object from both servers, so that a later run starts clean."""

@@ -1,0 +1,127 @@
+"""`python -m tests.peers.writes KUBE_APISERVER` compares generated writes of every built-in kind with upstream.
+
+It records kube-apiserver's responses and then sends the same requests to Argosy, which emulates that version. `etcd`
+must be on PATH. The exit code is 1 if there is a difference that known.yaml does not list.
+"""
+
+from __future__ import annotations
+
+import argparse
+import asyncio
+import collections
+import json
+import math
+import sys
+import tempfile
+from collections.abc import Iterator
+from pathlib import Path
+
+from tests.peers.answers import Response
+from tests.peers.comparison import Server
+from tests.peers.writes import servers
+from tests.peers.writes.cases import Case, CaseGenerator, Session, Step, discover
+from tests.peers.writes.differences import compare
+from tests.peers.writes.known import KnownDifference, find_known
+
+
+async def record(peer: Server, seed: int, requests: int, path: Path) -> None:
+    """Write cases with at least this many requests to a file. Kinds with more fields get more of them."""
+    schemas, resources = await discover(peer)
+    weights = [math.sqrt(len(item.paths)) * (1 if item.is_stored else 0.2) for item in resources]
+    partial = path.with_suffix(".partial")
+    with partial.open("w", encoding="utf-8") as file:
+        for index, (resource, weight) in enumerate(zip(resources, weights, strict=True)):
+            sent = 0
+            while sent < requests * weight / sum(weights):
+                case = await CaseGenerator(peer, schemas, resource, f"s{seed}r{index}n{sent}").record()
+                sent += len(case.steps)
+                print(json.dumps(case, default=vars), file=file)
+    partial.rename(path)
+
+
+def read_cases(path: Path) -> Iterator[Case]:
+    with path.open(encoding="utf-8") as file:
+        for fields in map(json.loads, file):
+            yield Case(**fields | {"steps": [Step(**step) for step in fields["steps"]]})
+
+
+class Report:
+    """Replays cases on Argosy, prints each unlisted difference, and counts the requests by outcome."""
+
+    def __init__(self, version: str) -> None:
+        self._version = version
+        self._kinds: set[str] = set()
+        self._statuses: collections.Counter[int] = collections.Counter()
+        self._listed: collections.Counter[str] = collections.Counter()
+        self.outcomes = collections.Counter({"same": 0, "listed": 0, "unlisted": 0, "skipped": 0})
+
+    async def replay(self, server: Server, case: Case) -> None:
+        """Replay a case until only one server accepts a write, after which the stored objects are not comparable."""
+        self._kinds.add(case.kind)
+        lasting: dict[str, KnownDifference] = {}
+        async with Session(server, case) as session:
+            for index, step in enumerate(case.steps):
+                response = await session.send(step.verb, step.subresource, step.body)
+                self._count(case, index, response, lasting)
+                if step.verb != "dry-run" and (response.status in (200, 201)) != (step.status in (200, 201)):
+                    self.outcomes["skipped"] += len(case.steps) - index - 1
+                    break
+
+    def _count(self, case: Case, index: int, response: Response, lasting: dict[str, KnownDifference]) -> None:
+        """Count one response. `lasting` has the stored fields that already differ for a listed reason."""
+        step = case.steps[index]
+        listed = set()
+        is_unlisted = False
+        for difference in compare(response, Response(step.status, (), step.response)):
+            request = f"{self._version} {case.kind} {step.verb}/{step.subresource}"
+            line = f"{request} {difference.place} = {difference.text} <- {json.dumps(step.body)}".replace("\n", " ")
+            if known := lasting.get(difference.place) or find_known(line):
+                if difference.place.startswith("object") and step.verb != "dry-run":
+                    lasting[difference.place] = known
+                listed.add(known.documented)
+            else:
+                is_unlisted = True
+                print(f"{case.id}:{index} {line}", flush=True)
+        self._statuses[step.status] += 1
+        self._listed.update(listed)
+        self.outcomes["unlisted" if is_unlisted else "listed" if listed else "same"] += 1
+
+    def print_summary(self) -> None:
+        print(f"\nCompared {self._statuses.total()} requests for {len(self._kinds)} kinds with {self._version}.")
+        print(f"Upstream's status codes: {dict(sorted(self._statuses.items()))}")
+        print(f"Requests by outcome: {dict(self.outcomes)}")
+        for text, count in self._listed.most_common():
+            print(f"{count:7} {text}")
+
+
+async def run(options: argparse.Namespace, directory: Path) -> int:
+    version = servers.minor_version(options.program)
+    path = directory / f"{version}-{options.seed}-{options.requests}.jsonl"
+    if not path.exists():
+        async with servers.serve([options.program]) as peer:
+            await record(peer, options.seed, options.requests, path)
+    report = Report(version)
+    async with servers.serve(servers.argosy_command(version)) as server:
+        for case in read_cases(path):
+            if not options.only or {case.id, case.kind} & {*options.only}:
+                await report.replay(server, case)
+    if not report.outcomes.total():
+        raise SystemExit("no case was selected; check --only and --requests")
+    report.print_summary()
+    return 1 if report.outcomes["unlisted"] else 0
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m tests.peers.writes", description=__doc__)
+    parser.add_argument("program", metavar="KUBE_APISERVER", help="path of upstream's binary")
+    parser.add_argument("--seed", type=int, default=1)
+    parser.add_argument("--requests", type=int, default=22_000, help="number of requests to generate")
+    parser.add_argument("--recordings", type=Path, help="existing directory that caches upstream's responses")
+    parser.add_argument("--only", nargs="+", metavar="NAME", help="replay only these kinds or case IDs")
+    options = parser.parse_args()
+    with tempfile.TemporaryDirectory() as directory:
+        return asyncio.run(run(options, options.recordings or Path(directory)))
+
+
+if __name__ == "__main__":
+    sys.exit(main())

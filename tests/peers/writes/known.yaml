@@ -1,0 +1,85 @@
+# The differences that docs/reference/differences.md lists. A pattern is searched for in a line of the report, which
+# reads: VERSION KIND VERB/SUBRESOURCE WHAT = ARGOSY | UPSTREAM <- BODY. Status codes are written ARGOSY|UPSTREAM.
+- documented: Some malformed requests get a 4xx code where upstream gives 500
+  patterns:
+  - ' 4\d\d\|500 = '
+- documented: A JSON patch that cannot be applied gets a cause that says why
+  patterns:
+  - ' json/\w* 422\|422 only Argosy rejects patch = '
+- documented: may report a different subset of its errors
+  patterns:
+  - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects spec\.\S*(openAPIV3Schema|selectableFields)'
+  - ' Service \w+/ 422\|422 '
+  - 'Pod \w+/(resize|ephemeralcontainers) 422\|422 '
+- documented: A few errors name the field differently
+  patterns:
+  - 'Event \S+ 422\|422 only \w+ rejects reporting(Component|Controller) '
+  - 'Namespace update/finalize 422\|422 only \w+ rejects spec\.finalizers'
+- documented: errors name the fields that 1.36 names
+  patterns:
+  - 'RuntimeClass \S+ 422\|422 only \w+ rejects scheduling\.tolerations'
+  - '422\|422 only \w+ rejects \S*([cC]lientConfig\.service\.name|resourceClaimStatuses|allocatedResourceStatus)'
+  - 'ResourceClaim (?!dry-run|create)\w+/ 422\|422 only upstream rejects spec\.devices'
+  - 'Resource(Claim|Slice)\w* \S+ 422\|422 only \w+ rejects \S+ = \S+ Duplicate value'
+  - 'ResourceClaim\w* \S+ 422\|422 only \w+ rejects \S*(constraints\[\](\.matchAttribute)? |firstAvailable)'
+  - 'ResourceSlice \S+ 422\|422 only \w+ rejects spec\.devices\[\]\.(attributes|capacity)(\[\])? '
+  - 'VolumeAttachment \S+ 422\|422 only Argosy rejects spec\.(attacher|source\.persistentVolumeName) '
+- documented: An empty list or map is treated as an omitted one
+  patterns:
+  - 'only upstream rejects \S*?(\w+) = \S+ Forbidden.* <- .*\1(", "value)?": (\[\]|\{\})'
+  - 'only upstream rejects \S*ephemeralContainers\[\]\.resources = .* <- .*"(claims|limits|requests)": (\[\]|\{\})'
+  - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
+  - 'WebhookConfiguration \S+ object \.metadata\.generation = .* <- .*(\[\]|\{\})'
+  - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
+- documented: Some empty lists are returned as `[]`
+  patterns:
+  - 'object \S+ = \[\] \| "\(absent\)"'
+- documented: Fractions of a second are dropped before
+  patterns:
+  - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
+  - 'object \.status\.lastPhaseTransitionTime = "\(now\)" \| "2026-01-02T02:04:05Z"'
+- documented: Reviews have no `managedFields`
+  patterns:
+  - 'Review \S+ object \.metadata\.managedFields = '
+- documented: A failed TokenReview
+  patterns:
+  - 'TokenReview \S+ object \.status\.(authenticated = false \| "|error = "invalid bearer token: )'
+- documented: A SelfSubjectRulesReview
+  patterns:
+  - 'SelfSubjectRulesReview \S+ object \.(metadata|spec|status\.\w+Rules)'
+- documented: The API server itself type-checks ValidatingAdmissionPolicies
+  patterns:
+  - 'ValidatingAdmissionPolicy \S+ object \S*status'
+- documented: '`generateName` is validated only on create'
+  patterns:
+  - ' (?!dry-run|create)[\w-]+/\w* \S+ only upstream rejects metadata\.generateName '
+- documented: A dropped field does not increase the generation
+  patterns:
+  - 'EndpointSlice \S+ object \.metadata\.generation = .* <- .*deprecatedTopology'
+  - 'ResourceSlice \S+ object \.metadata\.generation = .* <- .*(taints|Counters|NodeSelection|bind|MultipleAlloc|requestPolicy|nodeName|nodeSelector|allNodes)'
+- documented: A status update that omits a Job's labels
+  patterns:
+  - '(Job|ReplicationController) \w+/status object \.metadata\.(labels|managedFields\S+f:metadata)'
+- documented: cannot set the deletion fields of a PriorityLevelConfiguration
+  patterns:
+  - 'PriorityLevelConfiguration \w+/status \S+ only Argosy rejects metadata\.(deletion|uid)'
+- documented: Ownership can differ for fields that a write drops or ignores
+  patterns:
+  - ' \w+/(resize|ephemeralcontainers|approval) object \.metadata\.managedFields'
+  - '(CertificateSigningRequest|ServiceCIDR) \S+ object \.metadata\.managedFields'
+  - 'object \.metadata\.managedFields\S+f:volumes\.k:\S+\.f:image'
+  - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
+  - 'object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'
+- documented: for values that upstream serializes with a `null`
+  patterns:
+  - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|dataSource\w*|volumeClaimTemplates)": '
+- documented: 'there is no `creationTimestamp: null`'
+  patterns:
+  - '^1\.33 \S+ \S+ object \.metadata\.managedFields.*(f:creationTimestamp|emplate\.f:metadata(\.\.)? = )'
+- documented: a claim's `tolerations` and `distinctAttribute` are dropped
+  patterns:
+  - '^1\.34 ResourceClaim\w* \S+ (object|\S+ only upstream rejects) \S+(tolerations|distinctAttribute)'
+  - '^1\.34 ResourceClaim\w* \S+ \S+ only \w+ rejects (spec|\S+constraints\[\]) = .*("[tT]olerations": ?\[|istinctAttribute": ?")'
+- documented: some omitted required fields stay absent
+  patterns:
+  - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
