@@ -52,13 +52,14 @@ def _check_tolerations(new: JsonObject, old: JsonObject) -> list[FieldError]:
 
 def _check_gates(new: JsonObject, old: JsonObject) -> list[FieldError]:
     before = {gate.get("name") for gate in old.get("schedulingGates") or ()}
+    last_index = {gate.get("name"): index for index, gate in enumerate(new.get("schedulingGates") or ())}
     return [
         forbidden_field(
             f"spec.schedulingGates[{index}].name",
-            f"only deletion is allowed, but found new scheduling gate '{gate.get('name')}'",
+            f"only deletion is allowed, but found new scheduling gate '{name}'",
         )
-        for index, gate in enumerate(new.get("schedulingGates") or ())
-        if gate.get("name") not in before
+        for name, index in last_index.items()
+        if name not in before
     ]
 
 

@@ -181,7 +181,7 @@ def _validate_downward(source: JsonObject, path: str) -> list[FieldError]:
     return errors
 
 
-def _validate_token(source: JsonObject, path: str) -> list[FieldError]:
+def _validate_token(source: JsonObject, path: str, volume_path: str) -> list[FieldError]:
     errors: list[FieldError] = []
     lifetime = source.get("expirationSeconds", 3600)
     if lifetime < MIN_TOKEN_LIFETIME_S:
@@ -191,9 +191,9 @@ def _validate_token(source: JsonObject, path: str) -> list[FieldError]:
         detail = "may not specify a duration larger than 2^32 seconds"
         errors.append(invalid_value(f"{path}.expirationSeconds", lifetime, detail))
     if not source.get("path"):
-        errors.append(required(f"{path}.path"))
+        errors.append(required(f"{volume_path}.path"))
     else:
-        errors += validate_file_path(source["path"], f"{path}.path")
+        errors += validate_file_path(source["path"], f"{volume_path}.path")
     return errors
 
 
@@ -214,7 +214,7 @@ def _validate_projected(source: JsonObject, path: str) -> list[FieldError]:
             elif name == "downwardAPI":
                 errors += _validate_downward(part, f"{where}.{name}")
             elif name == "serviceAccountToken":
-                errors += _validate_token(part, f"{where}.{name}")
+                errors += _validate_token(part, f"{where}.{name}", path)
             for file in filter(None, (each.get("path") for each in part.get("items") or ())):
                 if file in files:
                     errors.append(invalid_value(path, part.get("name", file), "conflicting duplicate paths"))

@@ -14,6 +14,7 @@
 - documented: A few errors name the field differently
   patterns:
   - 'Event \S+ 422\|422 only \w+ rejects reporting(Component|Controller) '
+  - '422\|422 only \w+ rejects \S+volumes\[\]\.csi\.(nodePublishSecretRef\.)?name = \S+ Invalid'
   - 'Namespace update/finalize 422\|422 only \w+ rejects spec\.finalizers'
 - documented: errors name the fields that 1.36 names
   patterns:
@@ -30,6 +31,7 @@
   - 'only upstream rejects \S*ephemeralContainers\[\]\.resources = .* <- .*"(claims|limits|requests)": (\[\]|\{\})'
   - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
   - 'WebhookConfiguration \S+ object \.metadata\.generation = .* <- .*(\[\]|\{\})'
+  - 'object \.metadata\.managedFields\.applier\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
   - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
 - documented: Some empty lists are returned as `[]`
   patterns:
@@ -67,7 +69,8 @@
   patterns:
   - ' \w+/(resize|ephemeralcontainers|approval) object \.metadata\.managedFields'
   - '(CertificateSigningRequest|ServiceCIDR) \S+ object \.metadata\.managedFields'
-  - 'object \.metadata\.managedFields\S+f:volumes\.k:\S+\.f:image'
+  - 'object \.metadata\.managedFields\S+f:volumes.*f:image'
+  - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
   - 'object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'
 - documented: for values that upstream serializes with a `null`
@@ -83,3 +86,11 @@
 - documented: some omitted required fields stay absent
   patterns:
   - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
+- documented: An update tolerates the errors that the stored object already has
+  patterns:
+  - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
+- documented: Some checks that were added later apply to every version
+  patterns:
+  - 'Pod \w+/resize 422\|200 only Argosy rejects spec = .*only cpu and memory resources for sidecar'
+  - '^1\.33 .* only Argosy rejects \S+volumeDevices = \S+ Forbidden: when `hostUsers`'
+  - '^1\.33 .* only Argosy rejects \S+\.volumeAttributesClassName '

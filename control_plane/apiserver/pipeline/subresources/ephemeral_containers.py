@@ -33,5 +33,6 @@ def _add_ephemeral(context: HandlerContext, sent: JsonObject, old: JsonObject) -
             detail = f'existing ephemeral containers "{item.get("name")}" may not be changed\n'
             failure = errors.forbidden_field("spec.ephemeralContainers", detail)
             raise errors.invalid("", "Pod", meta.name(old), [failure])
-    new["spec"]["ephemeralContainers"] = given
+    if given:
+        new["spec"]["ephemeralContainers"] = given
     return new

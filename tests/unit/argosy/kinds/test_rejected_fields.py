@@ -31,6 +31,10 @@ def parse(fields):
         ("quobyte: {volume: a, registry: 'fd00::1'}", "quobyte.registry"),
         (f"quobyte: {{volume: a, registry: 'a:1', tenant: {'x' * 65}}}", "quobyte.tenant"),
         (ISCSI, "name"),
+        (
+            "projected: {sources: [{serviceAccountToken: {}}]}",
+            "projected.path projected.sources[0].serviceAccountToken",
+        ),
         ("downwardAPI: {items: [{path: /a}]}", "downwardAPI downwardAPI.path"),
         ("configMap: {}, secret: {}", "configMap secret.secretName"),
         (

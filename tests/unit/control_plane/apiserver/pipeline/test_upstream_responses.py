@@ -52,3 +52,5 @@ async def test_status_codes_rejected_fields_and_canonical_quantities(_api, http)
         assert (response.status, {cause["field"] for cause in causes}) == (status, fields), body
     _, body = await http.call("POST", PODS, json=pod(volumes=[{"name": "v", "emptyDir": {"sizeLimit": "1.5Gi"}}]))
     assert body["spec"]["volumes"][0]["emptyDir"] == {"sizeLimit": "1536Mi"}
+    _, unchanged = await http.call("PUT", f"{PODS}/a/ephemeralcontainers", json=body)
+    assert unchanged == body
