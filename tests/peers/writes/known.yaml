@@ -9,7 +9,8 @@
 - documented: may report a different subset of its errors
   patterns:
   - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects spec\.\S*(openAPIV3Schema|selectableFields)'
-  - ' Service \w+/ 422\|422 '
+  - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects (status\.storedVersions|spec\.conversion\.strategy) '
+  - ' Service [\w-]+/ 422\|422 '
   - 'Pod \w+/(resize|ephemeralcontainers) 422\|422 '
 - documented: A few errors name the field differently
   patterns:
@@ -32,6 +33,7 @@
   - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
   - 'WebhookConfiguration \S+ object \.metadata\.generation = .* <- .*(\[\]|\{\})'
   - 'object \.metadata\.managedFields\.applier\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
+  - 'object \.metadata\.managedFields\.peers\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
   - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
 - documented: Some empty lists are returned as `[]`
   patterns:
@@ -91,6 +93,34 @@
   - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
 - documented: Some checks that were added later apply to every version
   patterns:
-  - 'Pod \w+/resize 422\|200 only Argosy rejects spec = .*only cpu and memory resources for sidecar'
+  - 'Pod \w+/resize 422\|200 only Argosy rejects spec = .*only cpu and memory resources'
   - '^1\.33 .* only Argosy rejects \S+volumeDevices = \S+ Forbidden: when `hostUsers`'
   - '^1\.33 .* only Argosy rejects \S+\.volumeAttributesClassName '
+- documented: Where upstream drops the connection
+  patterns:
+  - ' 500\|0 = a merge key must be a scalar'
+- documented: The range of node ports is checked for ExternalName Services too
+  patterns:
+  - 'Service \S+ 422\|20[01] only Argosy rejects \S+ = .*not in the valid range'
+- documented: A headless Service may drop its second IP family from an update
+  patterns:
+  - 'Service \S+ 200\|422 only upstream rejects spec\.ipFamilyPolicy = .*to release the secondary IP family'
+- documented: An ExternalName Service never has an `internalTrafficPolicy`
+  patterns:
+  - 'Service \w+/status object \.spec\.internalTrafficPolicy = "\(absent\)"'
+- documented: '`$schema` and a root `default` without `kind` are accepted'
+  patterns:
+  - 'CustomResourceDefinition .* only upstream rejects \S+ = .*OpenAPIV3Schema .schema. is not supported'
+  - 'CustomResourceDefinition .* only upstream rejects \S+openAPIV3Schema\.default\.(apiVersion|kind) '
+- documented: Stray values in `items` and `subresources.status` are kept
+  patterns:
+  - 'CustomResourceDefinition \S+ object \S+(\.items|subresources\.status\.\w+) = .* \| "\(absent\)"'
+- documented: a patch with an undecodable schema gets 400
+  patterns:
+  - 'CustomResourceDefinition \S+ 400\|422 = CustomResourceDefinition cannot be handled'
+- documented: '`fieldRef` is parsed more strictly'
+  patterns:
+  - 'ValidatingAdmissionPolicy \w+/status \S+ only Argosy rejects \S+fieldRef '
+- documented: An image name that is too long
+  patterns:
+  - 'object \S+[pP]ullPolicy = "Always" \| "IfNotPresent" <- .*x{254}'
