@@ -23,6 +23,7 @@ UNREACHABLE: Final = re.compile(
 _PHASE: Final = re.compile(r"status\.\w*(phase|state|status|health)", re.IGNORECASE)
 _CONDITION: Final = re.compile(r"status\.conditions\[(.*)\]\.status")
 _ERROR: Final = re.compile(r"error|fail(?!over)|invalid|degraded|stalled", re.IGNORECASE)
+_BLOCKED: Final = re.compile(r"(Disabled|Blocked)=True .*not ?found", re.IGNORECASE)
 _NEGATED: Final = re.compile(r"\bNot?[A-Z ]")
 _WAITING: Final = re.compile(r"pending|progress|waiting|(initializ|creat|updat|provision)ing|(not|un).?ready", re.I)
 _SUCCESS: Final = re.compile(r"(Ready|Available|Healthy|Synced|Reconciled|Succeeded|Success|Successful|Valid)$")
@@ -69,7 +70,8 @@ def find_errors(obj: JsonObject) -> Iterator[tuple[str, str]]:
     for name, item in {str(item.get("type")): item for item in items}.items():
         path = f"status.conditions[{name}].status"
         reason = ": ".join(str(item[key]) for key in ("reason", "message") if item.get(key))
-        if is_unhealthy(path, f'"{item.get("status")}"') and (_names_error(name) or _ERROR.search(reason)):
+        is_error = is_unhealthy(path, f'"{item.get("status")}"') and (_names_error(name) or _ERROR.search(reason))
+        if is_error or _BLOCKED.match(f"{name}={item.get('status')} {reason}"):
             yield path, _quote(f"the condition {name}={item.get('status')}", reason)
 
 

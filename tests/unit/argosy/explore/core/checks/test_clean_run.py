@@ -68,6 +68,8 @@ def test_kopf_needs_no_permission_to_list_namespaces(user_agent: str, found: lis
         (condition("Ready", "False", 'error: secret "key" not found'), ["doubt"]),
         (condition("ReconcileFailed", "True", "No matching export"), ["doubt"]),
         (condition("ReconcileFailed", "True", "Missing exported secret"), ["doubt"]),
+        (condition("Disabled", "True", "template not found"), ["doubt"]),
+        (condition("Disabled", "True", "as requested"), []),
         ("text", []),
     ],
 )
