@@ -188,3 +188,9 @@ def test_stale_restarts_return_to_a_few_moments_from_a_few_later_steps() -> None
 def test_zalandos_databases_are_no_bookkeeping_although_its_peerings_are() -> None:
     assert all(map(is_bookkeeping, ["events", "clusterkopfpeerings.zalando.org", "kopfpeerings.kopf.dev"]))
     assert not any(map(is_bookkeeping, ["pods", "postgresqls.zalando.org"]))
+
+
+def test_a_crash_after_an_unfinished_creation_comes_before_other_changes() -> None:
+    writes = [("patch", APP), ("create", POD), ("update", APP)]
+    trace = trace_of([], calls=[Call(1, *write, is_change=True) for write in writes])
+    assert [point.verb for point in plan(trace, "crash")] == ["create", "patch", "update"]

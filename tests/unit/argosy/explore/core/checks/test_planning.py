@@ -210,3 +210,10 @@ def test_deletions_are_disturbed_only_behind_a_finalizer() -> None:
     assert plan(trace, "namespace-deleted") == []
     trace.calls.append(Call(0, "watch", everywhere))
     assert plan(trace, "namespace-deleted") == [replace(aim("namespace-deleted", 3, WEB), until=4)]
+
+
+def test_an_update_that_finishes_the_work_is_still_checked() -> None:
+    trace = install()
+    trace.edits.append(resize(2, 2))
+    trace.steps[2].objects = [(WEB, APP | {"status": {"phase": "Completed"}})]
+    assert plan(trace, "update") == [aim("update", 2, WEB)]
