@@ -13,7 +13,7 @@ import yaml
 from tests.root import ROOT
 
 ACTION = yaml.safe_load((ROOT / "action.yml").read_text(encoding="utf-8"))
-FILES = ("GITHUB_OUTPUT", "GITHUB_PATH", "GITHUB_STATE")
+FILES = ("GITHUB_OUTPUT", "GITHUB_PATH", "GITHUB_STATE", "ARGOSY_HOSTS_FILE")
 
 
 class Job:

@@ -29,7 +29,8 @@ INPUTS_WITHOUT_EFFECT = {
 KIND_RELEASE = re.compile(r"v?0\.[1-9]\d\.\d+", re.ASCII)
 """Matches the values of `version` that name kind. Any other is an alias of `argosy_version`."""
 DEFAULT_REGISTRY_NAME = "kind-registry"
-HOSTS_FILE = Path("/etc/hosts")
+HOSTS_FILE = Path(os.environ.get("ARGOSY_HOSTS_FILE", "/etc/hosts"))
+"""Tests name a file of their own."""
 KUBECTL_RELEASES_URL = "https://dl.k8s.io/release"
 MAX_KUBECTL_BYTES = 256 << 20
 DOWNLOAD_TIMEOUT_S = 60
@@ -107,13 +108,22 @@ def registry_name() -> str:
     return name
 
 
+def set_registry_host(*, is_present: bool) -> None:
+    """Add or remove the line that makes the registry's name resolve for the job's own pushes."""
+    own = f"127.0.0.1 {registry_name()} # Argosy, port {get_input('registry_port')}".encode()
+    lines = HOSTS_FILE.read_bytes().splitlines()
+    if (own in lines) == is_present:
+        return
+    lines = [*lines, own] if is_present else [line for line in lines if line != own]
+    # The file is written in place, because in a container it is a mount point.
+    tee = [*(["sudo", "-n"] if os.geteuid() else []), "tee", str(HOSTS_FILE)]
+    if subprocess.run(tee, input=b"\n".join([*lines, b""]), stdout=subprocess.DEVNULL, check=False).returncode:
+        print(f"::warning::cannot change the entry for {registry_name()} in {HOSTS_FILE}")
+
+
 def publish_registry() -> None:
-    """Make the registry's name resolve for the job's own pushes, and set the output."""
-    line = f"127.0.0.1 {registry_name()}"
-    if line not in HOSTS_FILE.read_text(encoding="utf-8", errors="replace").splitlines():
-        tee = [*(["sudo", "-n"] if os.geteuid() else []), "tee", "-a", str(HOSTS_FILE)]
-        if subprocess.run(tee, input=f"\n{line}\n", text=True, check=False).returncode:
-            print(f"::warning::cannot add {registry_name()} to {HOSTS_FILE}; push to localhost instead")
+    """Make the registry's name resolve, and set the output."""
+    set_registry_host(is_present=True)
     host = get_input("registry_name") or "localhost"
     append_to_runner_file("GITHUB_OUTPUT", f"LOCAL_REGISTRY={host}:{get_input('registry_port')}")
 
@@ -286,6 +296,8 @@ def post() -> None:
             subprocess.run([argosy, "export", "logs", folder, cluster_flags()[0]], check=False)
             print_log_tails(folder)
     finally:
+        if get_boolean_input("registry"):
+            set_registry_host(is_present=False)
         try:
             run(argosy, "down", *cluster_flags(), problem="the cluster cannot be removed")
         except StepError:

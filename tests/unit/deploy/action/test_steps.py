@@ -30,7 +30,6 @@ def build_job(folder: Path, **inputs: str) -> Job:
     program.parent.mkdir(parents=True)
     program.write_text(NOTING.format(python=sys.executable, calls=str(folder / "calls")))
     program.chmod(0o755)
-    program.with_name("tee").symlink_to(program)
     sudo = program.with_name("sudo")
     sudo.write_text('#!/bin/sh\nshift\nexec "$@"\n')
     sudo.chmod(0o755)
@@ -42,7 +41,7 @@ def build_job(folder: Path, **inputs: str) -> Job:
 
 def recorded_calls(folder: Path) -> list[list[str]]:
     found = map(json.loads, (folder / "calls").read_text().splitlines())
-    return [call for call in found if call[0] not in ("setup", "clusters", "kind-shim", "-a")]
+    return [call for call in found if call[0] not in ("setup", "clusters", "kind-shim")]
 
 
 def test_default_inputs_create_a_kind_like_cluster(tmp_path: Path) -> None:
@@ -96,11 +95,14 @@ def test_the_inputs_of_kind_action_are_accepted(tmp_path: Path) -> None:
     inputs |= {"registry": "true", "registry_name": "mine.test", "registry_enable_delete": "true"}
     assert inputs.keys() <= ACTION["inputs"].keys()
     job = build_job(tmp_path, **inputs, kubernetes_version="1.34")
+    Path(job.variables["ARGOSY_HOSTS_FILE"]).write_text("::1 theirs")
     done = job.action("main")
     assert (done.returncode, done.stdout.count("has no effect")) == (0, 4), done.stdout
-    for words in ("--kind-version=v0.31.0", "--kubernetes-version=1.34", '["-a", "/etc/hosts"]'):
+    for words in ("--kind-version=v0.31.0", "--kubernetes-version=1.34"):
         assert words in (tmp_path / "calls").read_text()
     assert "LOCAL_REGISTRY=mine.test:5000" in job.lines("GITHUB_OUTPUT")
+    assert job.lines("ARGOSY_HOSTS_FILE")[1].startswith("127.0.0.1 mine.test #")
+    assert (job.action("post").returncode, job.lines("ARGOSY_HOSTS_FILE")) == (0, ["::1 theirs"])
 
 
 def test_a_pinned_argosy_without_the_shim_keeps_its_context(tmp_path: Path) -> None:
