@@ -88,6 +88,7 @@
 - documented: some omitted required fields stay absent
   patterns:
   - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
+  - '^1\.33 StatefulSet \S+ object \S+\.(port|metadata|resources|volumeClaimTemplate\.spec) = "\(absent\)"'
 - documented: An update tolerates the errors that the stored object already has
   patterns:
   - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
@@ -99,6 +100,7 @@
 - documented: Where upstream drops the connection
   patterns:
   - ' 500\|0 = a merge key must be a scalar'
+  - ' 422\|0 = '
 - documented: The range of node ports is checked for ExternalName Services too
   patterns:
   - 'Service \S+ 422\|20[01] only Argosy rejects \S+ = .*not in the valid range'
@@ -124,3 +126,9 @@
 - documented: An image name that is too long
   patterns:
   - 'object \S+[pP]ullPolicy = "Always" \| "IfNotPresent" <- .*x{254}'
+- documented: does not return a submitted status
+  patterns:
+  - 'TokenReview \S+ object \.status\.(user|audiences)\S* = "\(absent\)"'
+- documented: Access reviews reject server-set metadata
+  patterns:
+  - 'AccessReview \S+ \S+ only Argosy rejects metadata = [^<]*(deletion|creationTimestamp|uid|selfLink)'
