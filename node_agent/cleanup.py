@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import asyncio
 import re
+import shutil
 import sys
 from typing import Final
 
@@ -19,9 +20,10 @@ from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.network.host_ports import HOSTPORT_DNAT_CHAIN, SHARED_CHAINS
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.runtime.cni_results import NETWORK_NAME
-from argosy.pod_network import tunnel
+from argosy.pod_network import ipvs, tunnel
 from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.kernel import ROUTE_PROTOCOL, KernelError
 
@@ -74,6 +76,8 @@ async def delete_proxy_rules() -> None:
     await NftablesApplier("IPv4").remove()
     await NftablesApplier("IPv6").remove()
     await PolicyTable().remove()
+    if tunnel.has_link(ipvs.DEVICE) and shutil.which("ipvsadm"):  # Without it, the device is another proxy's.
+        await IpvsApplier().remove()
 
 
 async def delete_accept_chains() -> None:

@@ -48,12 +48,12 @@ _MASQUERADE_RULES: Final = """table {ip} {table} {{
   }}
   chain kept-own {{
     type filter hook output priority filter + 10;
-    {ip} daddr {services} drop
+    {ip} daddr {services} oifname != "lo" drop
   }}
 }}"""
 """Outbound pod traffic is masqueraded, because only nodes and the control plane have routes to pods. The node's own
 processes still see the pod's address. A packet for a Service address that the proxy's rules did not translate is
-dropped, or it would leave by the machine's default route.
+dropped, or it would leave by the machine's default route. With IPVS, the node has those addresses itself.
 """
 _CHAIN: Final = re.compile(r"^\s*chain (\S+) \{\n(.*?)^\s*\}$", re.MULTILINE | re.DOTALL)
 

@@ -41,13 +41,6 @@ _PORT: Final = NumberType(-1, 65535)
 _JSON_PATCH: Final = "JSON patches are not supported; use containerdConfigPatches"
 
 
-def _allow_only(reason: str, *fine: Any) -> Any:
-    """Return a validator that returns an empty string for the values in `fine`, and the error text `reason` for any
-    other.
-    """
-    return lambda value: "" if value in fine else reason
-
-
 MOUNT_SCHEMA: Final = RecordType(
     (
         Field("hostPath", StringType(), "Host path; created as a directory if missing.", required=True),
@@ -99,13 +92,7 @@ NETWORKING_SCHEMA: Final = RecordType(
         Field("podSubnet", StringType(check=checks.parse_cidrs), "", "10.244.0.0/16"),
         Field("serviceSubnet", StringType(check=checks.parse_cidrs), "", "10.96.0.0/16"),
         Field("disableDefaultCNI", BooleanType(), "Same as `--cni none`.", "false"),
-        Field(
-            "kubeProxyMode",
-            StringType(("iptables", "nftables", "ipvs", "none")),
-            "",
-            "iptables",
-            unsupported_reason=_allow_only("Services are routed by iptables or nftables", *PROXY_MODES),
-        ),
+        Field("kubeProxyMode", StringType(PROXY_MODES), "", "iptables"),
         Field("dnsSearch", ListType(StringType()), "Nodes' DNS search domains."),
     )
 )
@@ -210,8 +197,7 @@ class _Reader:
         if networking.get("apiServerPort", 0) > 0:
             flags["port"] = networking["apiServerPort"]
         flags["ip_family"] = networking.get("ipFamily")
-        if "kubeProxyMode" in networking:
-            flags["proxy_mode"] = networking["kubeProxyMode"]
+        flags["proxy_mode"] = self._proxy_mode(networking.get("kubeProxyMode", ""))
         if networking.get("disableDefaultCNI"):
             flags["cni"] = "none"
         cluster = {
@@ -232,6 +218,16 @@ class _Reader:
             registries or None,
             storage_class=STORAGE_CLASS,
         )
+
+    def _proxy_mode(self, mode: str) -> str:
+        """Return the mode, or report it as unsupported on this machine, so that `--skip-unsupported` applies."""
+        if mode == "ipvs":
+            from argosy.deploy.linux import ipvs_support
+
+            if problem := ipvs_support.find_problem():
+                self._found.add_unsupported(("networking", "kubeProxyMode"), problem)
+                return ""
+        return mode
 
     def _patch_texts(self, path: FieldPath, owner: dict[str, Any]) -> list[tuple[FieldPath, str]]:
         """Return the kubeadm patches of the cluster or of a node, in the order in which kind applies them."""

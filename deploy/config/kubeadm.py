@@ -18,9 +18,10 @@ from argosy.config_file.documents import ConfigFileError, Document, FieldPath, p
 from argosy.config_file.schema import ValidationReport
 from argosy.deploy.config import checks, features, kubelet
 from argosy.deploy.config.kubelet import MIN_DEBUG_VERBOSITY, NO_EFFECT_NOTE, NodePatch, format_scalar
-from argosy.deploy.spec.cluster import Mount
+from argosy.deploy.spec.cluster import PROXY_MODES, Mount
 from argosy.deploy.spec.layout import CLUSTER_DOMAIN, HOST_NAME_PATTERN
 from argosy.objects.durations import parse_nonnegative_go_duration
+from argosy.pod_network import ipvs
 
 PROCESS_BY_COMPONENT: Final = {"apiServer": "apiserver", "controllerManager": "controllers", "scheduler": "scheduler"}
 _PROGRAMS: Final = {"apiServer": "API server", "controllerManager": "controller manager", "scheduler": "scheduler"}
@@ -264,14 +265,32 @@ class KubeadmPatchReader:
 
     def _proxy(self, path: FieldPath, body: Mapping[str, Any]) -> None:
         for key, value in body.items():
-            if key == "mode" and value in ("iptables", "nftables", "none"):
+            if key == "mode" and value in PROXY_MODES:
                 self.cluster.networking["kubeProxyMode"] = value
             elif key == "nodePortAddresses" and isinstance(value, list):
-                self.cluster.flags["proxy"] = [f"--nodeport-addresses={','.join(map(str, value))}"]
+                self._set_proxy_flag("--nodeport-addresses", ",".join(map(str, value)))
+            elif key == "ipvs" and isinstance(value, dict):
+                self._ipvs((*path, key), value)
             elif key in ("conntrack", "metricsBindAddress", "bindAddress", "healthzBindAddress", "iptables"):
                 self._found.add_note((*path, key), NO_EFFECT_NOTE)
             else:
                 self._report_unsupported((*path, key), value)
+
+    def _ipvs(self, path: FieldPath, body: Mapping[str, Any]) -> None:
+        for key, value in body.items():
+            if key == "scheduler" and (value or "rr") in ipvs.SCHEDULERS:
+                self._set_proxy_flag("--ipvs-scheduler", value or "rr")
+            elif key == "strictARP":
+                if not value:
+                    self._found.add_note((*path, key), "ARP is always strict, because load balancers need that")
+            elif key in ("syncPeriod", "minSyncPeriod"):
+                self._found.add_note((*path, key), NO_EFFECT_NOTE)
+            else:
+                self._report_unsupported((*path, key), value)
+
+    def _set_proxy_flag(self, name: str, value: str) -> None:
+        others = [flag for flag in self.cluster.flags.get("proxy", ()) if not flag.startswith(f"{name}=")]
+        self.cluster.flags["proxy"] = [*others, f"{name}={value}"]
 
     # ---- nodes
 

@@ -44,6 +44,7 @@ PACKAGES_BY_REQUIREMENT: Final[dict[str, tuple[str, ...]]] = {
     "slirp4netns": ("slirp4netns",),
     "newuidmap": ("uidmap", "shadow-utils", "shadow", "shadow-subids", "shadow"),
     "mkfs.ext4": ("e2fsprogs",),
+    "ipvsadm": ("ipvsadm",),
     "nginx": ("nginx-light", "nginx", "nginx", "nginx", "nginx"),
     "nginx's stream module": ("libnginx-mod-stream",),
     "docker-registry": ("docker-registry",),
@@ -68,8 +69,8 @@ NODE_REQUIREMENTS: Final = (
     *("the CNI plugins", "a static busybox"),
 )
 UPLINK_REQUIREMENTS: Final = ("slirp4netns",)
-OPTIONAL_REQUIREMENTS: Final = ("mkfs.ext4", "nginx")
-"""The programs for `--node-disk` and `--ingress`."""
+OPTIONAL_REQUIREMENTS: Final = ("mkfs.ext4", "nginx", "ipvsadm")
+"""The programs for `--node-disk`, `--ingress` and `--proxy-mode ipvs`."""
 OPTIONAL_DEBIAN_REQUIREMENTS: Final = ("docker-registry", "nginx's stream module")
 """The requirements of `--local-registry` and of TLS, TCP and UDP Gateways, whose names differ elsewhere."""
 TEST_REQUIREMENTS: Final = (

@@ -10,7 +10,7 @@ from typing import Final
 from argosy.base.errors import UserError
 from argosy.base.ip_families import IPV6
 from argosy.base.well_known import POD_BRIDGE, STATE_ROOT, is_in_rootless_cluster
-from argosy.deploy.linux import netns
+from argosy.deploy.linux import ipvs_support, netns
 from argosy.deploy.machine.checks import all as checks
 from argosy.deploy.machine.checks import disk
 from argosy.deploy.machine.checks.disk import MIN_FREE_BYTES as MIN_FREE_BYTES
@@ -49,6 +49,13 @@ def check_can_run_nodes(*, uplink: bool) -> None:
         raise PreflightError(str(error)) from None
 
 
+def check_can_join(config: ClusterConfig) -> None:
+    """Check that the host can be the node that `config` describes. Raises PreflightError if not."""
+    check_can_run_nodes(uplink=False)
+    check_file_system(config)
+    check_ipvs_support(config)
+
+
 def check_vxlan_support(config: ClusterConfig) -> None:
     """Raise PreflightError if the configuration needs a VXLAN tunnel and the kernel has none."""
     if config.cni == "vxlan" or (config.has_builtin_cni and config.segments > 1):
@@ -56,6 +63,12 @@ def check_vxlan_support(config: ClusterConfig) -> None:
             segments.check_vxlan_support()
         except netns.CommandError as error:
             raise PreflightError(str(error)) from None
+
+
+def check_ipvs_support(config: ClusterConfig) -> None:
+    """Raise PreflightError if kube-proxy is to use IPVS and this machine cannot."""
+    if config.proxy_mode == "ipvs" and (problem := ipvs_support.find_problem()):
+        raise PreflightError(f"--proxy-mode ipvs: {problem}")
 
 
 def check_can_run_control_plane() -> None:

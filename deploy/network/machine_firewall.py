@@ -44,7 +44,7 @@ def build_accept_rules(config: ClusterConfig) -> AcceptRules:
         else accept_rules.NODE_CHAIN_OWNER
     )
     ports = [(protocol, number) for protocol, number, _ in _ports_for_pods(config)]
-    return AcceptRules(owner, config.pod_cidrs, ports, config.has_builtin_cni)
+    return AcceptRules(owner, config.pod_cidrs, ports, config.has_builtin_cni, uses_ipvs=config.proxy_mode == "ipvs")
 
 
 def find_blocked_traffic(config: ClusterConfig) -> list[BlockedFlow]:

@@ -25,7 +25,7 @@ from argosy.deploy.network import pod_bridge
 from argosy.deploy.spec.layout import CLUSTER_CIDR, SERVICE_CIDR, Layout
 from argosy.deploy.spec.topology import LOOPBACK, HostDnsConfig, NetworkMember
 from argosy.files import atomic_file
-from argosy.pod_network import tunnel
+from argosy.pod_network import ipvs, tunnel
 from argosy.pod_network.firewall import accept_rules
 from argosy.pod_network.fixed_tables import MASQUERADE_TABLE, masquerade_tables
 from argosy.pod_network.kernel import KernelError, NetworkSnapshot
@@ -65,6 +65,7 @@ class MachineNetwork:
         services: Sequence[str] = (SERVICE_CIDR,),
         *,
         own_cni: bool = True,
+        uses_ipvs: bool = False,
     ) -> None:
         """Store the host's addresses and the cluster's CIDRs, one per IP family. `addresses` may be empty if the
         object is only used for cleanup.
@@ -75,6 +76,7 @@ class MachineNetwork:
         self._pods = pods
         self._services = services
         self._own_cni = own_cni
+        self._sysctls = NODE_SYSCTLS | (ipvs.STRICT_ARP_SYSCTLS if uses_ipvs else {})
 
     def ensure_members(self, members: Sequence[NetworkMember]) -> None:
         """Prepare the host's network for the nodes among `members`, by setting sysctls. Raises OSError.
@@ -162,7 +164,7 @@ class MachineNetwork:
 
     def _apply_sysctls(self) -> None:
         """Write the sysctls, first saving their original values if that has not been done."""
-        settings = NODE_SYSCTLS | (_settings_ipv6() if first_in_family(self._pods, IPV6) else {})
+        settings = self._sysctls | (_settings_ipv6() if first_in_family(self._pods, IPV6) else {})
         if not os.path.exists(self._saved_sysctls_path):
             found = {name: value for name in settings if (value := _read(name)) is not None}
             atomic_file.write_unsynced(self._saved_sysctls_path, json.dumps(found).encode())

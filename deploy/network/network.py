@@ -59,7 +59,12 @@ def build_network(layout: Layout, config: ClusterConfig) -> ClusterNetwork:
             pod_bridges=config.has_builtin_cni,
         )
     return MachineNetwork(
-        layout, config.addresses, config.pod_cidrs, config.service_cidrs, own_cni=config.has_builtin_cni
+        layout,
+        config.addresses,
+        config.pod_cidrs,
+        config.service_cidrs,
+        own_cni=config.has_builtin_cni,
+        uses_ipvs=config.proxy_mode == "ipvs",
     )
 
 

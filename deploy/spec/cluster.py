@@ -42,7 +42,7 @@ _RESERVED_NAME: Final = re.compile(
 )
 """Matches the names of other components, which share the output of `argosy status` with the nodes."""
 CNI_MODES: Final = ("auto", "vxlan", "none")
-PROXY_MODES: Final = ("iptables", "nftables", "none")
+PROXY_MODES: Final = ("iptables", "nftables", "ipvs", "none")
 GATEWAY_FLAG: Final = "--gateway-api"
 CHAOS_MESH_FLAG: Final = "--chaos-mesh"
 SNAPSHOTS_FLAG: Final = "--volume-snapshots"

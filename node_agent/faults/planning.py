@@ -22,6 +22,7 @@ from argosy.node_agent.runtime.shims import ShimManager
 from argosy.objects import meta, quantity
 from argosy.objects.chaos import pod_faults
 from argosy.objects.types import JsonObject
+from argosy.pod_network import ipvs, tunnel
 
 
 class NotApplicable(Exception):
@@ -120,6 +121,9 @@ class Planner:
             raise NotApplicable(f"{name} is not supported with hostNetwork, because it would affect the whole node")
         if self.has_other_cni:
             raise NotApplicable(f"{name} needs Argosy's own pod network, but this node uses another CNI plugin")
+        if tunnel.has_link(ipvs.DEVICE):
+            # IPVS translates addresses at other hooks, so a fault would miss some packets and hit others twice.
+            raise NotApplicable(f"{name} is not supported with kube-proxy's IPVS mode; use iptables or nftables")
         if (sandbox := worker.observer.last_state.ready_sandbox) is None:
             return []
         netns = find_network_namespace(sandbox.id)

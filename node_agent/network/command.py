@@ -24,10 +24,13 @@ class CommandError(Exception):
     """A tool failed. The message names it and includes its error output."""
 
 
-async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int] = (0,)) -> str:
+async def run(
+    arguments: Sequence[str], text: str = "", *, allowed: Sequence[int] = (0,), fails_on_stderr: bool = False
+) -> str:
     """Run the command `arguments` with `text` as its stdin, and return its stdout.
 
     Raises CommandError if the program cannot be started, times out, or exits with a code that is not in `allowed`.
+    With `fails_on_stderr`, any error output is a failure too.
     """
     try:
         done = await asyncio.to_thread(_run, arguments, text)
@@ -35,7 +38,7 @@ async def run(arguments: Sequence[str], text: str = "", *, allowed: Sequence[int
         raise CommandError(f"{arguments[0]}: {describe_error(error)}") from None
     except subprocess.TimeoutExpired:
         raise CommandError(f"{arguments[0]}: still running after {COMMAND_TIMEOUT_S:.0f} s") from None
-    if done.returncode not in allowed:
+    if done.returncode not in allowed or (fails_on_stderr and done.stderr):
         message = done.stderr.decode(errors="replace").strip()[:MAX_STDERR_CHARS]
         raise CommandError(f"{' '.join(arguments)}: exit code {done.returncode}: {message}")
     return done.stdout.decode(errors="replace")

@@ -22,6 +22,7 @@ from argosy.node_agent.network_policy.compiler import (
     SetDefinition,
     short_hash,
 )
+from argosy.pod_network import ipvs
 
 NFT_TABLE: Final = "inet argosy-policy"
 IP_FAMILIES: Final = ((4, "ip", "ipv4_addr"), (6, "ip6", "ipv6_addr"))
@@ -33,7 +34,7 @@ ElementsBySet = dict[str, dict[str, str]]
 """The elements of each set or map. A set's values are empty strings."""
 
 
-def render_empty_table() -> list[str]:
+def render_empty_table(*, uses_ipvs: bool = False) -> list[str]:
     """Return the nft statements that recreate the NetworkPolicy table with no rules for any pod."""
     lines = [f"add table {NFT_TABLE}", f"delete table {NFT_TABLE}", f"add table {NFT_TABLE}"]
     rules = ["ct state established,related accept", f"icmpv6 type {{ {NEIGHBOR_DISCOVERY_TYPES} }} accept"]
@@ -49,7 +50,24 @@ def render_empty_table() -> list[str]:
         rules += [f"{ip} {POD_ADDRESS_FIELD[direction]} vmap @{direction}-{number}" for number, ip, _ in IP_FAMILIES]
     lines.append(f"add chain {NFT_TABLE} hold")
     lines.append(f"add chain {NFT_TABLE} forward {{ type filter hook forward priority -5; }}")
-    return lines + [f"add rule {NFT_TABLE} forward {rule}" for rule in rules]
+    lines += [f"add rule {NFT_TABLE} forward {rule}" for rule in rules]
+    return lines + (_render_ipvs_chains(rules) if uses_ipvs else [])
+
+
+def _render_ipvs_chains(rules: Sequence[str]) -> list[str]:
+    """Return the statements that apply the forward chain's rules to the requests that IPVS passes on.
+
+    Those arrive at the input hook, which knows their interface, and leave by the output hook, which knows their
+    endpoint.
+    """
+    is_passed_on = f"{ipvs.IS_MARKED} ct state new fib saddr type != local"
+    return [
+        f"add chain {NFT_TABLE} ipvs",
+        *(f"add rule {NFT_TABLE} ipvs {rule}" for rule in rules),
+        *(f"add chain {NFT_TABLE} {hook} {{ type filter hook {hook} priority -5; }}" for hook in ("input", "output")),
+        f"add rule {NFT_TABLE} input {is_passed_on} jump hold",
+        f"add rule {NFT_TABLE} output {is_passed_on} jump ipvs",
+    ]
 
 
 def render_unknown_ip_rules() -> list[str]:
@@ -222,9 +240,10 @@ def render_element_changes(name: str, old: Mapping[str, str], new: Mapping[str, 
 class PolicyTable:
     """The nftables table that enforces NetworkPolicies in this process's network namespace."""
 
-    def __init__(self, prefix: Sequence[str] = ()) -> None:
+    def __init__(self, prefix: Sequence[str] = (), *, uses_ipvs: bool = False) -> None:
         """Create the table's client. `prefix` is prepended to commands, such as `nsenter --net=…` in tests."""
         self._nft = [*prefix, "nft"]
+        self._uses_ipvs = uses_ipvs
         self._held: PolicyTableState | None = None
 
     async def apply(self, desired: DesiredRules) -> None:
@@ -234,7 +253,7 @@ class PolicyTable:
         """
         held, lines = self._held, []
         if held is None:
-            held, lines = PolicyTableState(), render_empty_table()
+            held, lines = PolicyTableState(), render_empty_table(uses_ipvs=self._uses_ipvs)
         lines += held.diff_to(desired)
         if not lines:
             return

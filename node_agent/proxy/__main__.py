@@ -27,11 +27,13 @@ from argosy.node_agent.network_policy.enforcer import PolicyEnforcer
 from argosy.node_agent.network_policy.policy_table import PolicyTable
 from argosy.node_agent.proxy import removed_rules
 from argosy.node_agent.proxy.iptables import DualStackApplier, IptablesApplier
+from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
 from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy import Config, ServiceProxy
 from argosy.node_agent.proxy.proxy_status import ProxyStatusEndpoints
 from argosy.objects.load_balancer import FENCING_MARGIN_S
+from argosy.pod_network import ipvs, tunnel
 from argosy.pod_network.firewall.accept_rules import NODE_CHAIN_OWNER, AcceptRules
 from argosy.pod_network.firewall.guard import FirewallGuard
 from argosy.pod_network.firewall.watch import RulesetWatch
@@ -51,25 +53,26 @@ RuleBackend = IptablesApplier | NftablesApplier
 
 
 def select_backends(config: Config) -> tuple[list[RuleBackend], list[RuleBackend]]:
-    """Return the rule writers for the configured proxy mode (iptables or nftables), and those for the other mode.
+    """Return the rule writers for the configured proxy mode, and those whose rules must be removed.
 
-    Each list has one writer per IP family, and both are empty in mode `none`. Raises SystemExit for an unknown mode.
+    There is one writer per IP family, and both lists are empty in mode `none`. Raises SystemExit for an unknown mode.
     """
     iptables: list[RuleBackend] = [IptablesApplier(family) for family in config.families]
     nftables: list[RuleBackend] = [NftablesApplier(family) for family in config.families]
+    former: list[RuleBackend] = [IpvsApplier()] if tunnel.has_link(ipvs.DEVICE) else []
+    if config.proxy_mode == "ipvs":  # It replaces the table of the nftables mode with its own.
+        return [IpvsApplier(family, scheduler=config.ipvs_scheduler) for family in config.families], iptables
     if config.proxy_mode == "iptables":
-        return iptables, nftables
+        return iptables, nftables + former
     if config.proxy_mode == "nftables":
-        return nftables, iptables
+        return nftables, iptables + former
     if config.proxy_mode == "none":
         return [], []
-    sys.exit(f"--proxy-mode={config.proxy_mode} is not supported: use iptables, nftables or none")
+    sys.exit(f"--proxy-mode={config.proxy_mode} is not supported: use iptables, nftables, ipvs or none")
 
 
 async def remove_other_mode_rules(others: list[RuleBackend]) -> None:
-    """Remove the rules of the proxy mode (iptables or nftables) that is not in use, since they would still handle
-    traffic after a mode change.
-    """
+    """Remove the rules of the proxy modes that are not in use, which would still handle traffic after a change."""
     for mode in others:
         try:
             await mode.remove()
@@ -102,7 +105,13 @@ def build_firewall_guard(config: Config) -> FirewallGuard:
     With a third-party CNI plugin, which brings its own tables, only the accept rules are guarded.
     """
     ports = [("tcp", int(port)) for port in config.pod_ports]
-    accept = AcceptRules(NODE_CHAIN_OWNER, config.cluster_cidr, ports, uses_builtin_cni=config.cni != "none")
+    accept = AcceptRules(
+        NODE_CHAIN_OWNER,
+        config.cluster_cidr,
+        ports,
+        uses_builtin_cni=config.cni != "none",
+        uses_ipvs=config.proxy_mode == "ipvs",
+    )
     if not accept.uses_builtin_cni:
         return FirewallGuard(accept)
     tables = []
@@ -149,7 +158,9 @@ async def main(config: Config) -> None:
         if config.cni != "none":
             routes = PodRoutes(config.node_ips, always_tunnel=config.cni == "vxlan")
             warn = functools.partial(events.event, node, "Warning", "FailedToCreateRoute")
-            enforcer = PolicyEnforcer(config.node_name, host, client, PolicyTable())
+            enforcer = PolicyEnforcer(
+                config.node_name, host, client, PolicyTable(uses_ipvs=config.proxy_mode == "ipvs")
+            )
             watch.subscribe(enforcer.on_ruleset_change)
             watch.subscribe(routes.handle_rule_change)
             problems.append(lambda: enforcer.problems)

@@ -68,6 +68,12 @@ def balancer_addresses(services: Iterable[JsonObject]) -> list[str]:
     return sorted({address for service in services for address in lb.ingress_ips(service)})
 
 
+def is_balancer_address(device: str, item: JsonObject) -> bool:
+    """Return whether an address of a device, as `ip -json` prints it, was assigned for a load balancer."""
+    has_metric = (item.get("prefixlen"), item.get("metric")) == (128, IPV6_ADDRESS_METRIC)
+    return has_metric or item.get("label") == f"{device}:{ADDRESS_LABEL}"
+
+
 def _alone(address: str) -> str:
     return f"{address}/{128 if ip_family(address) == IPV6 else 32}"
 
@@ -111,12 +117,8 @@ class LoadBalancerAddressManager:
         """Return the load balancer addresses on the interface. Raises CommandError on failure."""
         device = await self._find()
         found = json.loads(await self._run(["ip", "-json", "addr", "show", "dev", device], "") or "[]")
-        label = f"{device}:{ADDRESS_LABEL}"
         return {
-            str(item["local"])
-            for link in found
-            for item in link["addr_info"]
-            if item.get("label") == label or (item.get("prefixlen"), item.get("metric")) == (128, IPV6_ADDRESS_METRIC)
+            str(item["local"]) for link in found for item in link["addr_info"] if is_balancer_address(device, item)
         }
 
     async def announce(self, addresses: Sequence[str]) -> None:

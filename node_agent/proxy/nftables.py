@@ -33,7 +33,7 @@ class NftablesApplier:
         """Rewrite the proxy's whole nftables table, keeping only the session affinity sets."""
         held = nftables_rules.ServiceTableState(self._family)
         pieces = {key: self._piece(ports, node) for key, ports in services.items()}
-        lines = nftables_rules.render_base_rules(self._family, node) + held.diff_to(pieces)
+        lines = self._base_rules(node) + held.diff_to(pieces)
         remembered = [name for piece in pieces.values() for name in piece.affinity_sets]
         found = await self._present() if remembered else []
         try:
@@ -85,6 +85,9 @@ class NftablesApplier:
 
     async def _apply(self, lines: Sequence[str]) -> None:
         await run([*self._nft, "-f", "-"], "\n".join(lines) + "\n")
+
+    def _base_rules(self, node: ProxyNodeInfo) -> list[str]:
+        return nftables_rules.render_base_rules(self._family, node)
 
     def _piece(self, ports: Sequence[ServicePort], node: ProxyNodeInfo) -> nftables_rules.ServiceRules:
         return nftables_rules.build_service_rules([port for port in ports if port.family == self._family], node)

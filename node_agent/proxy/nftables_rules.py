@@ -91,31 +91,43 @@ def render_base_rules(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
             *(f"ct state new {ip} daddr {cidr} drop" for cidr in node.service_cidrs_for(family)),
             "ct state new fib daddr type local meta l4proto . th dport vmap @refused-ports",
         ],
-        "guard": [f"ct state new {target} vmap @firewall"],
     }
+    rules_by_hook = {
+        "nat-postrouting": [
+            "ct status & dnat == 0 return",
+            f"{ip} saddr . {ip} daddr @hairpin masquerade fully-random",
+            "ct mark & 0x4000 != 0 masquerade fully-random",
+        ],
+        **{f"filter-{hook}": ["jump refusing"] for hook in ("input", "forward", "output")},
+    }
+    return lines + render_chains(family, chains, rules_by_hook)
+
+
+def render_chains(
+    family: IpFamily, chains: Mapping[str, list[str]], rules_by_hook: Mapping[str, list[str]]
+) -> list[str]:
+    """Return the statements that create `chains`, which must include `find`, and the base chains that lead to them.
+
+    `rules_by_hook` has further rules for the base chains.
+    """
+    ip = "ip" if family == "IPv4" else "ip6"
+    table = f"{ip} {TABLE_NAME}"
+    chains = {**chains, "guard": [f"ct state new {ip} daddr . meta l4proto . th dport vmap @firewall"]}
     hooked: dict[str, tuple[str, list[str]]] = {
         # Run before host ports (-100), which would capture a load balancer's address on the node that holds it.
         "nat-prerouting": ("type nat hook prerouting priority -105", ["jump find"]),
         "nat-output": ("type nat hook output priority -105", ["jump find"]),
-        "nat-postrouting": (
-            "type nat hook postrouting priority srcnat",
-            [
-                "ct status & dnat == 0 return",
-                f"{ip} saddr . {ip} daddr @hairpin masquerade fully-random",
-                "ct mark & 0x4000 != 0 masquerade fully-random",
-            ],
-        ),
+        "nat-postrouting": ("type nat hook postrouting priority srcnat", []),
         "filter-guard-in": ("type filter hook prerouting priority -110", ["jump guard"]),
         "filter-guard-out": ("type filter hook output priority -110", ["jump guard"]),
-        "filter-input": ("type filter hook input priority filter", [*_martians(family), "jump refusing"]),
-        "filter-forward": ("type filter hook forward priority filter", ["jump refusing"]),
-        "filter-output": ("type filter hook output priority filter", ["jump refusing"]),
+        "filter-input": ("type filter hook input priority filter", _martians(family)),
+        "filter-forward": ("type filter hook forward priority filter", []),
+        "filter-output": ("type filter hook output priority filter", []),
     }
-    lines += [f"add chain {table} {name}" for name in chains]
+    lines = [f"add chain {table} {name}" for name in chains]
     lines += [f"add chain {table} {name} {{ {hook}; }}" for name, (hook, _) in hooked.items()]
-    bodies = [*chains.items(), *((name, rules) for name, (_, rules) in hooked.items())]
-    lines += [f"add rule {table} {name} {rule}" for name, rules in bodies for rule in rules]
-    return lines
+    bodies = [*chains.items(), *((name, rules + rules_by_hook.get(name, [])) for name, (_, rules) in hooked.items())]
+    return lines + [f"add rule {table} {name} {rule}" for name, rules in bodies for rule in rules]
 
 
 def _with_node_ports(family: IpFamily, node: ProxyNodeInfo) -> list[str]:
@@ -186,6 +198,17 @@ def build_service_rules(ports: Sequence[ServicePort], node: ProxyNodeInfo) -> Se
     return ServiceRules(writer.elements, writer.chains, writer.sets, frozenset(writer.sizes))
 
 
+def add_source_ranges(port: ServicePort, elements: dict[str, dict[str, str]], chains: dict[str, list[str]]) -> None:
+    """Add the map elements and the chain that keep other sources from a port's load balancer addresses."""
+    if not (port.source_ranges and port.load_balancer_ips):
+        return
+    ip = "ip" if port.family == "IPv4" else "ip6"
+    chain = f"firewall-{service_hash(port)}"
+    chains[chain] = [f"{ip} saddr {cidr} return" for cidr in port.source_ranges] + ["drop"]
+    for address in port.load_balancer_ips:
+        elements.setdefault("firewall", {})[f"{address} . {port.protocol} . {port.port}"] = f"goto {chain}"
+
+
 class _Writer:
     def __init__(self, node: ProxyNodeInfo) -> None:
         self._node = node
@@ -210,7 +233,7 @@ class _Writer:
                 self._put("refused", key, refusal)
             if number:
                 self._put("refused-ports", number, refusal)
-        self._firewall(port)
+        add_source_ranges(port, self.elements, self.chains)
         if not port.has_endpoints:
             return
         for endpoint in port.cluster_endpoints + port.local_endpoints:
@@ -287,15 +310,6 @@ class _Writer:
             choices.append(f"{index} : goto {target}")
         rules.append(f"numgen random mod {len(endpoints)} vmap {{ {', '.join(choices)} }}")
         return name
-
-    def _firewall(self, port: ServicePort) -> None:
-        if not (port.source_ranges and port.load_balancer_ips):
-            return
-        ip = "ip" if port.family == "IPv4" else "ip6"
-        chain = f"firewall-{service_hash(port)}"
-        self.chains[chain] = [f"{ip} saddr {cidr} return" for cidr in port.source_ranges] + ["drop"]
-        for address in port.load_balancer_ips:
-            self._put("firewall", f"{address} . {port.protocol} . {port.port}", f"goto {chain}")
 
     def _put(self, name: str, key: str, value: str = "") -> None:
         self.elements.setdefault(name, {})[key] = value

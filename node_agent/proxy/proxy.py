@@ -30,6 +30,7 @@ from argosy.node_agent.proxy.service_ports import IpFamily, ProxyNodeInfo, Servi
 from argosy.objects import meta
 from argosy.objects.endpoint_slice import SERVICE_NAME_LABEL, service_key
 from argosy.objects.types import JsonObject
+from argosy.pod_network import ipvs
 from argosy.pod_network.firewall.guard import restore_failure_message
 
 log = logs.get("node_agent.proxy.proxy")
@@ -59,7 +60,12 @@ class Config:
     cluster_cidr: tuple[str, ...] = option(
         (), help="pod CIDRs, one per IP family; other traffic to Service IPs is masqueraded"
     )
-    proxy_mode: str = option("iptables", help="iptables or nftables; none: Services are left to another program")
+    proxy_mode: str = option(
+        "iptables", help="iptables, nftables or ipvs; none: Services are left to another program"
+    )
+    ipvs_scheduler: str = option(
+        "rr", help=f"how IPVS chooses an endpoint: {', '.join(ipvs.SCHEDULERS)}", read=ipvs.parse_scheduler
+    )
     cni: str = option(
         "auto", help="auto: tunnel to other subnets; vxlan: tunnel to all nodes; none: no routes or network policies"
     )

@@ -1,4 +1,4 @@
-"""Detects whether a netfilter change removed Service rules, in either proxy mode."""
+"""Detects whether a netfilter change removed Service rules, in any proxy mode."""
 
 from __future__ import annotations
 
@@ -21,7 +21,7 @@ def report_rule_loss(mode: str, detector: RuleLossDetector, change: RulesetChang
         detector.report(is_certain=False)
     elif not change.is_removal or change.family not in ("ip", "ip6"):
         return
-    elif mode == "nftables":
+    elif mode in ("nftables", "ipvs"):
         if change.table == nftables_rules.TABLE_NAME:
             detector.report(is_certain=True)
     elif chain in _FRAME.chains or (

@@ -14,6 +14,18 @@ WAIT = "--wait 10m"
 SLOW_S = 900.0
 """For a start in an emulated machine on a busy host."""
 WEB_IMAGE = "myregistry/api:v2.1.0"
+SERVICE: dict[str, Any] = {
+    "apiVersion": "v1",
+    "kind": "Service",
+    "metadata": {"name": "web"},
+    "spec": {"selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": 8080}]},
+}
+DENY_INGRESS: dict[str, Any] = {
+    "apiVersion": "networking.k8s.io/v1",
+    "kind": "NetworkPolicy",
+    "metadata": {"name": "deny"},
+    "spec": {"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Ingress"]},
+}
 
 
 def pod(name: str, *, metadata: Mapping[str, Any] | None = None, **container: Any) -> dict[str, Any]:
@@ -126,3 +138,20 @@ class Cluster:
         assert stops == [[verb, unit] for unit in units for verb in ("Stopping", "Stopped")]
         assert "timed out" not in journal
         assert "remains running" not in journal
+
+
+@contextlib.contextmanager
+def join_own_machine(vm: Vm, flags: str = "") -> Iterator[Cluster]:
+    """Start a control plane, and join the same machine to it."""
+    with Cluster(vm, ["argosy", "node"]).removed_afterwards() as cluster, contextlib.ExitStack() as cleanup:
+        refusal = vm.run("! argosy server 2>&1")
+        rules = [line.strip() for line in refusal.splitlines() if line.strip().startswith("ufw allow")]
+        assert rules, "`argosy server` names the ports that ufw has closed"
+        vm.run("\n".join(rules))
+        cleanup.callback(vm.run, "\n".join(rule.replace("ufw", "ufw delete", 1) for rule in rules))
+        printed = vm.run(f"argosy server {WAIT}", timeout_s=SLOW_S)
+        [join] = [line.strip() for line in printed.splitlines() if "argosy join " in line and "--token" in line]
+        vm.run(f"{join} --name node --ignore-firewall {flags} {WAIT}", timeout_s=SLOW_S)
+        cluster.apply(pod("web"), pod("client"), SERVICE)
+        cluster.wait_ready("web", "client")
+        yield cluster

@@ -7,6 +7,7 @@ from collections.abc import Generator, Iterator
 
 import pytest
 
+from tests.host.guest_tests import copy_tests
 from tests.host.vm import RESULTS, Vm
 
 TEST_TIMEOUT_S = 3600
@@ -28,6 +29,13 @@ def vm() -> Iterator[Vm]:
     finally:
         machine.save_logs("end")
         machine.stop()
+
+
+@pytest.fixture(scope="module")
+def guest(vm: Vm) -> Vm:
+    """Return the VM, with the unit tests copied into it."""
+    copy_tests(vm)
+    return vm
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:

@@ -3,26 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
-from contextlib import ExitStack
 
 import pytest
 
 from tests.host import apparmor
-from tests.host.clusters import SLOW_S, WAIT, Cluster, pod
+from tests.host.clusters import DENY_INGRESS, Cluster, join_own_machine
 from tests.host.vm import Vm
 
-SERVICE = {
-    "apiVersion": "v1",
-    "kind": "Service",
-    "metadata": {"name": "web"},
-    "spec": {"selector": {"app": "web"}, "ports": [{"port": 80, "targetPort": 8080}]},
-}
-DENY_INGRESS = {
-    "apiVersion": "networking.k8s.io/v1",
-    "kind": "NetworkPolicy",
-    "metadata": {"name": "deny"},
-    "spec": {"podSelector": {"matchLabels": {"app": "web"}}, "policyTypes": ["Ingress"]},
-}
 # Sooner than the periodic check. Emulation is too slow for the real limit, which e2e/cluster/test_firewall.py checks.
 REPAIR_S = 20.0
 # Runs in the guest, so that SSH is not timed. Prints the milliseconds until each table is restored.
@@ -39,18 +26,7 @@ done <<<"$tables"
 
 @pytest.fixture(scope="module")
 def joined(vm: Vm) -> Iterator[Cluster]:
-    """Start a control plane, and join the same machine to it."""
-    with Cluster(vm, ["argosy", "node"]).removed_afterwards() as cluster, ExitStack() as cleanup:
-        refusal = vm.run("! argosy server 2>&1")
-        rules = [line.strip() for line in refusal.splitlines() if line.strip().startswith("ufw allow")]
-        assert rules, "`argosy server` names the ports that ufw has closed"
-        vm.run("\n".join(rules))
-        cleanup.callback(vm.run, "\n".join(rule.replace("ufw", "ufw delete", 1) for rule in rules))
-        printed = vm.run(f"argosy server {WAIT}", timeout_s=SLOW_S)
-        [join] = [line.strip() for line in printed.splitlines() if "argosy join " in line and "--token" in line]
-        vm.run(f"{join} --name node --ignore-firewall {WAIT}", timeout_s=SLOW_S)
-        cluster.apply(pod("web"), pod("client"), SERVICE)
-        cluster.wait_ready("web", "client")
+    with join_own_machine(vm) as cluster:
         yield cluster
 
 

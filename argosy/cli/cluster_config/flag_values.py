@@ -20,7 +20,7 @@ CNI_HELP = (
     "Pod network: auto (direct routes, with VXLAN between subnets), vxlan (always use VXLAN) or none"
     " (install your own CNI plugin). [default: auto]"
 )
-PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, or none to run your own Service proxy."
+PROXY_MODE_HELP = "kube-proxy mode: iptables, nftables, ipvs, or none to run your own Service proxy."
 FlagOption = Annotated[
     list[str] | None, typer.Option(help="Pass a flag to a component, as PROCESS:--flag=value. Can be repeated.")
 ]
@@ -67,7 +67,7 @@ def check_proxy_mode(proxy_mode: str) -> None:
 
     if proxy_mode not in PROXY_MODES:
         raise ValueError(
-            f"--proxy-mode {proxy_mode}: must be iptables, nftables, or none to run your own Service proxy"
+            f"--proxy-mode {proxy_mode}: must be iptables, nftables, ipvs, or none to run your own Service proxy"
         )
 
 

@@ -340,6 +340,7 @@ def _new_cluster(
     limits.check_config(config)
     preflight.check_vxlan_support(config)
     preflight.check_ipv6_support(config)
+    preflight.check_ipvs_support(config)
     external_etcd.validate_external_etcd(config.etcd_servers, files, uplink=uplink)
     cleanup.remove_leftovers(layout, progress.step)
     return config

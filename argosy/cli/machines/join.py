@@ -84,8 +84,7 @@ def join(
         if _resume_or_rejoin(layout, address, parsed, progress, change):
             return
         _remove_leftovers(layout, progress)
-        preflight.check_can_run_nodes(uplink=False)
-        preflight.check_file_system(local_config)
+        preflight.check_can_join(local_config)
         ips = host_addresses.resolve_host_addresses(node_ip, "--node-ip", towards=address[0])
         preflight.check_node_network(ips[0])
         with progress.step(f"{server} admits node {own.name}", to=f"join {server}"):

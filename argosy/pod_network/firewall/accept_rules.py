@@ -55,6 +55,7 @@ class AcceptRules:
     """The protocols and ports on this machine that its own pods may connect to."""
     uses_builtin_cni: bool = True
     """False if another CNI plugin is used, whose pods are not attached to Argosy's bridge."""
+    uses_ipvs: bool = False
 
     def desired_rules(self, version: int) -> dict[str, list[str]]:
         """Return the iptables ACCEPT rules needed for IP version 4 or 6, keyed by built-in chain, such as FORWARD."""
@@ -72,18 +73,20 @@ class AcceptRules:
         ports = [f"{from_pods} -p {protocol} -m {protocol} --dport {port}" for protocol, port in self.ports]
         if self.owner != NODE_CHAIN_OWNER:
             return {"INPUT": ports, "OUTPUT": [destination]}
+        ipvs = [f"-m connmark --mark {iptables_format.IPVS_MARK}"] if self.uses_ipvs else []
         return {
             # DNAT covers Services whose endpoints are in the host's network.
-            "INPUT": [*ports, f"{from_pods} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT"],
+            "INPUT": [*ports, f"{from_pods} -m conntrack --ctstate RELATED,ESTABLISHED,DNAT", *ipvs],
             # The last three do for node ports in nftables mode what KUBE-FORWARD does in iptables mode.
             "FORWARD": [
                 from_pods,
                 to_pods,
+                *ipvs,
                 f"{destination} -m conntrack --ctstate DNAT",
                 f"{source} -m conntrack --ctstate DNAT",
                 f"-m connmark --mark {iptables_format.SERVICE_MARK} -m conntrack --ctstate DNAT",
             ],
-            "OUTPUT": [destination],
+            "OUTPUT": [destination, *ipvs],
         }
 
     def desired_chains(self, table: FilterTable) -> dict[str, Sequence[str]]:

@@ -6,6 +6,7 @@ import shlex
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from typing import Final
 
+from argosy.pod_network import ipvs
 from argosy.pod_network.firewall import rules
 from argosy.pod_network.firewall.rules import (
     UNKNOWN_CONDITION,
@@ -18,6 +19,7 @@ from argosy.pod_network.firewall.rules import (
 
 SERVICE_MARK: Final = "0x4000/0x4000"
 """The mark that kube-proxy sets on connections to Services, and on no others."""
+IPVS_MARK: Final = f"{ipvs.CONNECTION_MARK:#x}/{ipvs.CONNECTION_MARK:#x}"
 _VERDICTS: Final = {
     "ACCEPT": rules.ACCEPT,
     "NFQUEUE": rules.ACCEPT,
@@ -104,7 +106,7 @@ def _conditions(words: Sequence[str]) -> Iterator[MatchCondition]:
         elif word == "--comment":
             next(remaining, "")
         elif word == "--mark":
-            is_ours = next(remaining, "") == SERVICE_MARK
+            is_ours = next(remaining, "") in (SERVICE_MARK, IPVS_MARK)
             yield MatchCondition("state", ("dnat",), is_negated) if is_ours else UNKNOWN_CONDITION
         elif word in _OPTIONS:
             field, parse = _OPTIONS[word]

@@ -326,7 +326,7 @@ def complaint(
         (["--node-memory", "much"], "--node-memory much: expected a size such as"),
         (["--node-disk", "1Mi"], "--node-disk 1Mi: must be between 64Mi and"),
         (["--store-disk", "some"], "--store-disk some: expected a size such as"),
-        (["--proxy-mode", "magic"], "--proxy-mode magic: must be iptables, nftables, or none"),
+        (["--proxy-mode", "magic"], "--proxy-mode magic: must be iptables, nftables, ipvs, or none"),
         (["--registry", "example"], "--registry example: expected HOST=URL"),
         (["--flag", "controller:--x=1"], "unknown process 'controller'"),
         (["--flag", "metrics:--no-such-flag=1"], "unrecognized arguments: --no-such-flag=1"),

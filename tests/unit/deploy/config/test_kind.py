@@ -218,7 +218,6 @@ def test_other_kubernetes_version_warns_once() -> None:
         ("nodes: [{extraPortMappings: [{containerPort: 99999, hostPort: 1}]}]", "99999: must be -1 to 65535"),
         ("nodes: [{extraPortMappings: [{containerPort: 0}]}]", "containerPort: 0: must be 1 to 65535"),
         ("nodes: [{extraMounts: [{hostPath: /x}]}]", r"extraMounts\[0\]: containerPath is missing"),
-        ("networking: {kubeProxyMode: ipvs}", "iptables or nftables; pass --skip-unsupported to start without it"),
         ("networking: {podSubnet: here}", "'here': expected a CIDR such as"),
         ("featureGates: {DRADeviceTaintRules: true}", "does not implement the feature DRADeviceTaintRules"),
         ("featureGates: {SidecarContainers: false}", "SidecarContainers is locked to true"),
@@ -245,14 +244,29 @@ def test_default_cni_and_kube_proxy_can_be_disabled() -> None:
     assert (wanted.flag_values["cni"], wanted.flag_values["proxy_mode"], wanted.notes) == ("none", "none", ())
 
 
+def test_ipvs_needs_a_kernel_that_has_it(monkeypatch: pytest.MonkeyPatch) -> None:
+    text = "networking: {kubeProxyMode: ipvs}"
+    monkeypatch.setattr("argosy.pod_network.third_party_cni.detect_missing_features", lambda: ["IPVS"])
+    with pytest.raises(
+        ConfigFileError, match=r"line 3, networking.kubeProxyMode: this kernel lacks IPVS \(CONFIG_IP_VS"
+    ):
+        read(text)
+    assert "proxy_mode" not in read(text, skip=True).flag_values
+    monkeypatch.setattr("argosy.deploy.linux.ipvs_support.find_problem", lambda: "")
+    assert read(text).flag_values["proxy_mode"] == "ipvs"
+    patch = "{kind: KubeProxyConfiguration, mode: ipvs, ipvs: {strictARP: true, scheduler: lc}}"
+    flags = read(f"kubeadmConfigPatches: ['{patch}']").flag_values
+    assert (flags["proxy_mode"], flags["flag"]) == ("ipvs", ["proxy:--ipvs-scheduler=lc"])
+
+
 def test_all_errors_are_reported_together() -> None:
     with pytest.raises(ConfigFileError) as caught:
-        read("nodez: []\nnetworking: {ipFamily: both, kubeProxyMode: ipvs}")
+        read("nodez: []\nnetworking: {ipFamily: both}\ncontainerdConfigPatchesJSON6902: [a]")
     assert len(str(caught.value).splitlines()) == 4
 
 
 def test_unsupported_settings_can_be_skipped() -> None:
-    wanted = read("networking: {kubeProxyMode: ipvs}\nfeatureGates: {GangScheduling: true}", skip=True)
+    wanted = read("containerdConfigPatchesJSON6902: [a]\nfeatureGates: {GangScheduling: true}", skip=True)
     assert [note.rpartition("; ")[2] for note in wanted.notes] == ["ignored"] * 2
     with pytest.raises(ConfigFileError, match="unknown field"):
         read("nodez: []", skip=True)

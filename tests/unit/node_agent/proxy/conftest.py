@@ -12,10 +12,16 @@ from typing import TypeVar
 
 import pytest
 
+from argosy.node_agent.proxy.iptables import IptablesApplier
+from argosy.node_agent.proxy.ipvs.applier import IpvsApplier
+from argosy.node_agent.proxy.nftables import NftablesApplier
 from tests.programs import require_root
 from tests.unit.fake_api import FakeApi
 
 T = TypeVar("T")
+APPLIERS = {"iptables": IptablesApplier, "nftables": NftablesApplier, "ipvs": IpvsApplier}
+MODES = os.environ.get("PROXY_MODES", "iptables nftables").split()
+"""The proxy modes to test. Many kernels lack IPVS, so `tests/host/test_ipvs.py` tests that mode in its VM."""
 NODE_IP = "172.31.0.10"
 CLIENT_IP = "172.31.0.20"
 BRIDGE_IP = "10.244.1.1"

@@ -1,4 +1,4 @@
-"""Tests for IPv6 and dual-stack Services in a real kernel, in both proxy modes."""
+"""Tests for IPv6 and dual-stack Services in a real kernel, in each proxy mode."""
 
 from __future__ import annotations
 
@@ -13,14 +13,22 @@ from argosy.cli.cluster_config import process_flags
 from argosy.node_agent.network.command import CommandError, run
 from argosy.node_agent.proxy import service_ports
 from argosy.node_agent.proxy.conntrack import ConntrackCleaner, find_stale_entries
-from argosy.node_agent.proxy.iptables import DualStackApplier, IptablesApplier
+from argosy.node_agent.proxy.iptables import DualStackApplier
 from argosy.node_agent.proxy.lb_announcer import LoadBalancerAddressManager
 from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy import Config
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 from argosy.objects.load_balancer import ASSIGNED_NODE_ANNOTATION
 from argosy.wire import floating_ip
-from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S, RESPONSE_TIMEOUT_S, Lan, ip, run_in_namespace
+from tests.unit.node_agent.proxy.conftest import (
+    APPLIERS,
+    MODES,
+    NO_RESPONSE_TIMEOUT_S,
+    RESPONSE_TIMEOUT_S,
+    Lan,
+    ip,
+    run_in_namespace,
+)
 
 VIP, BALANCER, EXTERNAL = "fd00:96::80", "fd99::1", "fd99::2"
 NODE_IP, CLIENT_IP, BRIDGE_IP = "fd31::10", "fd31::20", "fd00:244::1"
@@ -74,11 +82,9 @@ def pods(lan: Lan) -> list[str]:
 
 
 @pytest.mark.root
-@pytest.mark.parametrize("mode", [IptablesApplier, NftablesApplier])
-def test_ipv6_service_rules_work_in_the_kernel(
-    lan: Lan, pods: list[str], mode: type[IptablesApplier | NftablesApplier]
-) -> None:
-    applier, first = mode("IPv6", lan.enter), ports(PODS[:1])
+@pytest.mark.parametrize("mode", MODES)
+def test_ipv6_service_rules_work_in_the_kernel(lan: Lan, pods: list[str], mode: str) -> None:
+    applier, first = APPLIERS[mode]("IPv6", lan.enter), ports(PODS[:1])
 
     def change(found: tuple[ServicePort, ...]) -> None:
         asyncio.run(applier.sync({"default/web": found}, NODE))
@@ -100,7 +106,8 @@ def test_ipv6_service_rules_work_in_the_kernel(
         sock.settimeout(RESPONSE_TIMEOUT_S)
         assert flow() == PODS[0]
         change(ports(PODS[1:]))
-        assert flow() == PODS[0], "the kernel remembers the flow"
+        if mode != "ipvs":  # IPVS ends the flow itself.
+            assert flow() == PODS[0], "the kernel remembers the flow"
         asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(first, ports(PODS[1:]))))
         assert flow() == PODS[1]
 
@@ -158,12 +165,10 @@ def test_rules_are_written_for_the_families_of_ranges_and_addresses() -> None:
 
 @pytest.mark.root
 @pytest.mark.usefixtures("pods")
-@pytest.mark.parametrize("mode", [IptablesApplier, NftablesApplier])
-def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(
-    lan: Lan, mode: type[IptablesApplier | NftablesApplier]
-) -> None:
+@pytest.mark.parametrize("mode", MODES)
+def test_node_ports_can_be_kept_to_the_nodes_primary_addresses(lan: Lan, mode: str) -> None:
     primary = service_ports.node_port_cidrs(["primary"], NODE.addresses)
-    applier = mode("IPv6", lan.enter)
+    applier = APPLIERS[mode]("IPv6", lan.enter)
     asyncio.run(applier.sync_all({"default/web": ports(PODS)}, NODE))
     assert lan.ask(lan.client, BRIDGE_IP, 30080)[0] in PODS
     asyncio.run(applier.sync_all({"default/web": ports(PODS)}, replace(NODE, node_port_cidrs=primary)))

@@ -22,7 +22,7 @@ from argosy.node_agent.proxy.nftables import NftablesApplier
 from argosy.node_agent.proxy.proxy_metrics import ProxyMetrics
 from argosy.node_agent.proxy.service_ports import ProxyNodeInfo, ServicePort
 from tests.clock import ManualClock
-from tests.unit.node_agent.proxy.conftest import NO_RESPONSE_TIMEOUT_S, run_in_namespace
+from tests.unit.node_agent.proxy.conftest import APPLIERS, MODES, NO_RESPONSE_TIMEOUT_S, run_in_namespace
 
 
 def ip(*arguments: str) -> None:
@@ -67,9 +67,8 @@ class Kernel:
     """The applier under test, in the node's namespace."""
 
     def __init__(self, lan: Any, mode: str) -> None:
-        self.applier: IptablesApplier | NftablesApplier = (
-            NftablesApplier if mode == "nftables" else IptablesApplier
-        )(prefix=lan.enter)
+        self.applier = APPLIERS[mode](prefix=lan.enter)
+        self.is_ipvs = mode == "ipvs"
 
     def sync_all(self, found: tuple[ServicePort, ...]) -> None:
         asyncio.run(self.applier.sync_all({"production/web": found}, NODE))
@@ -78,7 +77,7 @@ class Kernel:
         asyncio.run(self.applier.sync({"production/web": found}, NODE))
 
 
-@pytest.fixture(params=["iptables", "nftables"])
+@pytest.fixture(params=MODES)
 def kernel(lan: Any, request: pytest.FixtureRequest) -> Kernel:
     return Kernel(lan, request.param)
 
@@ -101,7 +100,8 @@ def test_service_is_reached_from_everywhere(lan: Any, kernel: Kernel, pods: dict
     assert (PODS[1], PODS[0]) in seen, "a pod is seen by its own address"
     assert (PODS[0], "10.244.1.1") in seen, "a pod that reaches itself is masqueraded"
     assert lan.ask(lan.client, NODE_IP, 30080)[1] == "10.244.1.1"
-    assert lan.ask(lan.node, "127.0.0.1", 30080)[0] in PODS
+    if not kernel.is_ipvs:  # As upstream, IPVS serves no NodePorts on loopback.
+        assert lan.ask(lan.node, "127.0.0.1", 30080)[0] in PODS
     assert lan.ask(lan.node, NODE_IP, 30080)[0] in PODS
 
 
@@ -131,7 +131,8 @@ def test_udp_flows_move_on_when_their_endpoint_goes(lan: Any, kernel: Kernel, po
 
     assert ask() == PODS[0]
     kernel.sync_changes(after)
-    assert ask() == PODS[0], "the kernel remembers the flow: what the cleanup is for"
+    if not kernel.is_ipvs:  # IPVS ends the flow itself.
+        assert ask() == PODS[0], "the kernel remembers the flow: what the cleanup is for"
     asyncio.run(ConntrackCleaner(lan.enter).delete_entries(find_stale_entries(before, after)))
     assert ask() == PODS[1]
 
@@ -331,6 +332,8 @@ def test_affinity_ends_after_its_time_also_when_that_changes(lan: Any, kernel: K
         config = {"clientIP": {"timeoutSeconds": seconds}}
         return ports(PODS, sessionAffinity="ClientIP", sessionAffinityConfig=config)
 
+    if kernel.is_ipvs:
+        pytest.skip("IPVS keeps a client for as long as it tracks any of its closed connections")
     kernel.sync_all(affinity(10_800))
     assert len({lan.ask(lan.node, VIP, 80)[0] for _ in range(6)}) == 1
     kernel.sync_changes(affinity(1))

@@ -123,7 +123,7 @@ def test_external_etcd_flags(up: Up) -> None:
         ("--hollow-nodes -1", "--hollow-nodes -1: must be between 0 and "),
         ("--cni calico", "--cni calico: must be auto, vxlan or none; to use another plugin, pass none"),
         ("--segments 0", "--segments 0: must be between 1 and 9"),
-        ("--proxy-mode ipvs", "--proxy-mode ipvs: must be iptables, nftables, or none"),
+        ("--proxy-mode magic", "--proxy-mode magic: must be iptables, nftables, ipvs, or none"),
         ("--ingress-port 65536", "--ingress-port 65536: must be between 1 and 65535"),
         ("--port 99999", "--port 99999: must be between 1 and 65535"),
         ("--registry a", "--registry a: expected HOST=URL"),
