@@ -258,3 +258,17 @@ def merge_file_options(options: UpOptions, file_settings: FileSettings) -> UpOpt
         options = replace(options, feature_gates=gates)
     unset = {item.name for item in fields(options) if getattr(options, item.name) == item.default}
     return replace(options, **{key: value for key, value in file_settings.flag_values.items() if key in unset})
+
+
+def keep_default_version(existing: ClusterConfig, options: UpOptions) -> UpOptions:
+    """Return the options without the version and gates of a file or image, if an existing cluster has the defaults.
+
+    Release 0.4.0 ignored those settings, and the command that created a cluster must still start it.
+    """
+    if existing.feature_flags:
+        return options
+    try:
+        version_flags.check_unchanged(existing, options.kubernetes_version, options.feature_gates)
+    except ValueError as error:
+        print(f"Note: {error}")
+    return replace(options, kubernetes_version="", feature_gates=None)

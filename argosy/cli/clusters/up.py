@@ -75,6 +75,7 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
     from argosy.deploy.spec import cluster, external_etcd, restore_marker
     from argosy.deploy.spec.layout import Layout
 
+    has_version_flags = bool(options.kubernetes_version or options.feature_gates)
     options = _apply_image(options)
     file_settings = _load_file_settings(options)
     options = changes.merge_file_options(
@@ -83,6 +84,8 @@ def _up(options: UpOptions, prestarted: PrestartedSupervisor | None) -> None:
     registries, objects = _registries(options, file_settings), manifests.read_manifests(options.manifests or ())
     layout, progress = Layout(options.name), Progress()
     known = cluster.load_config(layout)
+    if known is not None and not has_version_flags:
+        options = changes.keep_default_version(known, options)
     restore_marker.clear_interrupted_restore(layout)
     if options.api_only or (known is not None and known.api_only):
         _up_api_only(layout, options, file_settings, known, objects)

@@ -5,7 +5,8 @@ import tarfile
 import pytest
 
 from argosy import versions
-from argosy.cli.cluster_config import version_flags
+from argosy.cli.cluster_config import changes, version_flags
+from argosy.cli.cluster_config.up_options import UpOptions
 from argosy.control_plane.scheduler.config import Config
 from argosy.daemon import flags
 from argosy.deploy.join import cluster_info
@@ -40,6 +41,13 @@ def test_existing_cluster_rejects_only_a_change(stored) -> None:
         version_flags.check_unchanged(stored, "1.36", None)
     with pytest.raises(ValueError, match="different --feature-gates"):
         version_flags.check_unchanged(stored, "", ["ImageVolume=true"])
+
+
+def test_a_cluster_from_before_versions_still_starts_with_its_file(stored, capsys) -> None:
+    options = UpOptions(kubernetes_version="1.34", feature_gates=[GATE])
+    assert changes.keep_default_version(ClusterConfig("a"), options) == UpOptions()
+    assert "--kubernetes-version 1.36, not 1.34" in capsys.readouterr().out
+    assert changes.keep_default_version(stored, options) == options
 
 
 def test_joining_machines_read_the_version() -> None:
