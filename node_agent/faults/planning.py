@@ -127,7 +127,8 @@ class Planner:
         if (sandbox := worker.observer.last_state.ready_sandbox) is None:
             return []
         netns = find_network_namespace(sandbox.id)
-        if not netns and self._has_ended(worker):
+        # Only HTTP faults fail without the namespace. The others must hold while the pod might still run.
+        if name in pod_faults.HTTP and not netns and self._has_ended(worker):
             return []
         network = meta.spec(fault).get("network") or {}
         injection = Injection(

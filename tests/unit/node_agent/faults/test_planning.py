@@ -6,7 +6,7 @@ import pytest
 
 from argosy.node_agent.faults.planning import Planner
 
-EFFECTS = [{"diskFull": {"volumePath": "/data"}}, {"cpuStress": {}}, {"partition": {}}]
+EFFECTS = [{"diskFull": {"volumePath": "/data"}}, {"cpuStress": {}}, {"httpAbort": {}}]
 
 
 def plan(effect, cgroup_dirs, *, is_stopping):
