@@ -8,6 +8,7 @@ from __future__ import annotations
 
 import atexit
 import functools
+import threading
 from collections.abc import Callable, Coroutine
 from typing import TYPE_CHECKING, Any, ParamSpec
 
@@ -50,6 +51,7 @@ class SyncClient(Blocking, BuiltinResources[SyncResource]):
         async def create() -> Client:
             return connect()
 
+        self._closing = threading.RLock()
         loop = LoopThread()
         try:
             super().__init__(loop, loop.run(create()))
@@ -114,6 +116,9 @@ class SyncClient(Blocking, BuiltinResources[SyncResource]):
     def close(self) -> None:
         """Close the connections and end the client's thread. Calls in other threads fail with ApiError 503."""
         atexit.unregister(self.close)
-        if self._loop.is_usable:
-            self._loop.run(self._wrapped.close())
-            self._loop.stop()
+        if not self._loop.is_usable:  # A forked child must not wait for its parent's lock.
+            return
+        with self._closing:
+            if self._loop.is_usable:
+                self._loop.run(self._wrapped.close())
+                self._loop.stop()

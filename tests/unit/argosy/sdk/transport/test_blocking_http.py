@@ -3,6 +3,7 @@
 import asyncio
 import gzip
 from collections.abc import Callable
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from aiohttp import web
@@ -112,3 +113,19 @@ def test_closing_interrupts_a_waiting_thread(client, server, *, monkeypatch) -> 
     server.queued.append(close_client)
     with pytest.raises(ApiError, match="the client is closed"):
         client.pods.get("a")
+
+
+@scene("connected")
+def test_several_threads_may_close_at_once(client, server, *, monkeypatch) -> None:
+    close = type(client._wrapped).close
+    closed = []
+
+    async def close_slowly(wrapped) -> None:
+        closed.append(wrapped)
+        await asyncio.sleep(0.05)  # The other threads arrive meanwhile.
+        await close(wrapped)
+
+    monkeypatch.setattr(type(client._wrapped), "close", close_slowly)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(SyncClient.close, [client] * 4))
+    assert closed == [client._wrapped]
