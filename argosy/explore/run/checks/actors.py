@@ -45,10 +45,10 @@ async def delete_child(branch: Branch) -> None:
     wanted = count()
     await branch.world.api.delete(obj)
     await branch.settle()
-    # A finalizer may protect a child for as long as it is in use.
-    if meta.uid(branch.objects.get(ref, {})) != meta.uid(obj):
-        problem = Problem("child", ref, f"{ref} is not restored within {branch.patience_s:g} s")
-        await _require_recovery(branch, problem, lambda: count() >= wanted)
+    if meta.uid(branch.objects.get(ref, {})) == meta.uid(obj):
+        raise NotApplicable  # A finalizer may protect a child for as long as it is in use.
+    problem = Problem("child", ref, f"{ref} is not restored within {branch.patience_s:g} s")
+    await _require_recovery(branch, problem, lambda: count() >= wanted)
 
 
 async def edit_child(branch: Branch) -> None:
@@ -100,6 +100,8 @@ async def add_labels(branch: Branch) -> set[str]:
     children = dict(list_children(branch.baseline, branch.point.step))
     names = branch.baseline.names
     chosen = [obj for ref, obj in branch.objects.items() if names.of(ref, branch.world.trace) in children]
+    if not chosen:
+        raise NotApplicable
     for obj in chosen:
         await branch.world.api.patch(obj, {"metadata": {"labels": {FOREIGN_KEY: "true"}}})
     await branch.settle()
@@ -156,6 +158,8 @@ async def delete_namespace(branch: Branch) -> None:
             await api.apply(move(obj))
     await branch.write(replace(edit, content=move(edit.content)) for edit in edits if edit.verb == "create")
     await branch.settle()
+    if not any(call.is_change and call.target.namespace == NAMESPACE for call in branch.world.trace.calls):
+        raise NotApplicable  # The operator may filter namespaces by name or label.
     await api.delete(namespace)
     await branch.settle()
     calls = branch.world.trace.calls

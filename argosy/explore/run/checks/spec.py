@@ -46,7 +46,8 @@ async def check_update(branch: Branch) -> None:
     earlier = Expected(branch.baseline, branch.point.step - 1)
     if not branch.job.reference_file or ref not in earlier.objects:
         raise NotApplicable
-    await _require_applied(branch, ref, earlier)
+    if await _require_applied(branch, ref, earlier) is None:
+        raise NotApplicable
 
 
 async def check_change(branch: Branch) -> None:
@@ -57,7 +58,9 @@ async def check_change(branch: Branch) -> None:
     usual = Expected(branch.baseline, branch.point.step)
     changed = change_object(branch, sample.content)
     if not await _update(branch, sample.content, changed):
-        return
+        if branch.point.fault == "bad-value":
+            return
+        raise NotApplicable
     alone = await _require_applied(branch, sample.target, usual) if branch.job.reference_file else None
     before = branch.objects.get(sample.target, {})
     if not await _update(branch, changed, sample.content):
