@@ -130,6 +130,7 @@ def _find_source(repository: Repository, path_in_image: str) -> str:
 def _find_go_build(repository: Repository) -> str:
     modules = {path.parent for path in repository.find_named("go.mod")}
     mains = [path for path in repository.find_named("main.go") if _GO_MAIN.fullmatch(str(path.parent))]
+    mains += [path for path in repository.find_named("main.go") if ".NewManager(" in repository.read_text(path)]
     for main in sorted(mains, key=lambda path: "controller-runtime" not in repository.read_text(path)):
         if module := next((parent for parent in main.parents if parent in modules), None):
             output = os.path.relpath(BUILT_PROGRAM, module)

@@ -47,6 +47,7 @@ def infer(root: Path, config: Configuration) -> Project:
     _infer_installation(project, repository)
     _infer_process(project, repository)
     _infer_scenario(project, repository)
+    _add_missing_account(project)
     _infer_isolation(project)
     _order_setup(project.settings)
     return project
@@ -134,8 +135,10 @@ def _infer_scenario(project: Project, repository: Repository) -> None:
     elif config.samples:
         paths = [project.root / path for path in config.samples]
         setup, settings.actions = samples.build_scenario(paths, crds, config.namespace, project.notes)
+    elif not crds:
+        raise SetupError(f"{project.root} has no CRD; pass the CRDs with --setup, or pass --scenario")
     else:
-        kinds = ", ".join(crd["spec"]["names"]["kind"] for crd in crds) or "a custom resource"
+        kinds = ", ".join(crd["spec"]["names"]["kind"] for crd in crds)
         raise SetupError(f"{project.root} has no sample of {kinds}; add one to examples/, or pass --scenario")
     settings.setup += setup
 
@@ -157,6 +160,23 @@ def _find_watched_namespace(project: Project) -> str:
     rules = [rule for role in project.list_installed("Role") for rule in role.get("rules") or ()]
     has_local_rights = any((groups - {"kopf.dev"}) & set(rule.get("apiGroups") or ()) for rule in rules)
     return own if has_local_rights or not project.list_installed("ClusterRoleBinding") else "default"
+
+
+def _add_missing_account(project: Project) -> None:
+    """Make the operator an administrator if its project leaves both its service account and RBAC to the user."""
+    settings = project.settings
+    workload = settings.workload
+    if workload is None or (name := installation.account_name(workload)) == "default":
+        return
+    has_script = any(action.command for action in settings.setup)
+    if has_script or project.list_installed("ServiceAccount", "RoleBinding", "ClusterRoleBinding"):
+        return
+    objects = installation.build_administrator(meta.namespace(workload), name)
+    settings.setup[0].objects += [("the manifests", obj) for obj in objects]
+    project.notes.append(
+        f"The manifests lack the service account {name} and its roles, so it is an administrator and RBAC is not "
+        "tested. Add them with --setup or `helmFlags`."
+    )
 
 
 def _infer_isolation(project: Project) -> None:

@@ -32,6 +32,19 @@ def account_name(workload: JsonObject) -> str:
     return str(pod_spec(workload).get("serviceAccountName") or pod_spec(workload).get("serviceAccount") or "default")
 
 
+def build_administrator(namespace: str, name: str) -> list[JsonObject]:
+    """Return a service account and the binding that allows it everything."""
+    metadata = {"name": name, "namespace": namespace}
+    binding = {
+        "apiVersion": "rbac.authorization.k8s.io/v1",
+        "kind": "ClusterRoleBinding",
+        "metadata": {"name": f"argosy-explore:{name}"},
+        "roleRef": {"apiGroup": "rbac.authorization.k8s.io", "kind": "ClusterRole", "name": "cluster-admin"},
+        "subjects": [{"kind": "ServiceAccount", **metadata}],
+    }
+    return [{"apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata}, binding]
+
+
 def find_workload(objects: Iterable[JsonObject]) -> JsonObject | None:
     """Return the workload that most likely runs the operator."""
     workloads = [obj for obj in objects if obj["kind"] in WORKLOADS and pod_spec(obj).get("containers")]

@@ -7,7 +7,7 @@ import pytest
 from argosy.base.errors import UserError
 from argosy.explore.arguments import select_arguments
 from argosy.explore.project import inference
-from argosy.explore.project.commands import read_invocation
+from argosy.explore.project.commands import find_command, read_invocation
 from argosy.explore.project.configuration import FIELDS, Configuration, format_configuration, read_configuration
 from argosy.explore.project.repository import Repository
 
@@ -143,3 +143,28 @@ def test_an_outdated_sample_loses_its_unknown_fields(root: Path) -> None:
     (root / "examples/the-simple-one.yaml").write_text(f"{APP}\n---\n{valid}")
     created = inference.infer(root, Configuration()).settings.actions[0].objects
     assert [obj["spec"] for _, obj in created] == [{"replicas": 2}]
+
+
+def test_an_operator_without_rbac_is_an_administrator_unless_a_script_may_add_it(root: Path) -> None:
+    (root / "deploy/rbac.yaml").unlink()
+    project = inference.infer(root, Configuration())
+    account, binding = project.list_installed("ServiceAccount", "ClusterRoleBinding")
+    assert account["metadata"] == {"name": "op", "namespace": "default"}
+    assert binding["subjects"] == [{"kind": "ServiceAccount", **account["metadata"]}]
+    assert "RBAC is not tested" in " ".join(project.notes)
+    (root / "rbac.sh").write_text("true")
+    assert not inference.infer(root, Configuration(setup=["rbac.sh"])).list_installed("ClusterRoleBinding")
+
+
+def test_a_missing_crd_is_not_blamed_on_the_samples(root: Path) -> None:
+    (root / "deploy/crds/app.yaml").unlink()
+    with pytest.raises(UserError, match=r"has no CRD.*--setup"):
+        inference.infer(root, Configuration())
+
+
+def test_a_go_manager_is_found_under_any_name(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr("shutil.which", lambda name: name == "go")
+    for name, text in {"go.mod": "", "cmd/cli/main.go": "", "cmd/ship/main.go": "ctrl.NewManager(config)"}.items():
+        (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
+        (tmp_path / name).write_text(text)
+    assert find_command(Repository(tmp_path), [], "").build == "go build -o argosy-results/bin/operator ./cmd/ship"
