@@ -62,7 +62,9 @@ def find_tests(files: Iterable[Path]) -> list[Path]:
     files = list(files)
     explicit = {file.parent for file in files if file.name in chainsaw.TEST_FILES}
     numbered = {file.parent for file in files if explicit.isdisjoint(file.parents) and kuttl.is_test_file(file)}
-    return sorted(explicit | numbered)
+    tests = explicit | numbered
+    nested = {file.parent.parent for file in files if kuttl.is_nested_check(file) and tests.isdisjoint(file.parents)}
+    return sorted(tests | nested)
 
 
 def build_namespace(name: str) -> JsonObject:
@@ -73,11 +75,12 @@ def build_namespace(name: str) -> JsonObject:
 def _find_only_test(path: Path) -> Path | None:
     if path.name in chainsaw.TEST_FILES and path.is_file():
         return path.parent
-    tests = find_tests(path / name for name in _list_files(path))
+    found = find_tests(path / name for name in _list_files(path))
+    tests = [test for test in found if test.is_relative_to(path)]
     if len(tests) > 1 and path not in tests:
         names = ", ".join(map(str, tests[:MAX_LISTED]))
         raise SetupError(f"--scenario {path} has {len(tests)} kuttl or Chainsaw tests; pass one, such as {names}")
-    if tests and path not in tests and any(file.is_file() for file in path.glob("[0-9]*")):
+    if tests and path not in tests and not all(map(tests[0].is_relative_to, path.glob("[0-9]*"))):
         raise SetupError(f"--scenario {path} has both steps and the test {tests[0]}, with assertions; pass only one")
     return next(iter(tests), None)
 

@@ -20,10 +20,14 @@ _REJECTIONS: Final = (400, 403, 404, 422)
 async def send_objects(api: Api, action: Action) -> str:
     """Write or delete the action's objects. Return why that failed, or an empty string."""
     for where, obj in action.objects:
+        may_fail = action.is_optional
         try:
+            if action.verb == "reject":
+                await api.list_like(obj)  # An unknown kind must not count as the expected error.
+                may_fail = True
             await _send(api, action, _in_namespace(obj, action.namespace))
         except ApiError as error:
-            if error.code not in _REJECTIONS or not (action.is_optional or action.verb == "reject"):
+            if error.code not in _REJECTIONS or not may_fail:
                 return f"{where}: cannot {action.kubectl_verb} {obj['kind']} {meta.name(obj)}: {error.message}"
         else:
             if action.verb == "reject":

@@ -66,13 +66,24 @@ def _read_step(builder: Builder, name: str, step: JsonObject, scope: _Scope) -> 
     require_only("a step", step, f"{_SHARED} name use try finally cleanup")
     scope = scope.enter(step)
     if use := step.get("use"):
-        step = builder.read(use["template"])[0][1]["spec"]
-        scope = scope.enter(step).enter(use.get("with") or {})
+        template = _read_objects(builder, use["template"])[0][1]["spec"]
+        scope = scope.enter(template).enter(use.get("with") or {})
+        step = {
+            "try": [*(step.get("try") or ()), *template["try"]],
+            "finally": [*(step.get("finally") or ()), *(template.get("finally") or ())],
+        }
     for operation in (*step["try"], *(step.get("finally") or ())):
         require_only("a step", operation, " ".join((*_OPERATIONS, *_DIAGNOSTICS)))
         for verb in filter(operation.__contains__, _OPERATIONS):
             require_only(f"`{verb}`", operation[verb], f"{_OPERATIONS[verb]} timeout bindings")
             _read_operation(builder, name, verb, operation[verb], scope.enter(operation[verb]))
+
+
+def _read_objects(builder: Builder, pattern: str) -> list[Located]:
+    """Return the documents of a file or a glob pattern. Unlike kuttl, Chainsaw fails if there are none."""
+    if not (objects := builder.read(pattern)):
+        raise ValueError(f"{builder.directory / pattern} has no objects; add one, or remove the operation")
+    return objects
 
 
 def _read_operation(builder: Builder, name: str, verb: str, spec: JsonObject, scope: _Scope) -> None:
@@ -87,7 +98,7 @@ def _read_operation(builder: Builder, name: str, verb: str, spec: JsonObject, sc
     objects: list[Located]
     if spec.get("file"):
         name = fill_template(spec["file"], bindings)
-        objects = builder.read(name)
+        objects = _read_objects(builder, name)
     else:
         objects = [(f"{builder.directory}, {name}", spec["ref" if verb == "delete" else "resource"])]
     if verb in ("assert", "error"):

@@ -7,6 +7,7 @@ import os
 import re
 import shlex
 from collections import defaultdict
+from collections.abc import Iterator
 from pathlib import Path
 from typing import Final
 
@@ -16,6 +17,7 @@ from argosy.objects.types import JsonObject
 
 CHECK_FILE: Final = re.compile(r"(?:\d+[-_])?(assert|errors)(?:[-_.].*)?\.ya?ml", re.IGNORECASE)
 _STEP_FILE: Final = re.compile(r"(\d+)[-_].*\.ya?ml", re.IGNORECASE)
+_STEP_DIRECTORY: Final = re.compile(r"(\d+)-[^.]+")
 _OWN_KIND: Final = re.compile(rb"kind\W+Test(Step|Assert)\b")
 _FIELDS: Final = {
     "TestStep": "apiVersion kind metadata apply assert error delete commands unitTest timeout",
@@ -30,20 +32,36 @@ def is_test_file(file: Path) -> bool:
     return bool(CHECK_FILE.fullmatch(file.name) or _OWN_KIND.search(file.read_bytes()))
 
 
+def is_nested_check(file: Path) -> bool:
+    """Return whether a file has the assertions of a step that is a directory, as in `01-scale/assert.yaml`."""
+    return bool(_STEP_DIRECTORY.fullmatch(file.parent.name) and CHECK_FILE.fullmatch(file.name))
+
+
 def read_test(directory: Path, namespace: str) -> list[Action]:
     """Return the actions of the test in `directory`. Raises UserError, naming anything that is not supported."""
     builder = Builder(directory, namespace)
     steps = defaultdict(list)
-    for name in sorted(os.listdir(directory)):
-        if match := _STEP_FILE.fullmatch(name):
-            if ".gotmpl." in name:
-                raise SetupError(f"{directory / name}: Go templates in kuttl tests are not supported")
-            steps[int(match[1])].append(name)
+    for index, name in _list_step_files(directory):
+        if ".gotmpl." in name:
+            raise SetupError(f"{directory / name}: Go templates in kuttl tests are not supported")
+        steps[index].append(name)
     _reject_unused(directory, [name for names in steps.values() for name in names])
     for index in sorted(steps):
         with reading(f"{directory}, step {index}"):
             _read_step(builder, steps[index])
     return builder.actions
+
+
+def _list_step_files(directory: Path) -> Iterator[tuple[int, str]]:
+    """Yield the step's index and the relative path of each file, as kuttl's `CollectTestStepFiles` does."""
+    for name in sorted(os.listdir(directory)):
+        if match := _STEP_FILE.fullmatch(name):
+            yield int(match[1]), name
+        elif (match := _STEP_DIRECTORY.fullmatch(name)) and (directory / name).is_dir():
+            for file in sorted((directory / name).glob("[!.]*")):
+                if not file.is_file() or file.suffix.lower() not in (".yaml", ".yml"):
+                    raise SetupError(f"{file}: the directory of a kuttl step can have only YAML files; move it")
+                yield int(match[1]), f"{name}/{file.name}"
 
 
 def _reject_unused(directory: Path, files: list[str]) -> None:
@@ -58,7 +76,7 @@ def _read_step(builder: Builder, files: list[str]) -> None:
     objects: dict[str, list[Located]] = {"apply": [], "assert": [], "error": []}
     own: dict[str, JsonObject] = {}
     for file in files:
-        check = CHECK_FILE.fullmatch(file)
+        check = CHECK_FILE.fullmatch(Path(file).name)
         for where, obj in builder.read(file):
             kind = str(obj.get("kind"))
             if not str(obj.get("apiVersion")).startswith(("kuttl.dev/", "kudo.dev/")) or not kind.startswith("Test"):
@@ -71,7 +89,7 @@ def _read_step(builder: Builder, files: list[str]) -> None:
             own[kind] = obj
     step = own.get("TestStep", {})
     assertion = own.get("TestAssert", {})
-    name = next((file for file in files if not CHECK_FILE.fullmatch(file)), files[0])
+    name = next((file for file in files if not CHECK_FILE.fullmatch(Path(file).name)), files[0])
     timeout_s = float(assertion.get("timeout") or TIMEOUT_S)
     for role, found in objects.items():
         found += [each for path in step.get(role) or () for each in builder.read(path)]

@@ -1,15 +1,20 @@
 """Test how kuttl and Chainsaw tests become scenarios, and how their assertions are evaluated."""
 
+import asyncio
 import subprocess
 from pathlib import Path
+from unittest.mock import AsyncMock
 
 import pytest
 
 from argosy import yaml_io
 from argosy.base.errors import UserError
+from argosy.explore.run.actions import send_objects
+from argosy.explore.run.api import Api
 from argosy.explore.scenario import read_scenario
 from argosy.explore.settings import Action, Assertion
 from argosy.explore.suites.assertions import find_violation
+from argosy.objects.errors import status_error
 
 APP = "{apiVersion: v1, kind: App, metadata: {name: web}}"
 STEP = "apiVersion: kuttl.dev/v1beta1\nkind: TestStep\n"
@@ -71,6 +76,8 @@ def test_chainsaw_bindings_reach_objects_and_assertions(tmp_path: Path) -> None:
         (chainsaw("assert: {resource: {(x_k8s_get(a)): 1}}"), "x_k8s_get"),
         (chainsaw("assert: {resource: {a: ($values)}}"), r"\$values"),
         (chainsaw("assert: {file: absent.yaml}"), "no manifest at"),
+        (chainsaw("assert: {file: a.yaml}") | {"a.yaml": "# To do"}, "a.yaml has no objects"),
+        ({"0-install/app.yaml": APP, "1-check/1-assert.yaml": APP}, "has both steps and the test"),
     ],
 )
 def test_what_is_not_supported_is_rejected_by_name(tmp_path: Path, files: dict[str, str], named: str) -> None:
@@ -95,3 +102,38 @@ def test_an_assertion_names_the_first_difference(pattern: str, violation: str) -
     assert find_violation(check, [LIVE]) == violation
     check.is_negated = True
     assert find_violation(check, [LIVE]) == ("" if violation else "App web exists, but must not")
+
+
+@pytest.mark.parametrize("first", ["00-install.yaml", "00-install/app.yaml"])
+@pytest.mark.parametrize("check", ["assert", "errors"])
+def test_a_kuttl_step_can_be_a_directory(tmp_path: Path, first: str, check: str) -> None:
+    _, change = read(tmp_path, {first: APP, "01-change/app.yaml": APP, f"01-change/{check}.yaml": APP})
+    assert (change.name, len(change.objects)) == ("01-change/app.yaml", 1)
+    assert [each.is_negated for each in change.checks] == [check == "errors"]
+
+
+def test_a_numbered_test_is_not_a_step_of_its_suite(tmp_path: Path) -> None:
+    (action,) = read(tmp_path, {"01-test/00-check.yaml": f"{STEP}assert: [assert.yaml]", "01-test/assert.yaml": APP})
+    assert len(action.checks) == 1
+
+
+def test_a_step_template_adds_to_the_operations_of_its_step(tmp_path: Path) -> None:
+    def operations(owner: str) -> str:
+        return ", ".join(f"{part}: [{{script: {{content: {owner} {part}}}}}]" for part in ("try", "finally"))
+
+    files = {
+        "chainsaw-test.yaml": f"kind: Test\nspec: {{steps: [{{use: {{template: t.yaml}}, {operations('own')}}}]}}",
+        "t.yaml": f"spec: {{{operations('used')}}}",
+    }
+    scripts = [action.command[-1] for action in read(tmp_path, files)]
+    assert scripts == ["own try", "used try", "own finally", "used finally"]
+
+
+def test_a_kind_without_a_crd_is_not_the_error_that_a_test_expects(tmp_path: Path) -> None:
+    (action,) = read(tmp_path, chainsaw(f"apply: {{resource: {APP}, expect: [check: {{($error != null): true}}]}}"))
+    api = AsyncMock(Api)
+    api.list_like.return_value = []
+    api.create.side_effect = status_error(404, "NotFound", "no namespace")
+    assert asyncio.run(send_objects(api, action)) == ""
+    api.list_like.side_effect = status_error(404, "NotFound", "no kind")
+    assert "no kind" in asyncio.run(send_objects(api, action))
