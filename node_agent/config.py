@@ -71,6 +71,7 @@ class Config:
     rotate_certificates: bool = option(
         False, "request the serving certificate from the cluster, and renew both certificates before they expire"
     )
+    enable_system_log_query: bool = option(False, "serve node log queries, such as /logs/?query=kubelet")
     healthz_bind_address: str = option("127.0.0.1", "address for the node-local /healthz endpoint, without TLS")
     healthz_port: int = option(10248, "port of the node-local /healthz endpoint; 0: disabled")
     client_ca: str = option(
@@ -242,6 +243,7 @@ def validate_gated_flags(config: Config) -> None:
     for name, gate in (
         ("max_container_restart_period", "KubeletCrashLoopBackOffMax"),
         ("cpu_cfs_quota_period", "CustomCPUCFSQuotaPeriod"),
+        ("enable_system_log_query", "NodeLogQuery"),
     ):
         if getattr(config, name) != getattr(Config, name) and not versions.is_enabled(gate):
             raise ValueError(f"--{name.replace('_', '-')} requires the feature gate {gate}; enable it")

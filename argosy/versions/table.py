@@ -148,6 +148,7 @@ GATES: Final = {
         "off off off on", resource="mutatingadmissionpolicies.admissionregistration.k8s.io"
     ),
     "NodeDeclaredFeatures": Gate("- - off on", fields="Node.status.declaredFeatures"),
+    "NodeLogQuery": Gate("off off off ON"),
     "PodCertificateRequest": Gate(
         "- off off off", fields="PodSpec.volumes.*.projected.sources.*.podCertificate", is_implemented=False
     ),
@@ -160,6 +161,7 @@ GATES: Final = {
     "PreferSameTrafficDistribution": Gate("off on ON ON", fields="EndpointSlice.endpoints.*.hints.forNodes"),
     "PreventStaticPodAPIReferences": Gate("- on on on"),
     "RelaxedServiceNameValidation": Gate("- off off on"),
+    "ReloadKubeletClientCAFile": Gate("- - - on"),
     "ResourceHealthStatus": Gate("off off off on", fields="ContainerStatus.allocatedResourcesStatus"),
     "ResourceHealthStatusMessage": Gate(
         "- - - on",
@@ -169,6 +171,7 @@ GATES: Final = {
     "RestartAllContainersOnContainerExits": Gate("- - off on", needs="ContainerRestartRules NodeDeclaredFeatures"),
     "SELinuxChangePolicy": Gate("on on on ON", fields="PodSpec.securityContext.seLinuxChangePolicy"),
     "ServiceCIDRStatusFieldWiping": Gate("- - - on"),
+    "SizeBasedListCostEstimate": Gate("- on on on"),
     "StrictIPCIDRValidation": Gate("off off off on"),
     "TokenRequestServiceAccountUIDValidation": Gate("- on on on"),
     "UserNamespacesSupport": Gate("on on on ON", fields="PodSpec.hostUsers"),
@@ -193,7 +196,7 @@ FIXED_GATES: Final = {
     "TopologyAwareWorkloadScheduling WorkloadAwarePreemption WorkloadWithJob",
     "- - - on": "AllowServiceExternalIPs AtomicFIFO ClientsAllowCARotation ClientsAllowTLSCacheGC "
     "DeclarativeValidationBeta ExtendWebSocketsToKubelet PLEGOnDemandRelist "
-    "ReloadKubeletClientCAFile StaleControllerConsistencyDaemonSet "
+    "StaleControllerConsistencyDaemonSet "
     "StaleControllerConsistencyJob StaleControllerConsistencyReplicaSet "
     "StaleControllerConsistencyStatefulSet UnlockWhileProcessingFIFO",
     "- - off off": "ChangeContainerStatusOnKubeletRestart CloudControllerManagerWatchBasedRoutesReconciliation "
@@ -205,7 +208,7 @@ FIXED_GATES: Final = {
     "- off off off": "InPlacePodVerticalScalingExclusiveMemory SchedulerAsyncAPICalls",
     "- off on on": "NominatedNodeNameForExpectation",
     "- on on on": "DRASchedulerFilterTimeout DetectCacheInconsistency KubeletPodResourcesListUseActivePods "
-    "SizeBasedListCostEstimate StatefulSetSemanticRevisionComparison "
+    "StatefulSetSemanticRevisionComparison "
     "StructuredAuthenticationConfigurationEgressSelector",
     "OFF OFF OFF OFF": "AllowServiceLBStatusOnNonLB WatchFromStorageWithoutResourceVersion",
     "ON ON ON ON": "APIPriorityAndFairness AdmissionWebhookMatchConditions AggregatedDiscoveryEndpoint "
@@ -259,7 +262,7 @@ FIXED_GATES: Final = {
     "WinOverlay",
     "on on ON ON": "ExecProbeTimeout ImageMaximumGCAge SupplementalGroupsPolicy SystemdWatchdog",
     "on on on ON": "DeclarativeValidation DisableNodeKubeProxyVersion InOrderInformers KubeletFineGrainedAuthz "
-    "NodeLogQuery ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
+    "ProcMountType SELinuxMountReadWriteOncePod TopologyManagerPolicyOptions",
     "on on on on": "APIResponseCompression APIServerIdentity AllowParsingUserUIDFromCertAuth "
     "CPUManagerPolicyBetaOptions ContainerCheckpoint ContextualLogging "
     "DisableCPUQuotaWithExclusiveCPUs GracefulNodeShutdown "

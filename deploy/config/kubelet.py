@@ -70,6 +70,7 @@ FLAG_BY_FIELD: Final = {
     "topologyManagerPolicy": "topology-manager-policy",
     "topologyManagerScope": "topology-manager-scope",
     "topologyManagerPolicyOptions": "topology-manager-policy-options",
+    "enableSystemLogQuery": "enable-system-log-query",
     "featureGates": "feature-gates",
 }
 """The supported fields and their flags, which have the same names upstream and in Argosy."""
@@ -80,7 +81,6 @@ _OWN_VALUES: Final[dict[str, object]] = {
     "enableServer": True,
     "enableDebuggingHandlers": True,
     "enableSystemLogHandler": True,
-    "enableSystemLogQuery": False,
     "enableControllerAttachDetach": True,
     "registerNode": True,
     "cgroupsPerQOS": True,
@@ -93,7 +93,6 @@ _OWN_VALUES: Final[dict[str, object]] = {
     "seccompDefault": False,
     "singleProcessOOMKill": False,
     "nodeLeaseDurationSeconds": 40,
-    "memorySwap": {},
 }
 """The fields that cannot be changed, with the value that describes what Argosy's kubelet does."""
 _DURATION_FLAGS: Final = {
@@ -179,6 +178,9 @@ def apply_fields(report: ValidationReport, path: FieldPath, body: Mapping[str, A
         elif key in _OWN_VALUES:
             if value is not None and value != _OWN_VALUES[key]:
                 report.add_unsupported(here, f"Argosy supports only the value {format_scalar(_OWN_VALUES[key])}")
+        elif key == "memorySwap":
+            if value not in (None, {}, {"swapBehavior": ""}, {"swapBehavior": "NoSwap"}):
+                report.add_unsupported(here, "Argosy supports only swapBehavior: NoSwap")
         elif key in _DURATION_FLAGS:
             apply_flag(report, here, _DURATION_FLAGS[key], format_scalar(value or "0s"), node)
         elif key == "containerLogMaxSize":

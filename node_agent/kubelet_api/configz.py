@@ -74,6 +74,7 @@ def build_configz(config: Config) -> JsonObject:
             "evictionMaxPodGracePeriod": config.eviction_max_pod_grace_period,
             "evictionPressureTransitionPeriod": format_go_duration(config.pressure_transition_s),
             "enableSystemLogHandler": True,
+            "enableSystemLogQuery": config.enable_system_log_query,
         }
     }
 

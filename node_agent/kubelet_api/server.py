@@ -15,7 +15,7 @@ from typing import TYPE_CHECKING, Final, Protocol
 
 import orjson
 
-from argosy import logs
+from argosy import logs, versions
 from argosy.base.errors import describe_error
 from argosy.client import Client
 from argosy.daemon.exposition import CONTENT_TYPE
@@ -24,6 +24,7 @@ from argosy.daemon.zpages import ZPages
 from argosy.host import Host
 from argosy.node_agent.kubelet_api import host_logs
 from argosy.node_agent.kubelet_api.access import AccessChecker
+from argosy.node_agent.kubelet_api.client_ca import ReloadingClientCaContext
 from argosy.node_agent.kubelet_api.container_lookup import ContainerLister, ContainerLookup, KnownPods, LookupFailure
 from argosy.node_agent.kubelet_api.healthz import Healthz
 from argosy.node_agent.kubelet_api.statistics import StatsProvider
@@ -55,7 +56,7 @@ UPGRADE_HEADERS: Final = (
 
 
 class ServerSettings(Protocol):
-    """The kubelet settings that its HTTPS API server needs: the listen address and the paths of the TLS files."""
+    """The kubelet settings that its HTTPS API server needs, such as the listen address and the TLS files."""
 
     @property
     def listen(self) -> str:
@@ -75,6 +76,11 @@ class ServerSettings(Protocol):
     @property
     def client_ca(self) -> str:
         """The path of the CA bundle that verifies client certificates."""
+        ...
+
+    @property
+    def enable_system_log_query(self) -> bool:
+        """Whether `/logs/` serves queries."""
         ...
 
 
@@ -117,7 +123,9 @@ class KubeletServer:
         """Serve the kubelet API over HTTPS until cancelled."""
         host, _, port = self._config.listen.rpartition(":")
         config = self._config
-        context = optional_client_auth_context(config.server_certificate, config.server_key, config.client_ca)
+        reloads_ca = versions.is_enabled("ReloadKubeletClientCAFile")
+        build_context = ReloadingClientCaContext if reloads_ca else optional_client_auth_context
+        context = build_context(config.server_certificate, config.server_key, config.client_ca)
         family = socket.AF_INET6 if ":" in host else socket.AF_INET
         listener = socket.create_server((host.strip("[]"), int(port)), family=family, backlog=128)
         listener.setblocking(False)
@@ -223,18 +231,20 @@ class KubeletServer:
         from aiohttp import web
 
         if request.query_string:
-            raise LookupFailure(400, "node log queries are not supported; request a log file by its path")
+            if not self._config.enable_system_log_query:
+                raise LookupFailure(400, "node log queries are disabled; set the kubelet's enableSystemLogQuery")
+            from argosy.node_agent.kubelet_api import log_query, service_logs
+
+            query = await asyncio.to_thread(log_query.parse_query, _query(request), path)
+            if query.services:
+                chunks = service_logs.read_services(query)
+                return await _stream_text(request, lambda: next(chunks, b""))
+            path = query.files[0] if query.files else path
         found = await asyncio.to_thread(host_logs.open_host_log, path)
         if isinstance(found, str):
             return web.Response(text=found, content_type="text/html")
         with found:
-            response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
-            response.enable_chunked_encoding()
-            await response.prepare(request)
-            while chunk := await asyncio.to_thread(found.read):
-                await response.write(chunk)
-            await response.write_eof()
-        return response
+            return await _stream_text(request, found.read)
 
     async def _logs(self, request: web.BaseRequest, parts: list[str]) -> web.StreamResponse:
         from aiohttp import web
@@ -338,6 +348,19 @@ class KubeletServer:
 
 def _query(request: web.BaseRequest) -> dict[str, list[str]]:
     return {name: request.query.getall(name) for name in request.query}
+
+
+async def _stream_text(request: web.BaseRequest, read: Callable[[], bytes]) -> web.StreamResponse:
+    """Respond with the chunks that the blocking function `read` returns, up to the first empty one."""
+    from aiohttp import web
+
+    response = web.StreamResponse(headers={"Content-Type": "text/plain; charset=utf-8"})
+    response.enable_chunked_encoding()
+    await response.prepare(request)
+    while chunk := await asyncio.to_thread(read):
+        await response.write(chunk)
+    await response.write_eof()
+    return response
 
 
 def _text(code: int, message: str) -> web.Response:

@@ -57,6 +57,7 @@ def _flows(control: FlowControl) -> list[Metric]:
     )
     per_schema = ["priority_level", "flow_schema"]
     executing = GaugeMetricFamily(f"{name}current_executing_requests", "Requests being executed", labels=per_schema)
+    in_use = GaugeMetricFamily(f"{name}current_executing_seats", "Seats of executing requests", labels=per_schema)
     waiting = GaugeMetricFamily(f"{name}current_inqueue_requests", "Requests waiting for a seat", labels=per_schema)
     seated = CounterMetricFamily(f"{name}dispatched_requests_total", "Requests that got a seat", labels=per_schema)
     refused = CounterMetricFamily(
@@ -69,9 +70,10 @@ def _flows(control: FlowControl) -> list[Metric]:
     for each in control.schemas:
         labels = [each.spec["priorityLevelConfiguration"]["name"], each.name]
         executing.add_metric(labels, each.executing)
+        in_use.add_metric(labels, each.seats_in_use)
         waiting.add_metric(labels, each.waiting)
         seated.add_metric(labels, each.dispatched)
-    return [seats, executing, waiting, seated, refused]
+    return [seats, executing, in_use, waiting, seated, refused]
 
 
 def build_collector(metrics: ApiServerMetrics) -> Collector:

@@ -13,6 +13,7 @@ from typing import Final
 from argosy.control_plane.apiserver.access.auth.attributes import AuthzAttributes, attributes_for_request
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
+from argosy.control_plane.apiserver.access.flow.list_cost import estimate_seats
 from argosy.control_plane.apiserver.access.metrics import RequestMetrics
 from argosy.control_plane.apiserver.pipeline.body_limit import MAX_BODY_BYTES, body_too_large_error
 from argosy.control_plane.apiserver.pipeline.subresources.dispatch import SubresourceDispatcher
@@ -77,11 +78,14 @@ class RequestPipeline:
         offload.begin_request(request.user.name)
         action = attributes_for_request(request)
         flow = request.flow = self.flow_control.classify(action)
+        seats = 1
+        if request.verb in ("list", "watch") and not flow.level.is_exempt:
+            seats = min(estimate_seats(action, request.options, request.resource.cache), flow.level.max_request_seats)
         clock, code, record = self.context.host.clock, 0, request.audit_record
         begun_s = clock.monotonic()
         try:
             try:
-                await self.flow_control.acquire_seat(flow)
+                await self.flow_control.acquire_seat(flow, seats)
             except ApiError as error:
                 self.request_metrics.count_termination(request, error.code)
                 raise
@@ -95,7 +99,7 @@ class RequestPipeline:
                 pending = self._call(request, action)
                 result = await (pending if self.recording_hook is None else self.recording_hook(request, pending))
             finally:
-                self.flow_control.release_seat(flow)
+                self.flow_control.release_seat(flow, seats)
                 if timing is not None:
                     LATENCY_CALLBACK.reset(timing)
             code = 201 if request.verb == "create" else 200

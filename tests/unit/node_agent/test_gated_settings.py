@@ -31,10 +31,17 @@ def test_invalid_values_are_rejected(flag: str) -> None:
         parse_partial(Config, [flag])
 
 
-def test_a_setting_needs_its_gate(emulate) -> None:
-    config = Config("n", "10.0.0.1", (), max_container_restart_period=2)
-    emulate("1.34", "KubeletCrashLoopBackOffMax=true")
+@pytest.mark.parametrize(
+    ("setting", "gate"),
+    [
+        ({"max_container_restart_period": 2}, "KubeletCrashLoopBackOffMax"),
+        ({"enable_system_log_query": True}, "NodeLogQuery"),
+    ],
+)
+def test_a_setting_needs_its_gate(setting, gate, emulate) -> None:
+    config = Config("n", "10.0.0.1", (), **setting)
+    emulate("1.34", f"{gate}=true")
     validate_gated_flags(config)
     emulate("1.34")
-    with pytest.raises(ValueError, match="requires the feature gate KubeletCrashLoopBackOffMax"):
+    with pytest.raises(ValueError, match=f"requires the feature gate {gate}"):
         validate_gated_flags(config)

@@ -1,6 +1,6 @@
 """Assign seats to requests according to the current FlowSchemas and PriorityLevelConfigurations.
 
-This follows k8s.io/apiserver `pkg/util/flowcontrol`, with two simplifications: every request takes one seat
+This follows k8s.io/apiserver `pkg/util/flowcontrol`, with two simplifications: every write takes one seat
 regardless of its cost, and free seats are lent immediately instead of by the demand of the last ten seconds. A level
 never waits for seats that it has lent, so concurrency can briefly exceed the number of seats.
 """
@@ -59,7 +59,7 @@ class _ConfigWatcher(CacheWatcher):
 class FlowControl:
     """Implements API Priority and Fairness: matches each request to a FlowSchema and limits how many run at once.
 
-    A running request holds one seat, a unit of its priority level's concurrency limit.
+    A running request holds one seat, a unit of its priority level's concurrency limit. A large list holds several.
     """
 
     def __init__(self, resources: ResourceRegistry, seats: int) -> None:
@@ -148,47 +148,50 @@ class FlowControl:
 
     # Seats
 
-    async def acquire_seat(self, flow: Flow) -> None:
-        """Wait until the flow's priority level has capacity for one more request, and reserve that capacity (a seat).
+    async def acquire_seat(self, flow: Flow, seats: int = 1) -> None:
+        """Wait until the flow's priority level has `seats` free seats, and reserve them for one request.
 
         Call `release_seat` when the request ends. Raises ApiError 429 if the request cannot be queued or waits too
         long.
         """
         level = flow.level
-        if level.is_exempt or (not level.queues and self._has_seat(level)):
-            self._seat(flow)
+        if level.is_exempt or (not level.queues and self._has_seat(level, seats)):
+            self._seat(flow, seats)
             if level.queues.count:
                 flow.schema.wait_histogram.observe(0.0, level.name, "true")
         else:
-            await self._wait(flow)
+            await self._wait(flow, seats)
 
-    def release_seat(self, flow: Flow) -> None:
-        """Free the API Priority and Fairness seat of a finished request, and let queued requests take any free
-        seats.
-        """
-        flow.level.executing -= 1
+    def release_seat(self, flow: Flow, seats: int = 1) -> None:
+        """Free the seats that a finished request acquired, and let queued requests take them."""
+        flow.level.seats_in_use -= seats
+        flow.schema.seats_in_use -= seats
         flow.schema.executing -= 1
         if self._waiting:
             self._dispatch_waiting()
 
-    def _seat(self, flow: Flow) -> None:
-        flow.level.executing += 1
+    def _seat(self, flow: Flow, seats: int) -> None:
+        flow.level.seats_in_use += seats
+        flow.schema.seats_in_use += seats
         flow.schema.executing += 1
         flow.schema.dispatched += 1
 
-    def _has_seat(self, level: PriorityLevel) -> bool:
-        if level.executing < level.seats:
+    def _has_seat(self, level: PriorityLevel, seats: int = 1) -> bool:
+        # An idle level needs only one seat, or a request that is larger than the level would never run.
+        to_borrow = (level.seats_in_use + seats if level.seats_in_use else 1) - level.seats
+        if to_borrow <= 0:
             return True
-        if level.executing >= level.seats + level.borrowable:
+        if to_borrow > level.borrowable:
             return False
-        return sum(other.available_to_lend for other in self.levels.values() if not other.is_exempt) > 0
+        lenders = (other for other in self.levels.values() if other is not level and not other.is_exempt)
+        return to_borrow <= sum(other.available_to_lend for other in lenders)
 
-    async def _wait(self, flow: Flow) -> None:
+    async def _wait(self, flow: Flow, seats: int) -> None:
         level = flow.level
         if not level.queues.count:
             raise self._rejection(flow, "concurrency-limit")
         loop = asyncio.get_running_loop()
-        waiter, begun_s, executes = QueuedRequest(flow, loop.create_future()), loop.time(), "false"
+        waiter, begun_s, executes = QueuedRequest(flow, seats, loop.create_future()), loop.time(), "false"
         if not level.queues.enqueue(waiter):
             flow.schema.wait_histogram.observe(0.0, level.name, executes)
             raise self._rejection(flow, "queue-full")
@@ -201,11 +204,11 @@ class FlowControl:
         except (TimeoutError, asyncio.CancelledError) as error:
             if waiter.seated.cancelled():
                 level.queues.remove(waiter)
-                if not level.queues:
-                    self._waiting.pop(level, None)
+                # Smaller requests behind this one may fit.
+                self._dispatch_waiting()
             else:
                 # The request got a seat at the moment it gave up, so release that seat.
-                self.release_seat(flow)
+                self.release_seat(flow, seats)
             if isinstance(error, TimeoutError):
                 raise self._rejection(flow, "time-out") from None
             raise
@@ -215,10 +218,10 @@ class FlowControl:
 
     def _dispatch_waiting(self) -> None:
         for level in list(self._waiting):
-            while level.queues and self._has_seat(level):
+            while level.queues and self._has_seat(level, level.queues.peek().seats):
                 waiter = level.queues.dequeue()
                 if not waiter.seated.cancelled():
-                    self._seat(waiter.flow)
+                    self._seat(waiter.flow, waiter.seats)
                     waiter.seated.set_result(None)
             if not level.queues:
                 del self._waiting[level]

@@ -20,6 +20,8 @@ from argosy.wire.histogram import Histogram
 
 FLOW_SCHEMA_UID_HEADER: Final = "X-Kubernetes-PF-FlowSchema-UID"
 PRIORITY_LEVEL_UID_HEADER: Final = "X-Kubernetes-PF-PriorityLevel-UID"
+MAX_REQUEST_SEATS: Final = 100
+MAX_REQUEST_SHARE: Final = 0.15
 WAIT_BUCKETS: Final = (0.0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0, 15.0, 30.0)
 
 
@@ -31,6 +33,7 @@ class FlowSchemaState:
     uid: str
     spec: JsonObject
     executing: int = 0
+    seats_in_use: int = 0
     waiting: int = 0
     dispatched: int = 0
     wait_histogram: Histogram = field(default_factory=lambda: Histogram(WAIT_BUCKETS, ("priority_level", "execute")))
@@ -58,6 +61,7 @@ class QueuedRequest:
     """A request that waits in an API Priority and Fairness queue. Its `seated` future completes when it may run."""
 
     flow: Flow
+    seats: int
     seated: asyncio.Future[None]
     queue_index: int = 0
 
@@ -84,6 +88,10 @@ class QueueSet:
             return False
         self._filled.setdefault(waiter.queue_index, deque()).append(waiter)
         return True
+
+    def peek(self) -> QueuedRequest:
+        """Return the request that `dequeue` would remove."""
+        return next(iter(self._filled.values()))[0]
 
     def dequeue(self) -> QueuedRequest:
         """Remove and return the next waiting request, taking the queues in round-robin order. One must be waiting."""
@@ -123,12 +131,13 @@ class PriorityLevel:
         self.uid = ""
         self.is_exempt = False
         self.seats = 0
-        """The number of requests that this level can always execute concurrently."""
+        """The number of seats that this level can always use."""
         self.lendable = 0
         """The number of seats that other levels may borrow while they are free."""
         self.borrowable = math.inf
         """The number of seats that this level may borrow from others."""
-        self.executing = 0
+        self.seats_in_use = 0
+        self.max_request_seats = MAX_REQUEST_SEATS
         self.queues = QueueSet()
         self.rejected: dict[tuple[str, str], int] = {}
         """Counts of rejected requests by FlowSchema name and reason."""
@@ -151,14 +160,19 @@ class PriorityLevel:
         self.queues.count = queuing.get("queues") or 0
         self.queues.hand_size = queuing.get("handSize") or 0
         self.queues.max_length = queuing.get("queueLengthLimit") or 0
+        self.max_request_seats = MAX_REQUEST_SEATS
+        if self.queues.hand_size:
+            # One request from each of a flow's queues must fit into the level.
+            share = min(math.ceil(self.seats * MAX_REQUEST_SHARE), self.seats // self.queues.hand_size)
+            self.max_request_seats = max(1, min(share, MAX_REQUEST_SEATS))
 
     @property
     def available_to_lend(self) -> int:
         """The number of this priority level's seats (units of concurrency) that other levels can borrow now.
 
-        The number is negative while this level runs more requests than it has seats.
+        The number is negative while this level uses more seats than it has.
         """
-        return self.seats - max(self.executing, self.seats - self.lendable)
+        return self.seats - max(self.seats_in_use, self.seats - self.lendable)
 
 
 def concurrency_shares(spec: JsonObject) -> int:

@@ -52,6 +52,8 @@ class ResourceCache:
         self.decode = decode
         self._indexed = dict(indexed or {})
         self._entries: dict[str, CacheEntry] = {}
+        self.size_bytes = 0
+        """The total size of the objects as JSON."""
         self._ordered = OrderedEntries()
         self._views = LabelSelectorCache()
         self._by_field: dict[str, dict[str, dict[str, CacheEntry]]] = {name: {} for name in self._indexed}
@@ -122,6 +124,7 @@ class ResourceCache:
     def reset(self, entries: Iterable[CacheEntry], revision: int) -> None:
         """Replace the contents with a full list at `revision`, and close all watchers, which have missed changes."""
         self._entries.clear()
+        self.size_bytes = 0
         self._views.clear()
         for values in self._by_field.values():
             values.clear()
@@ -180,6 +183,7 @@ class ResourceCache:
     def _put(self, entry: CacheEntry, old: CacheEntry | None) -> None:
         key = entry.key
         self._entries[key] = entry
+        self.size_bytes += len(entry.raw) - (0 if old is None else len(old.raw))
         for field, getter in self._indexed.items():
             values = self._by_field[field]
             value = getter(entry.obj)
@@ -190,6 +194,7 @@ class ResourceCache:
     def _remove(self, key: str, old: CacheEntry | None) -> None:
         assert old is not None
         del self._entries[key]
+        self.size_bytes -= len(old.raw)
         for field, getter in self._indexed.items():
             _drop(self._by_field[field], getter(old.obj), key)
 

@@ -91,10 +91,11 @@ def test_a_mapping_without_host_port_gets_a_free_one_and_keeps_it() -> None:
     assert resolve_port_mappings(wanted.flag_values["publish"], first) == first
 
 
-def test_kubelet_periods_are_reported_as_they_were_configured() -> None:
+def test_kubelet_settings_are_reported_as_they_were_configured() -> None:
     fields = {
         "crashLoopBackOff": {"maxContainerRestartPeriod": "2s"},
         "cpuCFSQuotaPeriod": "20ms",
+        "enableSystemLogQuery": True,
         "imageMinimumGCAge": "10s",
         "imageMaximumGCAge": "1h0m0s",
         "shutdownGracePeriodByPodPriority": [{"priority": -1, "shutdownGracePeriodSeconds": 5}],
@@ -104,3 +105,9 @@ def test_kubelet_periods_are_reported_as_they_were_configured() -> None:
     assert {name: reported[name] for name in fields} == fields
     with pytest.raises(ConfigFileError, match="cannot be combined with shutdownGracePeriod"):
         read_patch("KubeletConfiguration", **fields, shutdownGracePeriod="5s")
+
+
+def test_only_no_swap_is_accepted() -> None:
+    read_patch("KubeletConfiguration", memorySwap={"swapBehavior": "NoSwap"})
+    with pytest.raises(ConfigFileError, match="only swapBehavior: NoSwap"):
+        read_patch("KubeletConfiguration", memorySwap={"swapBehavior": "LimitedSwap"})

@@ -199,10 +199,31 @@ async def test_large_requests_of_one_flow_do_not_take_all_seats_of_a_level(flows
     level = flows.classify(AuthzAttributes(ORDINARY_USER, "list", "", "pods")).level
     level.borrowable = 0
     async with asyncio.timeout(1):
-        for verb in ("list", "watch") * level.queues.hand_size:
-            await flows.acquire_seat(flows.classify(AuthzAttributes(ORDINARY_USER, verb, "", "pods")))
+        for _ in range(level.queues.hand_size):
+            await flows.acquire_seat(
+                flows.classify(AuthzAttributes(ORDINARY_USER, "list", **PODS)), level.max_request_seats
+            )
         await flows.acquire_seat(flows.classify(AuthzAttributes(User("quiet", ORDINARY_USER.groups), "get", **PODS)))
-    assert level.executing == 2 * level.queues.hand_size + 1 < level.seats
+    assert level.seats_in_use == 3 * level.queues.hand_size + 1 < level.seats
+
+
+@scene(run_with_flow_control)
+async def test_large_request_holds_up_the_queue_until_it_fits_or_leaves(flows: FlowControl) -> None:
+    (flow, *_) = await fill_all_seats(flows, ORDINARY_USER)
+    flows.release_seat(flow, 2)
+    large, small, last = (asyncio.create_task(flows.acquire_seat(flow, seats)) for seats in (3, 1, 3))
+    assert not (await asyncio.wait([large, small, last], timeout=1))[0]
+    large.cancel()
+    assert (await asyncio.wait([small, last], timeout=1))[0] == {small}
+    flows.release_seat(flow, 2)
+    await last
+
+
+@scene(run_with_flow_control, seats=25)
+async def test_request_larger_than_its_level_runs_alone(flows: FlowControl) -> None:
+    flow = flows.classify(AuthzAttributes(User("nobody at all"), "list", **PODS))
+    await flows.acquire_seat(flow, 100)
+    await assert_rejected(flows.acquire_seat(flow), 429)
 
 
 @scene(run_with_flow_control)
@@ -234,11 +255,11 @@ async def test_every_seat_is_given_back(flows: FlowControl, *, seed: int) -> Non
     async def ask() -> None:
         flow = flows.classify(AuthzAttributes(rng.choice(users), rng.choice(["get", "list"]), **PODS))
         async with asyncio.timeout(rng.choice([0.001, 0.02, 30])):
-            await flows.acquire_seat(flow)
+            await flows.acquire_seat(flow, seats := rng.choice([1, 1, 4]))
             try:
                 await asyncio.sleep(rng.random() / 50)
             finally:
-                flows.release_seat(flow)
+                flows.release_seat(flow, seats)
 
     tasks = []
     for _ in range(600):
@@ -251,7 +272,7 @@ async def test_every_seat_is_given_back(flows: FlowControl, *, seed: int) -> Non
             flows.mark_config_changed()
     ends = await asyncio.gather(*tasks, return_exceptions=True)
     assert {type(end) for end in ends} <= {type(None), TimeoutError, asyncio.CancelledError}
-    assert all(level.executing == 0 and not level.queues for level in flows.levels.values())
+    assert all(level.seats_in_use == 0 and not level.queues for level in flows.levels.values())
     assert all(schema.executing == 0 and schema.waiting == 0 for schema in flows.schemas)
     assert sum(schema.dispatched for schema in flows.schemas) > 100
 
