@@ -99,7 +99,7 @@ def _validate_external_name(spec: JsonObject) -> list[FieldError]:
     errors = [
         forbidden_field(f"spec.{field}", "may not be set for ExternalName services")
         for field in ("clusterIPs", "ipFamilies", "ipFamilyPolicy")
-        if spec.get(field) or (field == "clusterIPs" and spec.get("clusterIP"))
+        if spec.get(field) not in (None, []) or (field == "clusterIPs" and spec.get("clusterIP"))
     ]
     name = str(spec.get("externalName", "")).removesuffix(".")
     if not name:

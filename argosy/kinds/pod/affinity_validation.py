@@ -228,7 +228,9 @@ def _validate_matched_once(item: JsonObject, path: str) -> list[FieldError]:
         seen.add(key)
     opposed, detail = set(item.get("mismatchLabelKeys") or ()), "exists in both matchLabelKeys and mismatchLabelKeys"
     return errors + [
-        invalid_value(f"{path}.matchLabelKeys[{at}]", key, detail) for key, at in places.items() if key in opposed
+        invalid_value(f"{path}.matchLabelKeys[{at}]", key, detail)
+        for at, key in enumerate(item["matchLabelKeys"])
+        if key in opposed
     ]
 
 

@@ -8,7 +8,7 @@ from argosy.kinds.pod import summary as pod_columns
 from argosy.kinds.pod.defaults import default, default_status
 from argosy.kinds.pod.resize import validate_resize
 from argosy.kinds.pod.strategy import grace_period_s, prepare_create, prepare_status_update, prepare_update
-from argosy.kinds.pod.update import validate_status_update, validate_update
+from argosy.kinds.pod.update import validate_ephemeral_update, validate_status_update, validate_update
 from argosy.kinds.pod.validation import validate, validate_create
 from argosy.kinds.pod.warnings import get_pod_warnings
 from argosy.objects.types import JsonObject
@@ -55,7 +55,7 @@ POD = Kind(
     validate_create=validate_create,
     validate_update=validate_update,
     validate_status_update=validate_status_update,
-    validate_subresources={"resize": validate_resize},
+    validate_subresources={"ephemeralcontainers": validate_ephemeral_update, "resize": validate_resize},
     prepare_create=prepare_create,
     prepare_update=prepare_update,
     prepare_status_update=prepare_status_update,

@@ -5,11 +5,12 @@ from __future__ import annotations
 from functools import partial
 
 from argosy import versions
+from argosy.api_types.quantities import equal_by_value
 from argosy.kinds import columns
 from argosy.kinds.pod import annotation_rules, spec_diff, status_validation
 from argosy.kinds.pod.affinity_validation import REQUIRED_TERMS
 from argosy.kinds.pod.validation import MAX_INT32
-from argosy.objects import names
+from argosy.objects import meta, names
 from argosy.objects.errors import CauseType, FieldError, forbidden_field, invalid_value
 from argosy.objects.restarts import has_restart_all_rule, should_restart
 from argosy.objects.types import JsonObject
@@ -149,6 +150,21 @@ def validate_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
     if not spec_diff.are_specs_equal(kept, before):
         message = partial(_format_forbidden_diff, before, kept)
         errors.append(FieldError(CauseType.FORBIDDEN, "spec", message))
+    return errors
+
+
+def validate_ephemeral_update(new: JsonObject, old: JsonObject) -> list[FieldError]:
+    """Validate that an update only adds ephemeral containers (upstream: ValidatePodEphemeralContainersUpdate)."""
+    if meta.is_mirror(old):
+        return [forbidden_field("", "static pods do not support ephemeral containers")]
+    by_name = {item.get("name"): item for item in meta.spec(new).get("ephemeralContainers") or ()}
+    errors: list[FieldError] = []
+    for before in meta.spec(old).get("ephemeralContainers") or ():
+        after = by_name.get(before.get("name"))
+        if not equal_by_value(after, before, "core.EphemeralContainer"):
+            change = "removed" if after is None else "changed"
+            detail = f'existing ephemeral containers "{before.get("name")}" may not be {change}\n'
+            errors.append(forbidden_field("spec.ephemeralContainers", detail))
     return errors
 
 

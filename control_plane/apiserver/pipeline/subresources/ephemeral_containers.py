@@ -2,12 +2,10 @@
 
 from __future__ import annotations
 
-from argosy.api_types.quantities import equal_by_value
 from argosy.control_plane.apiserver.pipeline.subresources.partial_update import serve_partial_update
 from argosy.control_plane.apiserver.pipeline.verbs.context import HandlerContext
 from argosy.control_plane.apiserver.state.request import ApiRequest, ObjectResult
-from argosy.kinds.pod import defaults as pod_default
-from argosy.objects import errors, meta
+from argosy.objects import meta
 from argosy.objects.types import JsonObject
 
 
@@ -17,22 +15,9 @@ async def serve_ephemeral_containers(context: HandlerContext, request: ApiReques
 
 
 def _add_ephemeral(context: HandlerContext, sent: JsonObject, old: JsonObject) -> JsonObject:
-    """Return the old pod with the submitted ephemeral containers. Existing ones cannot be changed or removed."""
+    """Return the old pod with the submitted ephemeral containers, which the Pod kind then defaults and validates."""
     new = meta.copy_object(old)
-    given = meta.copy(meta.spec(sent).get("ephemeralContainers") or [])
-    for item in given:
-        pod_default.default_container(item)  # Some clients omit empty fields.
-    present = meta.spec(old).get("ephemeralContainers") or []
-    by_name = {item.get("name"): item for item in given}
-    for item in present:
-        if item.get("name") not in by_name:
-            detail = f'existing ephemeral containers "{item.get("name")}" may not be removed\n'
-            failure = errors.forbidden_field("spec.ephemeralContainers", detail)
-            raise errors.invalid("", "Pod", meta.name(old), [failure])
-        if not equal_by_value(by_name[item.get("name")], item, "core.EphemeralContainer"):
-            detail = f'existing ephemeral containers "{item.get("name")}" may not be changed\n'
-            failure = errors.forbidden_field("spec.ephemeralContainers", detail)
-            raise errors.invalid("", "Pod", meta.name(old), [failure])
-    if given:
-        new["spec"]["ephemeralContainers"] = given
+    new["spec"].pop("ephemeralContainers", None)
+    if given := meta.spec(sent).get("ephemeralContainers"):
+        new["spec"]["ephemeralContainers"] = meta.copy(given)
     return new

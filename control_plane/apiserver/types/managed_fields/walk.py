@@ -186,7 +186,7 @@ def _compare_maps(
                 modified["f:" + key] = LEAF_NODE  # An explicit null counts as a value.
         elif before is None:
             value_type, leaf = child_type(owner, key)
-            if value and key in old and isinstance(value, list) and not leaf:
+            if not leaf and value and (key in old or key in owner.null_when_unset) and isinstance(value, list):
                 _compare([], value, value_type, leaf, "f:" + key, added, modified, removed)
             elif _is_held_by_value(owner, key):
                 _compare({}, value, value_type, leaf, "f:" + key, added, modified, removed)
@@ -200,9 +200,9 @@ def _compare_maps(
             value_type, leaf = child_type(owner, key)
             if _is_held_by_value(owner, key):
                 _compare(value, {}, value_type, leaf, "f:" + key, added, modified, removed)
-            elif leaf and key in owner.null_when_unset:
+            elif key in owner.null_when_unset:
                 if value != []:  # Go treats an empty list as null.
-                    modified["f:" + key] = LEAF_NODE
+                    _compare(value, [], value_type, leaf, "f:" + key, added, modified, removed)
             else:
                 removed["f:" + key] = _all_paths(value, value_type, leaf)
 

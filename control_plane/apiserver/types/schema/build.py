@@ -100,6 +100,9 @@ _NULL_LISTS = frozenset(
 _KEPT_EMPTY = _NULL_LISTS | {("v1.ObjectMeta", "managedFields"), ("v2.HPAScalingRules", "policies")}
 """Lists that are kept when empty. Empty managedFields requests a reset, and empty policies must be rejected."""
 
+_NULL_WHEN_EMPTY = frozenset((("v1.ProjectedVolumeSource", "sources"),))
+"""Like `_NULL_LISTS`, but `[]` is dropped, so that it does not count as a change to an immutable spec."""
+
 _NULL_POINTERS = frozenset(
     (
         ("v1.AzureFilePersistentVolumeSource", "secretNamespace"),
@@ -227,7 +230,8 @@ class TypeBuilder:
         """
         field = built.go_name, name
         if field_type.shape is TypeKind.LIST:
-            return field in _NULL_LISTS or (name in required and field not in _OMITTED_WHEN_EMPTY)
+            is_listed = field in _NULL_LISTS or field in _NULL_WHEN_EMPTY
+            return is_listed or (name in required and field not in _OMITTED_WHEN_EMPTY)
         return field in _NULL_POINTERS or (name in go.timestamps and field != _OMITTED_TIMESTAMP)
 
 

@@ -193,6 +193,10 @@ def validate_annotations(annotations: dict[str, str] | None, path: str) -> list[
     return found
 
 
+def _has_version(api_version: str) -> bool:
+    return api_version.count("/") < 2 and not api_version.endswith("/")
+
+
 def _validate_owners(owners: list[JsonObject]) -> list[FieldError]:
     found: list[FieldError] = []
     controllers: list[str] = []
@@ -206,7 +210,7 @@ def _validate_owners(owners: list[JsonObject]) -> list[FieldError]:
             ("name", "must not be empty"),
             ("uid", "must not be empty"),
         ):
-            if not owner.get(key):
+            if not owner.get(key) or (key == "apiVersion" and not _has_version(owner[key])):
                 found.append(errors.invalid_value(f"{path}.{key}", owner.get(key, ""), detail))
         if (owner.get("apiVersion"), owner.get("kind")) == ("v1", "Event"):
             detail = "/v1, Kind=Event is disallowed from being an owner"

@@ -145,3 +145,16 @@ def test_1_33_accepts_any_stateful_set_pod_and_any_api_version_of_a_scale_target
 def test_a_repeated_condition_completes_a_job():
     job = {"status": {"conditions": [{"type": "Complete", "status": status} for status in ("False", "True")]}}
     assert "status.completionTime" in [error.field for error in kind_of("Job").validate_status_update(job, {})]
+
+
+def test_an_external_name_service_has_not_even_an_empty_ip_family_policy():
+    spec = parse("type: ExternalName, externalName: a, ipFamilyPolicy: ''")
+    assert rejected("Service", {"spec": spec}, "spec.") == {"ipFamilyPolicy"}
+
+
+def test_each_label_key_that_must_both_match_and_mismatch_is_rejected():
+    terms = "requiredDuringSchedulingIgnoredDuringExecution"
+    term = parse("topologyKey: a, labelSelector: {}, matchLabelKeys: [a, a], mismatchLabelKeys: [a]")
+    template = {"spec": {"containers": [CONTAINER], "affinity": {"podAffinity": {terms: [term]}}}}
+    prefix = f"template.spec.affinity.podAffinity.{terms}[0].matchLabelKeys"
+    assert rejected("PodTemplate", {"template": template}, prefix) == {"[0]", "[1]"}

@@ -18,6 +18,11 @@ def pod(**spec):
     return {"metadata": {"name": "a"}, "spec": {"containers": [{"name": "c", "image": "i"}], **spec}}
 
 
+def owned_pod(api_version):
+    owner = {"apiVersion": api_version, "kind": "A", "name": "a", "uid": "a"}
+    return pod() | {"metadata": {"name": "a", "ownerReferences": [owner]}}
+
+
 CONSTRAINT = {"anyOf": [{"properties": {"a": {"minLength": 1}}}]}
 SELECTOR = {"requirements": [{"key": "A b", "operator": "Exists"}]}
 CASES = [
@@ -26,6 +31,9 @@ CASES = [
     (CRDS, crd(CONSTRAINT | {"properties": {"a": {"type": "string"}}}), 201, set()),
     (CRDS, crd({"additionalProperties": []}), 400, set()),
     (CRDS, crd({}, status=True), 400, set()),
+    (PODS, owned_pod("a/v1"), 201, set()),
+    (PODS, owned_pod("a/"), 422, {"metadata.ownerReferences.apiVersion"}),
+    (PODS, owned_pod("a/b/v1"), 422, {"metadata.ownerReferences.apiVersion"}),
     (PODS, pod(overhead={"cpu": "1"}), 403, set()),
     (PODS, pod(overhead={"cpu": "-1"}), 422, {"spec.overhead.limits[cpu]"}),
     (

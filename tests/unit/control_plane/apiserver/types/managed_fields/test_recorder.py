@@ -265,3 +265,20 @@ def test_list_items_without_keys_leave_the_object_untracked() -> None:
     containers: Obj = {"containers": [{"name": "c"}], "imagePullSecrets": [{}]}
     owned = _created("", "v1", "Pod", spec=containers)
     assert owned["f:spec"]["f:imagePullSecrets"] == {".": {}, 'k:{"name":""}': {}}
+
+
+def test_a_list_that_upstream_writes_as_null_is_neither_added_nor_removed() -> None:
+    schema = SCHEMAS.for_kind("storage.k8s.io", "v1", "CSINode")
+    old: Obj | None = None
+    for manager, spec in (("creator", {"drivers": []}), ("idle", {}), ("kubelet", {"drivers": [{"name": "a"}]})):
+        new = {"metadata": {"name": "n"}, "spec": spec}
+        update_managed_fields(new, old, schema, manager=manager, now_s=NOW)
+        old = new
+    owned = {manager: list(fields["f:spec"]["f:drivers"]) for manager, fields in _owners(new).items()}
+    assert owned == {"creator": [], "kubelet": ['k:{"name":"a"}']}
+
+
+def test_the_creator_of_a_projected_volume_owns_its_omitted_sources() -> None:
+    pod = {"metadata": {"name": "p"}, "spec": {"volumes": [{"name": "v", "projected": {"defaultMode": 420}}]}}
+    update_managed_fields(pod, None, POD, manager="x", now_s=NOW)
+    assert "f:sources" in _owners(pod)["x"]["f:spec"]["f:volumes"]['k:{"name":"v"}']["f:projected"]
