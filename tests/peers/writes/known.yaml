@@ -2,7 +2,8 @@
 # reads: VERSION KIND VERB/SUBRESOURCE WHAT = ARGOSY | UPSTREAM <- BODY. Status codes are written ARGOSY|UPSTREAM.
 - documented: Some malformed requests get a 4xx code where upstream gives 500
   patterns:
-  - ' 4\d\d\|500 = '
+  - ' Binding \S+ 422\|500 = '
+  - 'CustomResourceDefinition apply/ 400\|500 = CustomResourceDefinition cannot be handled'
 - documented: A JSON patch that cannot be applied gets a cause that says why
   patterns:
   - ' json/\w* 422\|422 only Argosy rejects patch = '
@@ -10,8 +11,10 @@
   patterns:
   - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects spec\.\S*(openAPIV3Schema|selectableFields)'
   - 'CustomResourceDefinition \S+ 422\|422 only \w+ rejects (status\.storedVersions|spec\.conversion\.strategy) '
-  - ' Service [\w-]+/ 422\|422 '
-  - 'Pod \w+/(resize|ephemeralcontainers) 422\|422 '
+- documented: A resize that adds or removes containers
+  patterns:
+  - 'Pod \w+/resize 422\|422 only upstream rejects (spec\.resources\.claims|\S+\.securityContext\.|spec = [^<]*QOS Class|\[\] = [^<]*pod-level)'
+  - '^1\.34 Pod replace/resize 422\|422 only Argosy rejects spec\.(c|initC|ephemeralC)ontainers.* <- .*"initContainers"'
 - documented: A few errors name the field differently
   patterns:
   - 'Event \S+ 422\|422 only \w+ rejects reporting(Component|Controller) '
@@ -21,23 +24,27 @@
   patterns:
   - 'RuntimeClass \S+ 422\|422 only \w+ rejects scheduling\.tolerations'
   - '422\|422 only \w+ rejects \S*([cC]lientConfig\.service\.name|resourceClaimStatuses|allocatedResourceStatus)'
-  - 'ResourceClaim (?!dry-run|create)\w+/ 422\|422 only upstream rejects spec\.devices'
+  - '^1\.34 ResourceClaim (?!dry-run|create)\w+/ 422\|422 only upstream rejects spec\.devices'
   - 'Resource(Claim|Slice)\w* \S+ 422\|422 only \w+ rejects \S+ = \S+ Duplicate value'
   - 'ResourceClaim\w* \S+ 422\|422 only \w+ rejects \S*(constraints\[\](\.matchAttribute)? |firstAvailable)'
   - 'ResourceSlice \S+ 422\|422 only \w+ rejects spec\.devices\[\]\.(attributes|capacity)(\[\])? '
   - 'VolumeAttachment \S+ 422\|422 only Argosy rejects spec\.(attacher|source\.persistentVolumeName) '
+  - '^1\.33 CertificateSigningRequest \S+ 422\|422 only upstream rejects status\.conditions\[\]\.type = [^<]*mutually exclusive'
+  - '^1\.34 ResourceClaim\w* \S+ 422\|422 only upstream rejects \S+\.exactly\.deviceClassName .* <- .*"firstAvailable"'
 - documented: An empty list or map is treated as an omitted one
   patterns:
   - 'only upstream rejects \S*?(\w+) = \S+ Forbidden.* <- .*\1(", "value)?": (\[\]|\{\})'
   - 'only upstream rejects \S*ephemeralContainers\[\]\.resources = .* <- .*"(claims|limits|requests)": (\[\]|\{\})'
   - 'Pod \S+ 201\|403 = .* <- .*"overhead": \{\}'
-  - 'WebhookConfiguration \S+ object \.metadata\.generation = .* <- .*(\[\]|\{\})'
-  - 'object \.metadata\.managedFields\.applier\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
-  - 'object \.metadata\.managedFields\.peers\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
+  - '(WebhookConfiguration|NetworkPolicy) \S+ object \.metadata\.generation = .* <- .*(\[\]|matchLabels(", "value)?": \{\}|"caBundle": "")'
+  - 'CustomResourceDefinition \S+ 20[01]\|422 .*allowed at the root of the schema.* <- .*"patternProperties": \{\}'
+  - 'object \.metadata\.managedFields\.applier(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices)\b)\S* = .* \| "\(absent\)" <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
+  - 'object \.metadata\.managedFields\.peers(?=[^<]*f:(\w*ontainerStatuses|sources|volumeClaimTemplates|affinity|versions|conversionReviewVersions|rules|devices)\b)\S* = "\(absent\)" .* <- .*(\[\]|"(requests|limits|matchLabels)": \{\})'
   - 'ResourceSlice \S+ object \S+f:devices = .* <- .*"devices": \[\]'
 - documented: Some empty lists are returned as `[]`
   patterns:
-  - 'object \S+ = \[\] \| "\(absent\)"'
+  - ' (LimitRange|CSINode|EndpointSlice) \S+ object \.(spec\.limits|spec\.drivers|endpoints|ports) = \[\] \| "\(absent\)"'
+  - '^1\.33 StatefulSet \S+ object \S+\.nodeSelectorTerms = \[\] \| "\(absent\)"'
 - documented: Fractions of a second are dropped before
   patterns:
   - 'only upstream rejects (status\.\w+Time|spec|spec\.template) = .* <- .*05\.5\+01:00'
@@ -61,23 +68,27 @@
   patterns:
   - 'EndpointSlice \S+ object \.metadata\.generation = .* <- .*deprecatedTopology'
   - 'ResourceSlice \S+ object \.metadata\.generation = .* <- .*(taints|Counters|NodeSelection|bind|MultipleAlloc|requestPolicy|nodeName|nodeSelector|allNodes)'
+  - '^1\.33 EndpointSlice \S+ object \.metadata\.generation = .* <- .*"forNodes": \[\{'
 - documented: A status update that omits a Job's labels
   patterns:
   - '(Job|ReplicationController) \w+/status object \.metadata\.(labels|managedFields\S+f:metadata)'
-- documented: cannot set the deletion fields of a PriorityLevelConfiguration
+- documented: is rejected if it sets `deletionTimestamp`
   patterns:
   - 'PriorityLevelConfiguration \w+/status \S+ only Argosy rejects metadata\.(deletion|uid)'
+  - '(ServiceCIDR|ResourceClaim) \w+/status \S+ only Argosy rejects metadata\.deletionTimestamp '
 - documented: Ownership can differ for fields that a write drops or ignores
   patterns:
   - ' \w+/(resize|ephemeralcontainers|approval) object \.metadata\.managedFields'
-  - '(CertificateSigningRequest|ServiceCIDR) \S+ object \.metadata\.managedFields'
+  - 'CertificateSigningRequest (apply/|\w+/status) object \.metadata\.managedFields'
+  - 'ServiceCIDR (\w+/status object \.metadata\.managedFields|\S+ object \.metadata\.managedFields\S+/\.f:status = "\(absent\)")'
   - 'object \.metadata\.managedFields\S+f:volumes.*f:image'
   - 'object \.metadata\.managedFields\S+f:projected\.f:sources = .* <- .*(clusterTrustBundle|podCertificate)'
   - 'Service \S+ object \.metadata\.managedFields\S+f:internalTrafficPolicy = "\(absent\)"'
-  - 'object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'
 - documented: for values that upstream serializes with a `null`
   patterns:
   - ' apply/\w* object \.metadata\.managedFields\.peers/Update\S* = .* \| "\(absent\)" <- .*"(conditions|resource|dataSource\w*|volumeClaimTemplates)": '
+  - '^1\.34 ResourceSlice json/ object \S+f:devices = "\(absent\)" .*"remove", "path": "/spec/devices"'
+  - ' Job \w+/status object \S+peers/Update/status\.f:status\.f:conditions = \{\} \| "\(absent\)"'
 - documented: 'there is no `creationTimestamp: null`'
   patterns:
   - '^1\.33 \S+ \S+ object \.metadata\.managedFields.*(f:creationTimestamp|emplate\.f:metadata(\.\.)? = )'
@@ -89,18 +100,20 @@
   patterns:
   - 'object \S+\.(value|preference) = "\(absent\)" \| ("0"|\{\}) '
   - '^1\.33 StatefulSet \S+ object \S+\.(port|metadata|resources|volumeClaimTemplate\.spec) = "\(absent\)"'
+  - '^1\.33 StatefulSet \S+ object \S+\.f:((httpGet|tcpSocket)\.(f:port|\.)|scaleIO\.f:secretRef|volumeClaimTemplate\.f:spec\.f:volumeMode) = "\(absent\)"'
+  - '^1\.33 StatefulSet \S+ 422\|200 only Argosy rejects spec = .* <- .*"volumeClaimTemplates": .*"metadata": \{\}'
 - documented: An update tolerates the errors that the stored object already has
   patterns:
   - 'Node (?!dry-run|create)\w+/ \S+ only upstream rejects metadata\.nodeSwapStatus'
 - documented: Some checks that were added later apply to every version
   patterns:
-  - 'Pod \w+/resize 422\|200 only Argosy rejects spec = .*only cpu and memory resources'
+  - '^1\.3[34] Pod \w+/resize 422\|(200|422) only Argosy rejects spec = .*only cpu and memory resources'
   - '^1\.33 .* only Argosy rejects \S+volumeDevices = \S+ Forbidden: when `hostUsers`'
   - '^1\.33 .* only Argosy rejects \S+\.volumeAttributesClassName '
 - documented: Where upstream drops the connection
   patterns:
   - ' 500\|0 = a merge key must be a scalar'
-  - ' 422\|0 = '
+  - 'Job \S+ 422\|0 = [^<]*completions: Required value'
 - documented: The range of node ports is checked for ExternalName Services too
   patterns:
   - 'Service \S+ 422\|20[01] only Argosy rejects \S+ = .*not in the valid range'
@@ -132,3 +145,30 @@
 - documented: Access reviews reject server-set metadata
   patterns:
   - 'AccessReview \S+ \S+ only Argosy rejects metadata = [^<]*(deletion|creationTimestamp|uid|selfLink)'
+- documented: A Service is validated before its IP families and node ports are assigned
+  patterns:
+  - ' Service \S+ 422\|422 only upstream rejects \S+ = [^<]*(not configured for dual-stack|nodePort: Duplicate value|not in the valid range)'
+  - ' Service \S+ 422\|422 only Argosy rejects .* <- .*("RequireDualStack"|"nodePort": (?!3000[56]\b|0))'
+  - ' Service replace/ 422\|422 only Argosy rejects spec\.selector .* <- .*"clusterIP": "None"'
+- documented: An update that omits `ipFamilies` is checked with the stored ones
+  patterns:
+  - ' Service replace/ 422\|422 only Argosy rejects spec\.ipFamilies\[\] = [^<]*not configured on this cluster <- (?!.*"ipFamilies": \[")'
+- documented: if an ignored status has a condition without a type
+  patterns:
+  - '(FlowSchema|PriorityLevelConfiguration) \S+ object \.metadata\.managedFields = .* \| "\(absent\)" <- .*conditions'
+  - 'FlowSchema (?!dry-run|create)\w+/ object \S+peers/Update/\.f:spec = \{.* \| "\(absent\)" <- \{"metadata"'
+- documented: omits a `divisor`
+  patterns:
+  - ' (?!dry-run|create)\w+/ object \.metadata\.managedFields\S+f:(downwardAPI(\.f:items)?|projected(\.f:sources)?) = .* <- .*"resourceFieldRef": \{(?![^}]*divisor)'
+- documented: A map that an apply empties stays
+  patterns:
+  - '^1\.3[34] Job apply/status object \.status\.uncountedTerminatedPods = \{\} \| "\(absent\)"'
+- documented: Every map of quantities is rounded up
+  patterns:
+  - 'RuntimeClass \S+ object \.overhead\.podFixed\.\S+ = "1m" \| "\d+[un]"'
+- documented: Bytes must be base64
+  patterns:
+  - 'CertificateSigningRequest json/\w+ 422\|422 only upstream rejects .* <- .*/certificate", "value": \[\]'
+- documented: A `distinctAttribute` therefore does not keep `consumedCapacity`
+  patterns:
+  - '^1\.34 ResourceClaim \w+/status 200\|422 only upstream rejects status\.allocation = .*immutable <- .*"consumedCapacity"'
