@@ -82,10 +82,18 @@ def digest_inputs(settings: Settings) -> dict[str, str]:
     """Return a digest of each setting that affects results, of the operator's code, and of Argosy's version."""
     values = {name: value for name, value in msgspec.structs.asdict(settings).items() if name not in _MAY_DIFFER}
     values["scenario"] = values.pop("actions")
+    values["environment"] = {name: _without_inherited(name, text) for name, text in settings.environment.items()}
     values["Argosy's version"] = metadata.version("argosy")
     values["programs and source files"] = list(map(_digest_file, _list_code(settings)))
     texts = {name: _GENERATED.sub(b"", msgspec.json.encode(value)) for name, value in values.items()}
     return {name: hashlib.sha256(text).hexdigest() for name, text in texts.items()}
+
+
+def _without_inherited(name: str, value: str) -> str:
+    """Remove the part of a search path that comes from the shell, which differs between CI runners."""
+    if name not in ("PATH", "PYTHONPATH") or not os.environ.get(name):
+        return value
+    return f":{value}:".replace(f":{os.environ[name]}:", ":", 1).strip(":")
 
 
 def _digest_file(path: str) -> str:

@@ -13,6 +13,7 @@ from msgspec.structs import replace
 from argosy.base.verdict import Doubt
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks.clean_run import describe_work, find_clean_doubts, list_rejections, plan_clean_points
+from argosy.explore.core.checks.kopf_handlers import find_abandoned_handlers
 from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.doubts import find_scenario_doubts
 from argosy.explore.core.findings import Failure
@@ -103,7 +104,11 @@ class Learning:
         if problem := _find_disagreement(self.baseline):
             remedy = "The operator may have a race. Use other samples, or exclude the kind with --ignore."
             doubts.append(Doubt(f"The clean runs disagree: {problem}.", remedy))
-        return doubts if self._has_assertions else doubts + find_clean_doubts(self.baseline)
+        if self._has_assertions:
+            return doubts
+        if self.job.settings.directory:  # Only a project's samples are known to be meant to work.
+            doubts += find_abandoned_handlers(self.baseline.traces[-1])
+        return doubts + find_clean_doubts(self.baseline)
 
     async def run(
         self,

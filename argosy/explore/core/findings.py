@@ -19,6 +19,7 @@ EFFECTS: Final = ("created", "deleted", "replaced", "rolled out")
 """The differences that record something the operator did, which no later retry can undo."""
 _PROGRESS: Final = re.compile(r"metadata\.annotations\..*kopf|status\.kopf\.")
 """Matches the paths at which kopf notes an unfinished handler. They accompany a failure but do not identify it."""
+_HANDLED: Final = "/last-handled-configuration"
 _KOPF_BACKOFF: Final = "by default it retries after 60 s, so --patience must exceed that"
 Symptoms = frozenset[tuple[str, ...]]
 
@@ -81,8 +82,9 @@ class Failure(Struct):
     def list_differences(self) -> list[str]:
         """Return each difference from the fault-free runs as a clause for the report, most important first."""
         telling = [item for item in self.differences if not _PROGRESS.match(item.path)]
-        lines = [str(item) for item in sorted(telling, key=rank_difference)]
-        unfinished = sorted({item.target for item in self.differences if item not in telling})
+        handled = [item for item in self.differences if item.path.endswith(_HANDLED) and item.actual != "unset"]
+        unfinished = sorted({item.target for item in self.differences if item not in telling + handled})
+        lines = [str(item) for item in sorted(telling if telling or unfinished else handled, key=rank_difference)]
         return lines + [f"kopf has not finished its handlers for {ref}; {_KOPF_BACKOFF}" for ref in unfinished]
 
     @property

@@ -15,6 +15,7 @@ from argosy.base.verdict import Doubt
 from argosy.explore.core import health
 from argosy.explore.core.baseline import Baseline
 from argosy.explore.core.checks.inputs import aim
+from argosy.explore.core.checks.kopf_handlers import find_failing_handlers
 from argosy.explore.core.points import Point
 from argosy.explore.core.trace import DEFINITIONS, READS, Call, Ref, Step, Trace
 from argosy.objects import meta
@@ -161,7 +162,8 @@ def find_clean_doubts(baseline: Baseline) -> list[Doubt]:
     trace = baseline.traces[-1]
     blocked = {item.target: item for _, item in _find_suspicions(baseline, trace) if is_unavoidable(item, trace)}
     remedy = "Provide what the operator needs with --setup, or exclude the kind or field with --ignore."
-    doubts = [Doubt(f"Even without a fault, {item.detail}.", remedy) for item in blocked.values()][:MAX_LISTED]
+    doubts = [Doubt(f"Even without a fault, {item.detail}.", remedy) for item in blocked.values()]
+    doubts = [*doubts, *find_failing_handlers(baseline)][:MAX_LISTED]
     pods = {ref: obj for step in trace.steps for ref, obj in step.objects if health.is_server(ref, obj)}
     own = {edit.target for edit in trace.edits} | {ref for ref, _ in trace.steps[0].objects}
     reasons = {ref: health.explain_unready(pod) for ref, pod in pods.items() if ref not in own}

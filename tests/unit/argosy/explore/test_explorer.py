@@ -323,6 +323,15 @@ def test_the_certificates_that_a_chart_generates_are_no_input(tmp_path) -> None:
     assert digest(b"a") != digest(b"b")
 
 
+def test_another_inherited_search_path_does_not_prevent_resuming(tmp_path, monkeypatch) -> None:
+    def digest(own: str, inherited: str) -> dict:
+        monkeypatch.setenv("PATH", inherited)
+        environment = {"PATH": f"{own}:{inherited}"}
+        return checkpoint.digest_inputs(Settings(actions=[], environment=environment, directory=str(tmp_path)))
+
+    assert digest("/own", "/a") == digest("/own", "/own:/b") != digest("/other", "/a")
+
+
 def test_a_checkpoint_of_the_first_format_still_opens(tmp_path) -> None:
     with tarfile.open(ROOT / "tests/stored/exploration-1.tar.xz") as archive:
         data = archive.extractfile("checkpoint.json").read()

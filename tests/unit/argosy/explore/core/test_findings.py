@@ -78,6 +78,13 @@ def test_kopfs_progress_identifies_a_failure_only_if_nothing_else_differs() -> N
     assert differs(progress).summarize() == f"kopf has not finished its handlers for {progress.target}"
 
 
+def test_another_handled_configuration_is_not_taken_for_an_unfinished_handler() -> None:
+    path = "metadata.annotations.kopf.zalando.org/last-handled-configuration"
+    handled = Difference("field", ref("App", "web"), path, "1", "2")
+    assert differs(handled, missing("Pod")).list_differences() == [str(missing("Pod"))]
+    assert differs(handled).list_differences() == [str(handled)]
+
+
 def test_a_duplicate_is_one_failure_whether_or_not_it_is_cleaned_up() -> None:
     created = Difference("created", ref("Pod", "web"), "", "1", "2")
     extra = Difference("count", ref("Pod", "web"), "", "1", "2")

@@ -10,6 +10,7 @@ from argosy.explore.core.checks.clean_run import (
     find_clean_doubts,
     plan_clean_points,
 )
+from argosy.explore.core.checks.kopf_handlers import find_abandoned_handlers
 from argosy.explore.core.checks.planning import plan_checks
 from argosy.explore.core.trace import Call, Edit, Effect, Ref, Trace
 from tests.unit.argosy.explore.core.traces import make, ref, trace_of
@@ -138,3 +139,25 @@ def test_a_deletion_that_is_stuck_anyway_is_not_blamed_on_another_actor(is_stuck
     trace.edits = [Edit("create", 1, APP, app)]
     faults = [point.fault for point in plan_checks(Baseline([trace]), has_upgrade=False)]
     assert ("foreign-finalizer" in faults) != is_stuck
+
+
+def test_a_kopf_handler_that_still_fails_at_the_end_is_a_doubt() -> None:
+    def with_progress(record: str) -> list[dict]:
+        return [make("App", "web", {"annotations": {"example.com/create": record}})]
+
+    failing = with_progress('{"started":"now","retries":1,"success":false,"failure":false,"message":"no key"}')
+    (doubt,) = find_clean_doubts(Baseline([trace_of(failing)]))
+    assert "example.com/create" in doubt.reason and "no key" in doubt.reason
+    assert check(trace_of(failing), "App:metadata.annotations") == []
+    assert check(trace_of(failing, [make("App", "web")])) == []
+    for other in ('{"retries":2,"success":true,"message":"no key"}', '{"message":"hello"}', "[]", "text"):
+        assert check(trace_of(with_progress(other))) == []
+
+
+@pytest.mark.parametrize(
+    ("ending", "count"),
+    [("permanently: no key", 1), ("with an exception and will stop now: no key", 1), ("temporarily: wait", 0)],
+)
+def test_a_kopf_handler_that_gives_up_is_a_doubt(ending: str, count: int) -> None:
+    trace = Trace(logged_errors=[f"[{time}] [ERROR] [default/web] Handler 'create' failed {ending}" for time in "12"])
+    assert len(find_abandoned_handlers(trace)) == count
