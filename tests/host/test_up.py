@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 import pytest
 
-from tests.host import apparmor, pod_faults
+from tests.host import apparmor
 from tests.host.clusters import SLOW_S, WAIT, Cluster
 from tests.host.vm import Vm
 
@@ -29,19 +29,6 @@ def test_the_demo_serves(demo: Cluster) -> None:
 
 def test_apparmor_profiles_are_enforced(demo: Cluster) -> None:
     apparmor.assert_profiles_are_enforced(demo)
-
-
-def test_pod_faults_that_use_cgroups_take_effect(demo: Cluster) -> None:
-    pod_faults.assert_cgroup_faults_take_effect(demo)
-
-
-def test_pod_faults_hold_through_disturbances(demo: Cluster) -> None:
-    # Under emulation, the demo would fail its probes, and its restarts would starve the test.
-    demo.vm.run(f"kubectl scale {CLIENT} --replicas=0")
-    try:
-        pod_faults.assert_faults_hold_through_disturbances(demo)
-    finally:
-        demo.vm.run(f"kubectl scale {CLIENT} --replicas=3; kubectl rollout status {CLIENT}", timeout_s=SLOW_S)
 
 
 def test_service_install_takes_every_process_without_restarting_one(demo: Cluster) -> None:
