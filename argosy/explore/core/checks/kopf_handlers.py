@@ -39,7 +39,7 @@ def find_failing_handlers(baseline: Baseline) -> Iterator[Doubt]:
                 continue
             path = f"metadata.annotations.{key}"
             if not progress.success and not baseline.is_ignored(ref, path):
-                message = redact_text(progress.message)[:MAX_MESSAGE_CHARS].rstrip(".")
+                message = " ".join(redact_text(progress.message).split())[:MAX_MESSAGE_CHARS].rstrip(".")
                 yield Doubt(
                     f"Even without a fault, the handler {key} of {ref} fails: {message}.",
                     f"Raise --settle above its retry delay, or pass --ignore {ref.kind}:{path}.",

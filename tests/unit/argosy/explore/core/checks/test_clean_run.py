@@ -145,7 +145,7 @@ def test_a_kopf_handler_that_still_fails_at_the_end_is_a_doubt() -> None:
     def with_progress(record: str) -> list[dict]:
         return [make("App", "web", {"annotations": {"example.com/create": record}})]
 
-    failing = with_progress('{"started":"now","retries":1,"success":false,"failure":false,"message":"no key"}')
+    failing = with_progress(r'{"started":"now","retries":1,"success":false,"failure":false,"message":"no\nkey"}')
     (doubt,) = find_clean_doubts(Baseline([trace_of(failing)]))
     assert "example.com/create" in doubt.reason and "no key" in doubt.reason
     assert check(trace_of(failing), "App:metadata.annotations") == []
