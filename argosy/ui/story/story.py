@@ -8,7 +8,7 @@ from __future__ import annotations
 import bisect
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from operator import attrgetter, itemgetter
 from typing import Any, Final
 
@@ -81,6 +81,8 @@ class TimelineBuilder:
         times = sorted({t for t, line in timed if _may_matter(line)})
         # Later parts cover only a fraction of a second each.
         moments = set(times[-1:]) if known else unhealthy.choose_sample_times(times, len(self._tracks.all))
+        if not known and len(moments) < len(times):
+            moments |= unhealthy.choose_failure_times(self._find_failures(timed), len(self._tracks.all))
         moments |= {t for t, line in timed if line["type"] == "step" and line["state"] == "failed"}
         for at, (t, line) in enumerate(timed, start=1):
             self._take(t, line)
@@ -101,6 +103,17 @@ class TimelineBuilder:
             "failure": failure,
             "findings": self._findings(failure),
         }
+
+    def _find_failures(self, timed: Iterable[tuple[float, RecordingLine]]) -> Iterator[tuple[float, str]]:
+        """Yield the time and kind of each change that makes an object fail or recover."""
+        failed: set[TrackedObject] = set()
+        for t, line in timed:
+            if _may_matter(line) and (track := self._tracks.by_key.get(line["key"])):
+                obj = line.get("object")
+                has_failed = obj is not None and compute_display_status(track, obj, self._tracks)["tone"] == "bad"
+                if has_failed != (track in failed):
+                    failed ^= {track}
+                    yield t, track.kind
 
     def _time(self, line: RecordingLine) -> float:
         """Return a line's time in seconds since the recording began.

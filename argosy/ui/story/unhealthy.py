@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import math
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from typing import Final
 
@@ -53,11 +53,25 @@ def choose_sample_times(times: Sequence[float], objects: int) -> set[float]:
     The more `objects` there are, the fewer are chosen. Half are evenly spaced by index, to cover bursts. The others
     are the last in each of equal time intervals, to cover the calm after a burst.
     """
-    half = max(3, min(MAX_SAMPLES, MAX_OBJECTS_EXAMINED // max(objects, 1)) // 2)
+    half = _count_half_of_samples(objects)
     if len(times) <= 2 * half:
         return set(times)
     stretch = (times[-1] - times[0]) / half
     return {*times[:: math.ceil(len(times) / half)], *{math.floor(t / stretch): t for t in times}.values()}
+
+
+def choose_failure_times(failures: Iterable[tuple[float, str]], objects: int) -> set[float]:
+    """Choose further moments, from the time and kind of each change that made an object fail or recover.
+
+    Without them, the web UI would say that everything is ready until the next sample. If there are too many, those of
+    nodes are kept, which explain the most, and then the earliest.
+    """
+    ranked = sorted((kind != "Node", t) for t, kind in failures)
+    return {t for _, t in ranked[: _count_half_of_samples(objects)]}
+
+
+def _count_half_of_samples(objects: int) -> int:
+    return max(3, min(MAX_SAMPLES, MAX_OBJECTS_EXAMINED // max(objects, 1)) // 2)
 
 
 def find_unhealthy_objects(snapshot: why.Snapshot, tracks: ObjectTracker) -> list[UnhealthyObject]:

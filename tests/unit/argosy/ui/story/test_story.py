@@ -97,3 +97,27 @@ def test_large_cluster_is_sampled_at_few_moments_including_the_last() -> None:
 def test_burst_of_changes_is_sampled_many_times() -> None:
     burst = [number / 1000 for number in range(1000)]
     assert len(unhealthy.choose_sample_times([*burst, 3600.0], objects=300) & set(burst)) > 50
+
+
+def test_failures_and_recoveries_are_diagnosed_at_once_in_a_busy_recording(monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(unhealthy, "MAX_SAMPLES", 8)
+    run = RecordingBuilder()
+    node, pod, noise = run.node("node-1"), run.pod(0, "shop"), run.create(0, "ConfigMap", "noise")
+    changes = {
+        11: (node, {"conditions": [{"type": "Ready", "status": "Unknown"}]}),
+        13: (node, {"conditions": READY}),
+        61: (pod, CRASHING),
+        63: (pod, RUNNING),
+    }
+    for t in range(1, 100):
+        key, status = changes.get(t, (noise, str(t)))
+        run.patch(t, key, status=status)
+    waits = {sample["t"]: [item["cause"] for item in sample["items"]] for sample in build_story(run)["waits"]}
+    assert "its kubelet has stopped reporting status" in waits[11]
+    assert [t for t, causes in waits.items() if causes] == [11, 61]
+    assert waits[13] == waits[63] == []
+
+
+def test_nodes_come_first_if_there_are_too_many_failures_to_diagnose() -> None:
+    failures = [*((t, "Pod") for t in range(1000)), (1000, "Node")]
+    assert unhealthy.choose_failure_times(failures, objects=11_000) == {0, 1, 1000}
