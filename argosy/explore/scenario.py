@@ -92,7 +92,8 @@ def _read_test(directory: Path, namespace: str) -> tuple[list[Action], list[Acti
         raise SetupError(f"the test {directory} has no steps")
     names = sorted({action.namespace for action in actions} - {"default"})
     early = [(str(directory), build_namespace(name)) for name in names]
-    early += [each for each in actions[0].objects if each[1]["kind"] == CRD and actions[0].verb == "merge"]
+    if actions[0].verb == "merge" and not actions[0].must_fail:
+        early += [each for each in actions[0].objects if each[1]["kind"] == CRD]
     return [Action("apply", directory.name, early)] * bool(early), actions
 
 

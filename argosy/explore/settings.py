@@ -35,8 +35,8 @@ class Assertion(Struct):
 class Action(Struct):
     """One manifest to apply or script to run, as part of a test scenario or its setup."""
 
-    verb: Literal["apply", "delete", "run", "test", "create", "patch", "merge", "reject", "prune"]
-    """`merge` creates or patches, and `reject` expects that to fail. `prune` deletes whatever matches."""
+    verb: Literal["apply", "delete", "run", "test", "create", "patch", "merge", "prune"]
+    """`merge` creates or patches, and `prune` deletes whatever matches."""
     name: str
     objects: list[tuple[str, JsonObject]] = []
     """The objects to apply or delete, each with its file and line."""
@@ -48,14 +48,16 @@ class Action(Struct):
     checks: list[Assertion] = []
     is_optional: bool = False
     """Whether the API server may reject the action, because Argosy made it up."""
+    must_fail: bool = False
+    """Whether the test expects the API server to reject each object."""
 
     @property
     def kubectl_verb(self) -> str:
         """What the action does, in the user's words."""
-        return {"merge": "apply", "prune": "delete", "reject": "try"}.get(self.verb, self.verb)
+        return {"merge": "apply", "prune": "delete"}.get(self.verb, self.verb)
 
     def __str__(self) -> str:
-        return f"{self.kubectl_verb} {self.name}"
+        return f"{'try' if self.must_fail else self.kubectl_verb} {self.name}"
 
 
 class Settings(Struct, kw_only=True):

@@ -20,17 +20,21 @@ _REJECTIONS: Final = (400, 403, 404, 422)
 async def send_objects(api: Api, action: Action) -> str:
     """Write or delete the action's objects. Return why that failed, or an empty string."""
     for where, obj in action.objects:
-        may_fail = action.is_optional
+        may_fail, placed = action.is_optional, _in_namespace(obj, action.namespace)
+        failure = f"{where}: cannot {action.kubectl_verb} {obj['kind']} {meta.name(obj)}"
         try:
-            if action.verb == "reject":
-                await api.list_like(obj)  # An unknown kind must not count as the expected error.
+            if action.must_fail:
+                # As in Chainsaw, an unknown kind and an existing or missing object are not the expected error.
+                exists = bool(await api.list_like(placed))
+                if action.verb == ("create" if exists else "patch"):
+                    return f"{failure}: it {'exists' if exists else 'does not exist'}"
                 may_fail = True
-            await _send(api, action, _in_namespace(obj, action.namespace))
+            await _send(api, action, placed)
         except ApiError as error:
             if error.code not in _REJECTIONS or not may_fail:
-                return f"{where}: cannot {action.kubectl_verb} {obj['kind']} {meta.name(obj)}: {error.message}"
+                return f"{failure}: {error.message}"
         else:
-            if action.verb == "reject":
+            if action.must_fail:
                 return f"{where}: {obj['kind']} {meta.name(obj)} is accepted, but the test expects an error"
     return ""
 

@@ -44,14 +44,16 @@ class Builder:
         documents = [each for file in sorted(files) for each in parse_documents(str(file), read_text(str(file)))]
         return [(document.format_location(()), document.data) for document in documents]
 
-    def write(self, verb: Literal["merge", "create", "patch", "reject"], name: str, objects: list[Located]) -> None:
+    def write(
+        self, verb: Literal["merge", "create", "patch"], name: str, objects: list[Located], *, must_fail: bool = False
+    ) -> None:
         """Add a step that writes the objects, if there are any."""
         for where, obj in objects:
             _require_kind(where, obj)
             if not meta.name(obj):
                 raise SetupError(f"{where}: {obj['kind']} has no metadata.name")
         if objects:
-            self.actions.append(Action(verb, name, objects, namespace=self.namespace))
+            self.actions.append(Action(verb, name, objects, namespace=self.namespace, must_fail=must_fail))
 
     def delete(self, name: str, references: Sequence[Located], timeout_s: float) -> None:
         """Add a step that deletes the objects with a name or with labels, and waits until they are gone."""

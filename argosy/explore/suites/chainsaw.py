@@ -6,7 +6,7 @@
 from __future__ import annotations
 
 from pathlib import Path
-from typing import Any, Final, NamedTuple
+from typing import Any, Final, Literal, NamedTuple
 
 from argosy.explore.settings import Action, SetupError
 from argosy.explore.suites.builder import TIMEOUT_S, Builder, Located, expand_when_run, reading, require_only
@@ -19,8 +19,13 @@ TEST_FILES: Final = ("chainsaw-test.yaml", "chainsaw-test.yml")
 _SHARED: Final = "description timeouts skipDelete template bindings catch"
 _TEST: Final = "steps namespace concurrent failFast delayBeforeCleanup forceTerminationGracePeriod"
 _PROCESS: Final = "env workDir skipLogOutput skipCommandOutput"
+_WRITES: Final[dict[str, Literal["merge", "create", "patch"]]] = {
+    "apply": "merge",
+    "create": "create",
+    "patch": "patch",
+}
 _OPERATIONS: Final = {
-    **dict.fromkeys(("apply", "create", "patch"), "file resource template expect"),
+    **dict.fromkeys(_WRITES, "file resource template expect"),
     **dict.fromkeys(("assert", "error"), "file resource template"),
     "delete": "file ref template",
     "script": f"content shell shellArgs {_PROCESS}",
@@ -109,12 +114,10 @@ def _read_operation(builder: Builder, name: str, verb: str, spec: JsonObject, sc
         objects = [(where, fill_template(obj, bindings)) for where, obj in objects]
     if verb == "delete":
         builder.delete(name, objects, timeout_s)
-    elif spec.get("expect") == [{"check": {"($error != null)": True}}]:
-        builder.write("reject", name, objects)
-    elif spec.get("expect"):
+    elif (expected := spec.get("expect")) and expected != [{"check": {"($error != null)": True}}]:
         raise ValueError("`expect` is not supported, except for the check `($error != null): true`")
     else:
-        builder.write("create" if verb == "create" else "patch" if verb == "patch" else "merge", name, objects)
+        builder.write(_WRITES[verb], name, objects, must_fail=bool(expected))
 
 
 def _build_pattern(obj: JsonObject, bindings: dict[str, Any]) -> JsonObject:

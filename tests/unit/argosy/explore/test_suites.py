@@ -137,3 +137,25 @@ def test_a_kind_without_a_crd_is_not_the_error_that_a_test_expects(tmp_path: Pat
     assert asyncio.run(send_objects(api, action)) == ""
     api.list_like.side_effect = status_error(404, "NotFound", "no kind")
     assert "no kind" in asyncio.run(send_objects(api, action))
+
+
+@pytest.mark.parametrize(
+    ("verb", "existing", "problem"),
+    [
+        ("apply", [], ""),
+        ("apply", [LIVE], ""),
+        ("create", [], ""),
+        ("create", [LIVE], "cannot create App web: it exists"),
+        ("patch", [], "cannot patch App web: it does not exist"),
+        ("patch", [LIVE], ""),
+    ],
+)
+def test_an_expected_error_must_come_from_the_write_that_the_test_names(
+    tmp_path: Path, verb: str, existing: list[dict], problem: str
+) -> None:
+    (action,) = read(tmp_path, chainsaw(f"{verb}: {{resource: {APP}, expect: [check: {{($error != null): true}}]}}"))
+    api, invalid = AsyncMock(Api), status_error(422, "Invalid", "it is invalid")
+    api.list_like.return_value = existing
+    api.create.side_effect = invalid
+    api.patch.side_effect = invalid if existing else status_error(404, "NotFound", "no such object")
+    assert asyncio.run(send_objects(api, action)).partition(": ")[2] == problem
