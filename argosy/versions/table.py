@@ -103,6 +103,7 @@ GATES: Final = {
         resource="resourceclaims.resource.k8s.io",
     ),
     "EnvFiles": Gate("- off on on", fields="Container.env.*.valueFrom.fileKeyRef"),
+    "ExternalServiceAccountTokenSigner": Gate("off on on ON"),
     "GenericWorkload": Gate("- - off off", fields="PodSpec.schedulingGroup", is_implemented=False),
     "HPAConfigurableTolerance": Gate(
         "off off on on",
@@ -249,7 +250,6 @@ FIXED_GATES: Final = {
     "off off off on": "UnknownVersionInteroperabilityProxy WatchCacheInitializationPostStartHook",
     "off off on on": "InformerResourceVersion WatchListClient",
     "off on ON ON": "DisableAllocatorDualWrite",
-    "off on on ON": "ExternalServiceAccountTokenSigner",
     "off on on on": "ListFromCacheSnapshot WindowsGracefulNodeShutdown",
     "on ON ON ON": "APIServerTracing AnonymousAuthConfigurableEndpoints AuthorizeNodeWithSelectors "
     "AuthorizeWithSelectors ConsistentListFromCache JobPodReplacementPolicy "

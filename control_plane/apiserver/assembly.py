@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable
 from dataclasses import dataclass
+from typing import TYPE_CHECKING
 
 from argosy import versions
 from argosy.control_plane.apiserver.access.audit import auditor as auditors
@@ -13,6 +14,7 @@ from argosy.control_plane.apiserver.access.auth.authentication import Authentica
 from argosy.control_plane.apiserver.access.auth.authorization import AuthorizerChain
 from argosy.control_plane.apiserver.access.auth.bootstrap_tokens import BootstrapTokenAuthenticator
 from argosy.control_plane.apiserver.access.auth.rbac import RbacAuthorizer
+from argosy.control_plane.apiserver.access.auth.signing_keys import LocalSigner, Signer
 from argosy.control_plane.apiserver.access.auth.tokens import ServiceAccountTokens
 from argosy.control_plane.apiserver.access.flow.control import FlowControl
 from argosy.control_plane.apiserver.access.metrics import ApiServerMetrics, bookmark_metrics, object_count_metrics
@@ -62,6 +64,9 @@ from argosy.kinds.kind import Kind
 from argosy.wire.http_pool import PooledHttpClient
 from argosy.wire.rpc import Network, Tls
 
+if TYPE_CHECKING:
+    from argosy.control_plane.apiserver.access.auth.external_signer import ExternalSigner
+
 EVENTS_KEY_PREFIX = REGISTRY_PREFIX + "events/"
 
 
@@ -107,8 +112,8 @@ def build_components(
     schemas = SchemaRegistry(catalog)
     rbac = RbacAuthorizer(resources)
     authorization = AuthorizerChain(modes.build_authorizers(config.authorization_mode, resources, rbac))
-    tokens = _tokens(config, host, resources)
-    authentication = _authentication(config, host, resources, tokens, http)
+    tokens, external_signer = _tokens(config, host, network, resources)
+    authentication = _authentication(config, host, resources, tokens, http, external_signer=external_signer)
     endpoints = ServiceResolver(resources, host.rng)
     counted = InstrumentedHttpClient(http, host.clock)
     webhooks = WebhookClient(counted, endpoints, host.clock)
@@ -199,6 +204,8 @@ def _authentication(
     resources: ResourceRegistry,
     tokens: ServiceAccountTokens | None,
     http: PooledHttpClient,
+    *,
+    external_signer: ExternalSigner | None,
 ) -> Authenticator:
     listed = static_tokens.read_token_file(config.token_auth_file) if config.token_auth_file else {}
     anonymous = config.anonymous_auth
@@ -213,7 +220,14 @@ def _authentication(
         anonymous, paths = read_anonymous(config)
     anonymous = modes.allows_anonymous(config.authorization_mode, anonymous)
     return Authenticator(
-        tokens, bootstrap, listed, config.audiences, anonymous=anonymous, anonymous_paths=paths, oidc=oidc
+        tokens,
+        bootstrap,
+        listed,
+        config.audiences,
+        anonymous=anonymous,
+        anonymous_paths=paths,
+        oidc=oidc,
+        external_signer=external_signer,
     )
 
 
@@ -285,9 +299,21 @@ def _store(config: Config, host: Host, network: Network, encryption: EncryptionT
     return EtcdStorage(client, encryption, {EVENTS_KEY_PREFIX: events}, writer_name)
 
 
-def _tokens(config: Config, host: Host, resources: ResourceRegistry) -> ServiceAccountTokens | None:
-    if not config.service_account_key:
-        return None
-    with open(config.service_account_key, "rb") as file:
-        pem = file.read()
-    return ServiceAccountTokens(host, resources, pem, config.service_account_issuer, config.audiences)
+def _tokens(
+    config: Config, host: Host, network: Network, resources: ResourceRegistry
+) -> tuple[ServiceAccountTokens | None, ExternalSigner | None]:
+    """Return the issuer of ServiceAccount tokens, if there is one, and its signer if that is external."""
+    signer: Signer
+    external = None
+    if path := config.service_account_signing_endpoint:
+        from argosy.control_plane.apiserver.access.auth.external_signer import ExternalSigner
+
+        if not versions.is_enabled("ExternalServiceAccountTokenSigner"):
+            raise ValueError("--service-account-signing-endpoint needs the gate ExternalServiceAccountTokenSigner")
+        signer = external = ExternalSigner(network.dial(f"unix:{path}"), host.clock)
+    elif config.service_account_key:
+        with open(config.service_account_key, "rb") as file:
+            signer = LocalSigner(file.read())
+    else:
+        return None, None
+    return ServiceAccountTokens(host, resources, signer, config.service_account_issuer, config.audiences), external

@@ -49,7 +49,10 @@ class Config:
         "", "CA of the proxy client certificate, published for aggregated API servers"
     )
     apiservice_resync_s: float = option(30.0, "seconds between availability checks of aggregated API servers")
-    service_account_key: str = option("", "private key (PEM, RSA or P-256) that signs service account tokens")
+    service_account_key: str = option("", "private key (PEM, RSA or ECDSA) that signs service account tokens")
+    service_account_signing_endpoint: str = option(
+        "", "Unix socket of an external signer of service account tokens, which replaces --service-account-key"
+    )
     service_account_issuer: str = option(
         "https://kubernetes.default.svc.cluster.local", "issuer of service account tokens"
     )

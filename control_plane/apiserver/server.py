@@ -133,6 +133,9 @@ class ApiServer:
                 background.spawn(encryption.run(self.components.feeder.reload_if_undecryptable), "encryption")
             )
         try:
+            if (signer := self.components.authentication.external_signer) is not None:
+                await self._until_stopped(signer.start(self.config.service_account_max_token_expiration), tasks)
+                tasks.append(background.spawn(signer.run(), "external-signer"))
             await self._until_stopped(self.components.feeder.ready.wait(), tasks)
             if self._stopping.is_set():
                 return
@@ -245,5 +248,7 @@ class ApiServer:
         if self._recorder is not None:
             self._recorder.close()
         await self.components.store.client.close()
+        if (signer := self.components.authentication.external_signer) is not None:
+            await signer.close()
         if self.components.auditor is not None:
             await self.components.auditor.close()

@@ -76,6 +76,7 @@ _IMPLEMENTED: Final = (
     ("service-account-issuer", "string", "issuer of service accounts' tokens"),
     ("service-account-key-file", "strings", "accepted only if it is the public key of the signing key"),
     ("service-account-max-token-expiration", "duration", "longest lifetime of a requested token"),
+    ("service-account-signing-endpoint", "string", "Unix socket of an external signer of tokens"),
     ("service-account-signing-key-file", "string", "private key that signs service accounts' tokens"),
     ("service-cluster-ip-range", "string", "Service CIDR (default 10.0.0.0/24)"),
     ("service-node-port-range", "string", "port range for NodePort Services (default 30000-32767)"),

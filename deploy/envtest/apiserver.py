@@ -53,6 +53,7 @@ def config_from_flags(flags: FlagSet, host: Host) -> Config:
         proxy_client_key=flags.get_string("proxy-client-key-file"),
         requestheader_client_ca=flags.get_string("requestheader-client-ca-file"),
         service_account_key=signing,
+        service_account_signing_endpoint=flags.get_string("service-account-signing-endpoint"),
         service_account_issuer=issuer or defaults.service_account_issuer,
         service_account_max_token_expiration=flags.get_duration_s("service-account-max-token-expiration", 0.0),
         service_account_extend_token_expiration=flags.get_bool("service-account-extend-token-expiration", True),
@@ -99,7 +100,10 @@ def _signing_key_and_issuer(flags: FlagSet) -> tuple[str, str]:
     # Test suites for releases before 1.20 pass no key. No tokens are issued then.
     signing = flags.get_string("service-account-signing-key-file")
     issuer = flags.get_string("service-account-issuer")
-    if bool(signing) != bool(issuer):
+    if flags.get_string("service-account-signing-endpoint"):
+        if signing or flags.get_strings("service-account-key-file") or not issuer:
+            raise UsageError("--service-account-signing-endpoint needs --service-account-issuer, and no key files")
+    elif bool(signing) != bool(issuer):
         raise UsageError("--service-account-signing-key-file and --service-account-issuer must be used together")
     if signing:
         keys.check_verification_keys(signing, flags.get_strings("service-account-key-file"))

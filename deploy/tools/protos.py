@@ -32,6 +32,7 @@ PROTO_FILES = (
     "kubelet/dra_health.proto",
     "kubelet/pod_resources.proto",
     "kms/kms.proto",
+    "externaljwt/external_jwt.proto",
     "keda/external_scaler.proto",
     "cel/checked.proto",
 )

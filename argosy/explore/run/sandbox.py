@@ -14,6 +14,7 @@ from typing import Final
 import orjson
 
 from argosy.api_only.control_plane import ControlPlane
+from argosy.control_plane.apiserver.access.auth.signing_keys import LocalSigner
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject
 from argosy.control_plane.apiserver.assembly import ServerComponents
 from argosy.control_plane.apiserver.pipeline.pipeline import RequestPipeline
@@ -162,8 +163,9 @@ class Sandbox:
         if entry is None:
             raise SetupError(f"the service account {key} does not exist; pass its manifest and RBAC with --setup")
         tokens = self.components.tokens
-        assert tokens is not None
-        return tokens.sign(*meta.split_key(key), meta.uid(entry.obj), (), TOKEN_LIFETIME_S, BoundObject())[0]
+        assert tokens is not None and isinstance(tokens.signer, LocalSigner)
+        claims = tokens.build_claims(*meta.split_key(key), meta.uid(entry.obj), (), TOKEN_LIFETIME_S, BoundObject())
+        return tokens.signer.encode(claims)
 
     def _write_kubeconfig(self, name: str, credentials: dict[str, str], namespace: str) -> str:
         content = kubeconfig.build_admin_kubeconfig(CLUSTER_NAME, f"https://{LOOPBACK}:{self.port}", self.layout)

@@ -37,7 +37,7 @@ class Http2Channel(ConnectionOwner):
     """An `argosy.wire.rpc.Channel` on Argosy's own HTTP/2 stack."""
 
     def __init__(self, address: str, tls: Tls | None) -> None:
-        """Create a channel to `address`, which is `host:port` or `unix:PATH`, without connecting yet.
+        """Create a channel to `address`, which is `host:port`, `unix:PATH` or `unix:@NAME`, without connecting yet.
 
         Raises ssl.SSLError if the TLS credentials are unusable.
         """
@@ -194,8 +194,9 @@ class Http2Channel(ConnectionOwner):
         name = self._authority if self._context is not None else None
         if self._address.startswith("unix:"):
             path = self._address.removeprefix("unix:")
+            where: dict[str, Any] = {"sock": _connect_abstract(path[1:])} if path.startswith("@") else {"path": path}
             _, connection = await loop.create_unix_connection(
-                lambda: ClientConnection(self, self._pings), path, ssl=self._context, server_hostname=name
+                lambda: ClientConnection(self, self._pings), **where, ssl=self._context, server_hostname=name
             )
             return connection
         host, _, port = self._address.rpartition(":")
@@ -221,6 +222,18 @@ def _keep_alive(transport: asyncio.BaseTransport) -> None:
         idle = getattr(socket, "TCP_KEEPALIVE", None) or socket.TCP_KEEPIDLE  # The first is its name on macOS.
         for option, value in ((idle, 1), (socket.TCP_KEEPINTVL, 1), (socket.TCP_KEEPCNT, 120)):
             sock.setsockopt(socket.IPPROTO_TCP, option, value)
+
+
+def _connect_abstract(name: str) -> socket.socket:
+    """Connect to a socket in Linux's abstract namespace, which uvloop cannot do. Raises OSError, and never waits."""
+    sock = socket.socket(socket.AF_UNIX)
+    try:
+        sock.setblocking(False)
+        sock.connect(f"\0{name}")
+    except OSError:
+        sock.close()
+        raise
+    return sock
 
 
 async def _send(call: ClientCall, requests: AsyncIterator[bytes]) -> None:

@@ -11,12 +11,14 @@ import sys
 from collections.abc import Iterator
 from pathlib import Path
 
+import jwt
 import pytest
 
 from argosy.base import well_known
 from argosy.recording import file
 from argosy.testing import run
 from tests.e2e import clients
+from tests.external_signer import FakeSigner
 from tests.oidc_issuer import run_issuer
 from tests.ports import free_ports
 
@@ -133,17 +135,23 @@ def test_api_only_cluster_lifecycle_without_root(user: UnprivilegedUser) -> None
     user.argosy("down")
 
 
-def test_kubectl_logs_in_with_an_oidc_token(user: UnprivilegedUser, tmp_path: Path) -> None:
+def test_kubectl_logs_in_with_oidc_and_externally_signed_tokens(user: UnprivilegedUser, tmp_path: Path) -> None:
     def whoami(token: str) -> subprocess.CompletedProcess[str]:
         user.kubectl("config", "set-credentials", "oidc", f"--token={token}")
         line = ("--user=oidc", "auth", "whoami", "-o", "jsonpath={.status.userInfo.username}")
         return user.run_command(clients.newest_kubectl(), *line, check=False)
 
-    with run_issuer(tmp_path) as issuer:
-        flag = f"apiserver:--authentication-config={issuer.file()['authentication_config']}"
-        user.argosy("up", "--api-only", own_port(), "--in-memory", "--flag", flag)
+    signer = FakeSigner()
+    with run_issuer(tmp_path) as issuer, signer.serve(f"unix-abstract:{NAME}"):
+        flags = [f"--flag=apiserver:--authentication-config={issuer.file()['authentication_config']}"]
+        flags += [f"--flag=apiserver:--service-account-signing-endpoint=@{NAME}"]
+        user.argosy("up", "--api-only", own_port(), "--in-memory", *flags)
         assert whoami(issuer.token(sub="tester")).stdout == "tester"
         assert "Unauthorized" in whoami(issuer.token(aud="another-client")).stderr
+        user.kubectl("create", "serviceaccount", "app")
+        token = user.kubectl("create", "token", "app").strip()
+        assert jwt.get_unverified_header(token)["kid"] == signer.key_id
+        assert whoami(token).stdout == "system:serviceaccount:default:app"
 
 
 def test_cluster_keeps_running_after_up_is_interrupted(user: UnprivilegedUser) -> None:

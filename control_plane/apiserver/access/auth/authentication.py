@@ -11,6 +11,7 @@ from argosy.control_plane.apiserver.state.request import ANONYMOUS, User
 from argosy.objects import errors
 
 if TYPE_CHECKING:
+    from argosy.control_plane.apiserver.access.auth.external_signer import ExternalSigner
     from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
 
 
@@ -30,6 +31,7 @@ class Authenticator:
         anonymous: bool,
         anonymous_paths: frozenset[str] = frozenset(),
         oidc: OidcAuthenticator | None = None,
+        external_signer: ExternalSigner | None = None,
     ) -> None:
         """Set up the authenticators.
 
@@ -43,15 +45,25 @@ class Authenticator:
         self._anonymous = anonymous
         self._anonymous_paths = anonymous_paths
         self.oidc = oidc
+        self.external_signer = external_signer
+        self.fetches_keys = oidc is not None or external_signer is not None
+        """Whether callers need to await `fetch_missing_keys`."""
 
     async def fetch_missing_keys(self, authorization: str) -> None:
-        """Refetch an OIDC issuer's signing keys if none of the known ones verifies the request's bearer token.
+        """Refetch the keys of an OIDC issuer or the external signer if the request's bearer token needs a new one.
 
         `authorization` is the request's Authorization header. Await this before `authenticate`, which uses only keys
         that have already been fetched.
         """
-        if self.oidc is not None and (token := _bearer_token(authorization)):
+        if token := _bearer_token(authorization):
+            await self.fetch_keys_of_token(token)
+
+    async def fetch_keys_of_token(self, token: str) -> None:
+        """Do the same as `fetch_missing_keys`, before `authenticate_token`."""
+        if self.oidc is not None:
             await self.oidc.fetch_missing_keys(token)
+        if self.external_signer is not None and self._tokens is not None:
+            await self.external_signer.fetch_missing_key(self._tokens.read_key_id(token))
 
     def authenticate(self, certificate: User | None, authorization: str, path: str = "") -> User:
         """Return the user of a request, or the anonymous user if it has no credentials.

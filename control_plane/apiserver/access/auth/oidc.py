@@ -100,7 +100,7 @@ class OidcAuthenticator:
                 except asyncio.CancelledError:
                     # A reload, in contrast, lets fetches finish, because requests may be waiting for them.
                     for issuer in self._issuers.values():
-                        issuer.keys.cancel_refresh()
+                        issuer.keys.refresh.cancel()
                     raise
                 for task in tasks:
                     task.cancel()
@@ -133,7 +133,7 @@ class OidcAuthenticator:
         try:
             self.authenticate(token)
         except UnknownKeyError:
-            await self._issuers[_issuer_url(_parse(token)[1])].keys.refresh()
+            await self._issuers[_issuer_url(_parse(token)[1])].keys.refresh.run()
         except TokenError:
             return  # The caller's own call of `authenticate` reports it.
 
@@ -187,5 +187,5 @@ def _issuer_url(claims: JsonObject) -> str:
 
 async def _refresh_periodically(keys: IssuerKeys) -> None:
     while True:
-        await keys.refresh()
+        await keys.refresh.run()
         await asyncio.sleep(REFRESH_INTERVAL_S if keys.is_loaded else RETRY_INTERVAL_S)

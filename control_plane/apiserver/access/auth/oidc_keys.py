@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-import asyncio
 import hashlib
-import math
 import ssl
 from collections.abc import Sequence
 from typing import Any, Final
@@ -13,15 +11,13 @@ import jwt
 import orjson
 
 from argosy import logs
+from argosy.control_plane.apiserver.access.auth.key_refresh import KeyRefresh
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.host import Clock
 from argosy.objects.types import JsonObject
-from argosy.tasks import background
 from argosy.wire.http import HttpClient, HttpError, Request, verifying_tls_context
 
 log = logs.get("apiserver")
-MIN_FETCH_INTERVAL_S: Final = 1.0
-"""Anyone can send a token with an unknown key, so this limits the load that reaches the issuer."""
 FETCH_TIMEOUT_S: Final = 10.0
 MAX_DOCUMENT_BYTES: Final = 1 << 20
 MAX_KEYS: Final = 100
@@ -50,8 +46,7 @@ class IssuerKeys:
         self._http = http
         self._clock = clock
         self._keys: list[jwt.PyJWK] = []
-        self._fetched_s = -math.inf
-        self._fetch: asyncio.Task[None] | None = None
+        self.refresh = KeyRefresh(self._fetch, clock)
         self.fetched_at: dict[str, float] = {}
         """The Unix times of the last `success` and the last `failure`."""
         self.key_set_hash = ""
@@ -74,18 +69,7 @@ class IssuerKeys:
                 return
         raise UnknownKeyError("oidc: no key of the issuer verifies the signature")
 
-    async def refresh(self) -> None:
-        """Fetch the keys again. Concurrent callers share one fetch, and a failure is only logged."""
-        if self._fetch is None or self._fetch.done():
-            self._fetch = background.spawn(self._fetch_when_due(), "oidc-keys")
-        await asyncio.shield(self._fetch)
-
-    def cancel_refresh(self) -> None:
-        if self._fetch is not None:
-            self._fetch.cancel()
-
-    async def _fetch_when_due(self) -> None:
-        await asyncio.sleep(max(0.0, self._fetched_s + MIN_FETCH_INTERVAL_S - self._clock.monotonic()))
+    async def _fetch(self) -> None:
         try:
             discovery, _ = await self._get(self._discovery_url)
             if discovery.get("issuer") != self._url:
@@ -97,8 +81,6 @@ class IssuerKeys:
         except (HttpError, ValueError) as error:
             self.fetched_at["failure"] = self._clock.now()
             log.warning("cannot fetch the keys of an OIDC issuer", issuer=self._url, error=str(error))
-        finally:
-            self._fetched_s = self._clock.monotonic()
 
     async def _get(self, url: str) -> tuple[JsonObject, bytes]:
         if not url.startswith("https://"):

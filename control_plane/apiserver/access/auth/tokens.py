@@ -1,22 +1,19 @@
-"""Sign and verify ServiceAccount tokens.
+"""Build the claims of ServiceAccount tokens, and verify such tokens.
 
 A token is bound to audiences, a lifetime and usually a pod. Verification checks the bound objects against the cache.
-Claims and rules follow pkg/serviceaccount/claims.go and KEP-1205. One key both signs and verifies.
+Claims and rules follow pkg/serviceaccount/claims.go and KEP-1205.
 """
 
 from __future__ import annotations
 
 import base64
-import hashlib
 import math
 from collections import OrderedDict
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from typing import Any, Final
 
-from cryptography.hazmat.primitives import serialization
-from cryptography.hazmat.primitives.asymmetric import ec, rsa
-
+from argosy.control_plane.apiserver.access.auth.signing_keys import Signer
 from argosy.control_plane.apiserver.access.auth.x509 import AUTHENTICATED_GROUP
 from argosy.control_plane.apiserver.state.cache.resource_cache import ResourceCache
 from argosy.control_plane.apiserver.state.request import User
@@ -75,23 +72,12 @@ class _VerifiedClaims:
 
 
 class ServiceAccountTokens:
-    """The signer and verifier of ServiceAccount tokens. `key_pem` is an RSA or P-256 private key."""
+    """The issuer and verifier of ServiceAccount tokens, which `signer` signs."""
 
     def __init__(
-        self, host: Host, resources: ResourceRegistry, key_pem: bytes, issuer: str, audiences: Sequence[str]
+        self, host: Host, resources: ResourceRegistry, signer: Signer, issuer: str, audiences: Sequence[str]
     ) -> None:
-        # The key is the administrator's own, and testing its primes would add 35 ms to every start.
-        key = serialization.load_pem_private_key(key_pem, None, unsafe_skip_rsa_key_validation=True)
-        if isinstance(key, rsa.RSAPrivateKey):
-            self._algorithm = "RS256"
-        elif isinstance(key, ec.EllipticCurvePrivateKey) and key.curve.key_size == 256:
-            self._algorithm = "ES256"
-        else:
-            raise ValueError("the service account key must be RSA or P-256")
-        self._key: Any = key
-        self._public: Any = key.public_key()
-        der = self._public.public_bytes(serialization.Encoding.DER, serialization.PublicFormat.SubjectPublicKeyInfo)
-        self.key_id = base64.urlsafe_b64encode(hashlib.sha256(der).digest()).rstrip(b"=").decode()
+        self.signer = signer
         self._host = host
         self._accounts = resources.require("", "serviceaccounts").cache
         self._pods = resources.require("", "pods").cache
@@ -100,8 +86,9 @@ class ServiceAccountTokens:
         self.issuer = issuer
         self.audiences = tuple(audiences)
         self._verified: OrderedDict[str, _VerifiedClaims] = OrderedDict()
+        self._verified_with = signer.keys
 
-    def sign(
+    def build_claims(
         self,
         namespace: str,
         name: str,
@@ -111,13 +98,11 @@ class ServiceAccountTokens:
         bound: BoundObject,
         *,
         extended_s: int = 0,
-    ) -> tuple[str, float]:
-        """Return a new signed token and the time, in Unix seconds, by which it should be replaced.
+    ) -> JsonObject:
+        """Return the claims of a new token that should be replaced within `expiration_s`.
 
         It expires at that time, unless `extended_s` gives it a longer lifetime.
         """
-        import jwt
-
         now = int(self._host.clock.now())
         private: JsonObject = {"namespace": namespace, "serviceaccount": {"name": name, "uid": uid}}
         if bound.kind:
@@ -126,7 +111,7 @@ class ServiceAccountTokens:
             private["node"] = {"name": bound.node_name, **({"uid": bound.node_uid} if bound.node_uid else {})}
         if extended_s:
             private["warnafter"] = now + expiration_s
-        claims: JsonObject = {
+        return {
             "aud": list(audiences or self.audiences),
             "exp": now + (extended_s or expiration_s),
             "iat": now,
@@ -136,23 +121,29 @@ class ServiceAccountTokens:
             "nbf": now,
             "sub": f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}",
         }
-        token = jwt.encode(claims, self._key, self._algorithm, headers={"kid": self.key_id})
-        return token, float(now + expiration_s)
 
-    def sign_legacy(self, namespace: str, name: str, uid: str, secret: BoundObject) -> str:
-        """Sign and return a legacy ServiceAccount token, which is stored in `secret` and has no expiry and no
-        audience.
+    def build_legacy_claims(self, namespace: str, name: str, uid: str, secret: BoundObject) -> JsonObject:
+        """Return the claims of a legacy token, which is stored in `secret` and has no expiry and no audience.
 
         Besides upstream's claims (pkg/serviceaccount/legacy.go) it has the Secret's UID, so that a new Secret with
         the same name gets a different token.
         """
-        import jwt
-
         named = {"namespace": namespace, "service-account.name": name, "service-account.uid": uid}
         named |= {"secret.name": secret.name, "secret.uid": secret.uid}
         claims = {LEGACY_CLAIM_PREFIX + key: value for key, value in named.items()}
-        claims |= {"iss": LEGACY_ISSUER, "sub": f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}"}
-        return jwt.encode(claims, self._key, self._algorithm, headers={"kid": self.key_id})
+        return claims | {"iss": LEGACY_ISSUER, "sub": f"{SERVICE_ACCOUNT_USER_PREFIX}{namespace}:{name}"}
+
+    def read_key_id(self, token: str) -> str:
+        """Return the ID of the key that a token of this issuer names, without verifying it, or else ""."""
+        import jwt
+
+        if token in self._verified or len(token) > MAX_TOKEN_CHARS:
+            return ""
+        try:
+            issuer = jwt.decode(token, options={"verify_signature": False}).get("iss")
+            return str(jwt.get_unverified_header(token).get("kid", "")) if issuer == self.issuer else ""
+        except jwt.PyJWTError:
+            return ""
 
     def verify(self, token: str, audiences: Sequence[str] = ()) -> tuple[User, list[str]]:
         """Verify a ServiceAccount token, and return (its user, those of `audiences` for which it is valid).
@@ -160,6 +151,9 @@ class ServiceAccountTokens:
         `audiences` defaults to the API server's own. Raises TokenError if the token is invalid or matches no
         audience.
         """
+        if self._verified_with is not self.signer.keys:  # A key may have been withdrawn.
+            self._verified.clear()
+            self._verified_with = self.signer.keys
         found = self._verified.get(token) or self._decode(token)
         now = self._host.clock.now()
         if now >= found.expires_s or now + CLOCK_SKEW_LEEWAY_S < found.not_before_s:
@@ -182,15 +176,9 @@ class ServiceAccountTokens:
 
     def _decode(self, token: str) -> _VerifiedClaims:
         """Verify the token's signature and issuer, then cache and return its claims."""
-        import jwt
-
         if len(token) > MAX_TOKEN_CHARS:
             raise TokenError("too long")
-        options: Any = {"verify_exp": False, "verify_nbf": False, "verify_iat": False, "verify_aud": False}
-        try:
-            claims: JsonObject = jwt.decode(token, self._public, algorithms=[self._algorithm], options=options)
-        except jwt.PyJWTError as error:
-            raise TokenError(str(error)) from None
+        claims = self._check_signature(token)
         if claims.get("iss") == LEGACY_ISSUER and PRIVATE_CLAIM not in claims:
             holder = "/".join(str(claims.get(LEGACY_CLAIM_PREFIX + part)) for part in ("namespace", "secret.name"))
             found = replace(self._interpret(_from_legacy_claims(claims, self.audiences)), holder=holder)
@@ -202,6 +190,19 @@ class ServiceAccountTokens:
         if len(self._verified) > MAX_CACHED_TOKENS:
             self._verified.popitem(last=False)
         return found
+
+    def _check_signature(self, token: str) -> JsonObject:
+        """Return the token's claims, or raise TokenError if none of the signer's keys verifies it."""
+        import jwt
+
+        options: Any = {"verify_exp": False, "verify_nbf": False, "verify_iat": False, "verify_aud": False}
+        problem = ""
+        for key in self.signer.keys:
+            try:
+                return jwt.decode(token, key.public, algorithms=[key.algorithm], options=options)
+            except jwt.PyJWTError as error:
+                problem = str(error)
+        raise TokenError(problem)
 
     def _interpret(self, claims: JsonObject) -> _VerifiedClaims:
         private = claims.get(PRIVATE_CLAIM)
@@ -252,19 +253,8 @@ class ServiceAccountTokens:
             raise TokenError(f"{cache.prefix}{key}, which the token is bound to, has been deleted")
 
     def jwks(self) -> JsonObject:
-        """Return the public key as a JSON Web Key Set (RFC 7517)."""
-        numbers = self._public.public_numbers()
-        key: JsonObject = {"use": "sig", "kid": self.key_id, "alg": self._algorithm}
-        if self._algorithm == "RS256":
-            key |= {"kty": "RSA", "n": _base64url_int(numbers.n), "e": _base64url_int(numbers.e)}
-        else:
-            key |= {
-                "kty": "EC",
-                "crv": "P-256",
-                "x": _base64url_int(numbers.x, 32),
-                "y": _base64url_int(numbers.y, 32),
-            }
-        return {"keys": [key]}
+        """Return the published keys as a JSON Web Key Set (RFC 7517)."""
+        return {"keys": [key.as_jwk() for key in self.signer.keys if key.is_published]}
 
 
 def _from_legacy_claims(claims: JsonObject, audiences: Sequence[str]) -> JsonObject:
@@ -284,8 +274,3 @@ def _from_legacy_claims(claims: JsonObject, audiences: Sequence[str]) -> JsonObj
         "exp": math.inf,
         PRIVATE_CLAIM: {"namespace": namespace, **private},
     }
-
-
-def _base64url_int(value: int, size: int = 0) -> str:
-    data = value.to_bytes(size or (value.bit_length() + 7) // 8, "big")
-    return base64.urlsafe_b64encode(data).rstrip(b"=").decode()

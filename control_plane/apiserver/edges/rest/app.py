@@ -134,7 +134,7 @@ class RestServer:
         auditing.assign_audit_id(http, self._rng)
         record: AuditRecord | None = None
         try:
-            if self._authentication.oidc is not None:
+            if self._authentication.fetches_keys:
                 await self._authentication.fetch_missing_keys(http.headers.get("Authorization", ""))
             user = self._authenticate(http)
             seconds = self._clock.monotonic() - started

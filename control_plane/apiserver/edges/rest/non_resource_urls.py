@@ -196,13 +196,13 @@ class NonResourceHandler:
 
     def _openid(self) -> dict[str, object]:
         assert self._tokens is not None
-        algorithm = self._tokens.jwks()["keys"][0]["alg"]
+        algorithms = sorted({key["alg"] for key in self._tokens.jwks()["keys"]})
         return {
             "issuer": self._tokens.issuer,
             "jwks_uri": self._config.service_account_jwks_uri or f"{self._tokens.issuer}/openid/v1/jwks",
             "response_types_supported": ["id_token"],
             "subject_types_supported": ["public"],
-            "id_token_signing_alg_values_supported": [algorithm],
+            "id_token_signing_alg_values_supported": algorithms,
         }
 
 

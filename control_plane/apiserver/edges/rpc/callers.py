@@ -64,9 +64,9 @@ class Callers:
         return self._parts.authentication.authenticate(self.connection_user(call), token)
 
     def with_key_fetching(self, methods: Methods) -> Methods:
-        """Return `methods` with handlers that first fetch the OIDC keys that a call's token needs."""
+        """Return `methods` with handlers that first fetch the keys that a call's token needs."""
         authentication = self._parts.authentication
-        if authentication.oidc is None:
+        if not authentication.fetches_keys:
             return methods
 
         async def unary(handler: Unary, request: bytes, call: Call) -> bytes:

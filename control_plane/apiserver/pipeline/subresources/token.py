@@ -79,18 +79,21 @@ class TokenRequestHandler:
             and _is_token_secret(context, request, bound)
         ):
             # This is how the token controller, which has no signing key, asks for a Secret's token.
-            token = self._tokens.sign_legacy(request.namespace, request.name, uid, bound)
+            claims = self._tokens.build_legacy_claims(request.namespace, request.name, uid, bound)
             ends = context.host.clock.now() + expiration_s
         else:
-            if expiration_s > (limit_s := self._max_expiration_s):
+            signable_s = self._tokens.signer.max_lifetime_s or MAX_EXPIRATION_S
+            if expiration_s > (limit_s := min(self._max_expiration_s, signable_s)):
                 request.warn(f"requested expiration of {expiration_s} seconds shortened to {limit_s} seconds")
                 expiration_s = limit_s
             is_default = (bound.kind, expiration_s) == ("Pod", TOKEN_EXPIRATION_S)
             is_extended = self._extends and is_default and set(audiences) <= set(self._tokens.audiences)
-            valid_s = EXTENDED_EXPIRATION_S if is_extended else 0
-            token, ends = self._tokens.sign(
+            valid_s = min(EXTENDED_EXPIRATION_S, signable_s) if is_extended else 0
+            claims = self._tokens.build_claims(
                 request.namespace, request.name, uid, audiences, expiration_s, bound, extended_s=valid_s
             )
+            ends = claims["iat"] + expiration_s
+        token = await self._tokens.signer.sign(claims)
         spec |= {"audiences": audiences, "expirationSeconds": expiration_s}
         spec.setdefault("boundObjectRef", None)
         response: JsonObject = {

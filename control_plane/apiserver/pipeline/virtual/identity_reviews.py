@@ -41,8 +41,7 @@ class IdentityReviewHandler:
         token = spec.get("token", "")
         if not token:
             raise errors.bad_request("token is required for TokenReview in authentication")
-        if self._authentication.oidc is not None:
-            await self._authentication.oidc.fetch_missing_keys(token)
+        await self._authentication.fetch_keys_of_token(token)
         status: JsonObject
         try:
             user, audiences = self._authentication.authenticate_token(token, spec.get("audiences") or ())

@@ -100,6 +100,8 @@ async def run_api_server(folder: Path, **options: object) -> AsyncIterator[Runni
     key_file = folder / "sa.key"
     key_file.write_bytes(_KEY[0])
     http = options.pop("http", None)
+    for address, methods in options.pop("plugins", {}).items():
+        await network.host("api").serve(address, methods)
     config = Config(
         etcd_servers=(ETCD_ADDRESS,),
         listen_grpc=(API_ADDRESS,),

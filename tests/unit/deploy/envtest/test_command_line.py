@@ -144,6 +144,14 @@ def test_service_account_flags_are_optional(needed: list[str]) -> None:
     assert config.service_account_key == ""
 
 
+def test_an_external_signer_replaces_the_service_account_keys(needed: list[str]) -> None:
+    endpoint = "--service-account-signing-endpoint=/signer"
+    config = api_config(*(flag for flag in needed if "key-file" not in flag or "account" not in flag), endpoint)
+    assert (config.service_account_signing_endpoint, config.service_account_key) == ("/signer", "")
+    with pytest.raises(UsageError, match="no key files"):
+        api_config(*needed, endpoint)
+
+
 def test_mismatched_service_account_key_is_rejected(needed: list[str], tmp_path: Path) -> None:
     pki.CertificateAuthority.create("other", real_host()).key_pair.write(f"{tmp_path}/other")
     with pytest.raises(UsageError, match="--service-account-key-file"):

@@ -11,8 +11,8 @@ import jwt
 import pytest
 from cryptography.hazmat.primitives.asymmetric import ec
 
+from argosy.control_plane.apiserver.access.auth import key_refresh, oidc_keys
 from argosy.control_plane.apiserver.access.auth import oidc as oidc_module
-from argosy.control_plane.apiserver.access.auth import oidc_keys
 from argosy.control_plane.apiserver.access.auth.oidc import OidcAuthenticator
 from argosy.control_plane.apiserver.access.auth.tokens import TokenError
 from argosy.control_plane.apiserver.config import Config
@@ -47,7 +47,7 @@ MALFORMED = [
 
 @pytest.fixture
 def issuer(tmp_path, monkeypatch):
-    monkeypatch.setattr(oidc_keys, "MIN_FETCH_INTERVAL_S", 0)
+    monkeypatch.setattr(key_refresh, "MIN_FETCH_INTERVAL_S", 0)
     with run_issuer(tmp_path) as server:
         yield server
 

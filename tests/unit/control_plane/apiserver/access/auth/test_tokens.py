@@ -7,6 +7,7 @@ import base64
 import jwt
 import pytest
 
+from argosy.control_plane.apiserver.access.auth.signing_keys import LocalSigner
 from argosy.control_plane.apiserver.access.auth.tokens import BoundObject, ServiceAccountTokens
 from argosy.host import real_host
 from argosy.objects.times import parse_rfc3339
@@ -146,8 +147,10 @@ async def test_token_of_a_token_secret_has_legacy_claims_and_lasts_while_the_sec
 @scene("with_api")
 async def test_new_keys_sign_with_rs256_and_stored_ec_keys_with_es256(api) -> None:
     for key, algorithm in ((pki.generate_signing_keys()[0], "RS256"), (pki.private_key(), "ES256")):
-        tokens = ServiceAccountTokens(real_host(), api.server.components.resources, key, "issuer", ["api"])
-        token, _ = tokens.sign("default", "default", "uid", (), 600, BoundObject())
+        tokens = ServiceAccountTokens(
+            real_host(), api.server.components.resources, LocalSigner(key), "issuer", ["api"]
+        )
+        token = await tokens.signer.sign(tokens.build_claims("default", "default", "uid", (), 600, BoundObject()))
         published = jwt.PyJWK(tokens.jwks()["keys"][0])
         assert jwt.decode(token, published.key, [algorithm], audience="api")["iss"] == "issuer"
 
