@@ -70,3 +70,17 @@ def test_overlapping_lists_restore_the_threshold_unless_the_program_changed_it(
     with older_collections_postponed():
         gc.set_threshold(900, 20)
     assert gc.get_threshold()[:2] == (900, 20)
+
+
+@pytest.mark.parametrize(
+    "item", [{}, {"metadata": {}, "_a": 1}, {"metadata": dict.fromkeys(f"k{number}" for number in range(41))}]
+)
+def test_irregular_objects_are_not_learned(item: dict) -> None:
+    LeanListDecoder([{"metadata": dict.fromkeys(f"K_{number}" for number in range(40))}], None)
+    with pytest.raises(ValueError):
+        LeanListDecoder([item], None)
+
+
+def test_a_page_with_broken_text_is_left_to_the_full_decoder() -> None:
+    body = json.dumps(page([{"metadata": {"name": "?"}}])).encode()
+    assert LeanListDecoder([{"metadata": {"name": ""}}], None).decode(body.replace(b"?", b"\xff")) is None
