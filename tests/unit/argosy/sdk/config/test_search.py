@@ -127,3 +127,55 @@ def test_an_unusable_kubeconfig_in_memory_is_neither_quoted_nor_replaced_by_the_
 
 def test_an_undefined_user_has_no_credentials() -> None:
     assert search.resolve_source({**kubeconfig(), "users": []}, "", {}).user == UserConfig()
+
+
+@pytest.fixture
+def pod(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> dict[str, str]:
+    """Return the environment of a pod that has a token, but no kubeconfig and no file with its namespace."""
+    monkeypatch.setattr(search, "SERVICE_ACCOUNT_DIR", str(tmp_path))
+    (tmp_path / "token").write_text("t")
+    return {"HOME": str(tmp_path), "KUBERNETES_SERVICE_HOST": "api.test", "KUBERNETES_SERVICE_PORT": "443"}
+
+
+def test_a_service_account_needs_both_variables_and_no_request_for_a_context(pod: dict[str, str]) -> None:
+    assert [search.resolve_source("", "", pod | more).namespace for more in ({}, {"POD_NAMESPACE": "a"})] == [
+        "default",
+        "a",
+    ]
+    for name in ("KUBERNETES_SERVICE_HOST", "KUBERNETES_SERVICE_PORT"):
+        with pytest.raises(ValueError, match="this is not a pod"):
+            find_server("", "", pod | {name: ""})
+    for context, in_cluster in (("x", True), ("", False)):
+        with pytest.raises(ValueError, match=r"no cluster is configured.*config; set KUBECONFIG"):
+            search.resolve_source(None, context, pod, in_cluster=in_cluster)
+
+
+@pytest.mark.parametrize(
+    ("content", "context", "message"),
+    [
+        ({}, "x", r"context 'x' not found \(defined: none\)"),
+        ({"current-context": "y"}, "", "context 'y' not found"),
+        ({"users": [{"name": "u"}]}, "", "no current context"),
+    ],
+)
+def test_only_an_empty_kubeconfig_yields_to_the_service_account(
+    pod: dict[str, str], tmp_path: Path, content: dict, context: str, message: str
+) -> None:
+    assert find_server("", "", pod | {"KUBECONFIG": write(tmp_path, {})}).url == "https://api.test:443"
+    with pytest.raises(ValueError, match=message):
+        find_server("", context, pod | {"KUBECONFIG": write(tmp_path, content)})
+
+
+@pytest.mark.parametrize("name", ["~/kubeconfig", "|"])
+def test_a_string_on_one_line_is_a_path_unless_it_starts_like_json(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, name: str
+) -> None:
+    monkeypatch.setenv("HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    Path("|").symlink_to(write(tmp_path, kubeconfig({"server": "https://api.test:1"})))
+    assert search.resolve_source(name, "", {"HTTPS_PROXY": "http://proxy.test:1"}).port == 1
+
+
+def test_an_error_lists_only_the_names_of_its_own_section() -> None:
+    with pytest.raises(ValueError, match=r"cluster 'other' not found \(defined: c\)"):
+        search.resolve_source(kubeconfig() | {"contexts": [{"name": "x", "context": {"cluster": "other"}}]}, "", {})
